@@ -35,12 +35,15 @@ Result<std::optional<RangeReply>> RangePage::step() {
   }
 }
 
-Result<RangeReply> read_range(const store::Reader& rows, uint32_t generation, const RangeRequest& request) {
-  RangePage page(rows, generation, request, {});
+Result<RangeReply> RangePage::finish() {
   for (;;) {
-    ASPEN_TRY(std::optional<RangeReply> reply, page.step());
+    ASPEN_TRY(std::optional<RangeReply> reply, step());
     if (reply) return *std::move(reply);
   }
+}
+
+Result<RangeReply> read_range(const store::Reader& rows, uint32_t generation, const RangeRequest& request) {
+  return RangePage(rows, generation, request, {}).finish();
 }
 
 }  // namespace aspen::kv

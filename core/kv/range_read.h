@@ -17,6 +17,8 @@ class RangePage {
             uint64_t revision = 0);
   // The reply, or nothing yet.
   Result<std::optional<RangeReply>> step();
+  // All steps at once.
+  Result<RangeReply> finish();
 
  private:
   RangeRequest request_;
@@ -25,7 +27,7 @@ class RangePage {
   size_t bytes_ = 0;
 };
 
-// All steps at once. The reply's revision is left to the caller.
+// A page in one go. The reply's revision is left to the caller.
 Result<RangeReply> read_range(const store::Reader& rows, uint32_t generation, const RangeRequest& request);
 
 // Calls `each` for the records from `start` to before `end` (empty: no end), in order, while it returns true.

@@ -426,10 +426,7 @@ Result<RangePage> StateMachine::begin_range(const RangeRequest& request) const {
 
 Result<RangeReply> StateMachine::range(const RangeRequest& request) const {
   ASPEN_TRY(RangePage page, begin_range(request));
-  for (;;) {
-    ASPEN_TRY(std::optional<RangeReply> reply, page.step());
-    if (reply) return *std::move(reply);
-  }
+  return page.finish();
 }
 
 Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_t marks_max) const {

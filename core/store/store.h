@@ -91,7 +91,7 @@ class Reader {
   // A copy of the row's value.
   Result<std::optional<Bytes>> get(BytesView key) const;
   virtual std::unique_ptr<Iterator> iterate() const = 0;
-  //   // One that may stop, invalid, when it has passed over so many marks of erased rows.
+  // One that may stop, invalid, when it has passed over so many marks of erased rows.
   virtual std::unique_ptr<Iterator> iterate_within([[maybe_unused]] size_t marks_max) const {
     return iterate();
   }
