@@ -111,14 +111,19 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.open_timeout = in.open_timeout_ns > 0 ? in.open_timeout_ns : kOpenTimeoutDefault;
   options.heartbeat = in.heartbeat_ns > 0 ? in.heartbeat_ns : kHeartbeatDefault;
   options.election = in.election_ns > 0 ? in.election_ns : kElectionDefault;
-  if (options.heartbeat < kHeartbeatMin || options.election > kElectionMax) {
-    return aspen::fail(Code::INVALID_ARGUMENT,
-                       "heartbeat_ns is {}, at least {}; election_ns is {}, at most {}", options.heartbeat,
-                       kHeartbeatMin, options.election, kElectionMax);
+  const auto ms = [](int64_t ns) { return static_cast<double>(ns) / aspen::kMillisecond; };
+  if (options.heartbeat < kHeartbeatMin) {
+    return aspen::fail(Code::INVALID_ARGUMENT, "the heartbeat interval is {} ms; at least {} ms",
+                       ms(options.heartbeat), ms(kHeartbeatMin));
+  }
+  if (options.election > kElectionMax) {
+    return aspen::fail(Code::INVALID_ARGUMENT, "the election timeout is {} ms; at most {} ms",
+                       ms(options.election), ms(kElectionMax));
   }
   if (options.election / 4 < options.heartbeat) {
-    return aspen::fail(Code::INVALID_ARGUMENT, "election_ns is {}; at least 4 heartbeats of {}",
-                       options.election, options.heartbeat);
+    return aspen::fail(Code::INVALID_ARGUMENT,
+                       "the election timeout is {} ms; at least 4 heartbeats of {} ms", ms(options.election),
+                       ms(options.heartbeat));
   }
   ASPEN_CHECK(convert_store_options(in, options));
   return options;

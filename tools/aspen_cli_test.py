@@ -444,7 +444,7 @@ class OverUp(Case):
         watch.stdout.close()
         self.run_aspen("kv", "put", "w2/a", "1")
         self.assertEqual(watch.wait(timeout=SECONDS_MAX), 1)
-        self.assertIn(b"cannot write", watch.stderr.read())
+        self.assertRegex(watch.stderr.read(), b"(?s)cannot write.*standard output has ended")
 
     def test_leases(self):
         lease = self.run_aspen("lease", "grant", "60s").stdout.decode().strip()
@@ -477,6 +477,14 @@ class OverUp(Case):
         self.assert_fails(self.run_aspen("kv", "put", "l/a", "v", "--lease", lease), 1, f"lease {lease}")
         self.assert_fails(self.run_aspen("lease", "grant", "1ms"), 1, "0.1 s", "INVALID_ARGUMENT")
         self.assert_fails(self.run_aspen("lease", "grant", "soon"), 2, "soon")
+
+    def test_a_lock_goes_with_its_lease(self):
+        lease = self.run_aspen("lease", "grant", "60s").stdout.decode().strip()
+        take = ["kv", "cas", "leased-lock", "me", "--absent", "--lease", lease]
+        self.assertEqual(self.run_aspen(*take).returncode, 0)
+        self.assertEqual(self.run_json("kv", "get", "leased-lock")["lease"], int(lease))
+        self.run_aspen("lease", "revoke", lease)
+        self.assert_fails(self.run_aspen(*take), 1, "NOT_FOUND", lease)
 
     def test_a_lease_runs_out(self):
         lease = self.run_aspen("lease", "grant", "2s").stdout.decode().strip()

@@ -51,6 +51,7 @@ Exactly one condition is needed. Exit code 3, and what the key has instead, when
 
 Examples:
   aspen kv cas lock me --absent           only if nobody has it
+  aspen kv cas lock me --absent --lease 42
   aspen kv cas counter 8 --expect 7       only if it is 7
   aspen kv cas config @new.json --revision 42
   aspen kv cas seat 12A --present         only if there is one to change)";
@@ -61,7 +62,7 @@ struct KeyArguments {
   Encoding encoding = Encoding::TEXT;
   bool literal = false;
   ReadArguments read;
-  uint64_t lease = 0;  // of put
+  uint64_t lease = 0;  // of put and cas
 };
 
 struct DelArguments : KeyArguments {
@@ -86,6 +87,9 @@ void add_value(CLI::App* command, KeyArguments& arguments) {
       ->option_text(" ")
       ->required();
   command->add_flag("--literal", arguments.literal, "VALUE is the value itself, even - or @...");
+  command->add_option("--lease", arguments.lease, "attach the key to this lease, with which it goes")
+      ->option_text("LEASE")
+      ->check(Program::whole_number());
 }
 
 Result<std::string> value_argument(const KeyArguments& arguments, const std::string& text) {
@@ -234,12 +238,13 @@ Result<int> cas(const Common& common, const CasArguments& arguments) {
   TOOLS_TRY(const std::string expected, value_argument(arguments, arguments.expected));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  const aspen_call_options_t options = call_options(deadline);
-  TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
+  aspen_call_options_t options = call_options(deadline);
+  options.lease = arguments.lease;
+  TOOLS_TRY(Op op, with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_cas(node.get(), key.data(), key.size(), arguments.comparison, expected.data(),
                                   expected.size(), arguments.revision, value.data(), value.size(), &options,
                                   nullptr, 0, out);
-            }));
+            })));
   if (!aspen_op_succeeded(op.get())) {
     print_not_swapped(common, key, op);
     return kExitNo;
@@ -310,9 +315,6 @@ void add_kv(Program& program) {
   auto for_put = std::make_shared<KeyArguments>();
   CLI::App* put_command = add(program, kv, "put", "write a key", kPutExamples, put, for_put);
   add_value(put_command, *for_put);
-  put_command->add_option("--lease", for_put->lease, "attach the key to this lease, with which it goes")
-      ->option_text("LEASE")
-      ->check(Program::whole_number());
   program.add_network(put_command);
 
   auto for_get = std::make_shared<KeyArguments>();

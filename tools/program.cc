@@ -212,7 +212,8 @@ int Program::run(int argc, char** argv) {
   }
   aspen_log_set(nullptr, nullptr, ASPEN_LOG_OFF);
   if (result && (std::fflush(stdout) != 0 || std::ferror(stdout))) {
-    result = fail_hint(ASPEN_IO, fmt::format("cannot write the answer: {}", std::strerror(errno)), "");
+    result = fail_hint(ASPEN_IO, fmt::format("cannot write the answer: {}", std::strerror(errno)),
+                       "whatever takes the standard output has ended, or is full");
   }
   if (result) return *result;
   if (result.error().code == kUsage && result.error().hint.empty()) result.error().hint = usage_hint();

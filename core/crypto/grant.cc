@@ -56,7 +56,8 @@ std::string broken_rule(const Issuer& issuer, const Grant& grant) {
     return "is of kind admin; an invitation issues nodes and invitations";
   }
   if ((grant.roles & ~powers.roles) != 0) {
-    return fmt::format("has roles {:#x}, more than its issuer's {:#x}", grant.roles, powers.roles);
+    return fmt::format("has more roles ({}) than its issuer ({})", role_names(grant.roles),
+                       role_names(powers.roles));
   }
   if (grant.scope.size() > limits::kGrantScopeBytesMax) {
     return fmt::format("has a scope of {} bytes; at most {}", grant.scope.size(),
@@ -109,6 +110,14 @@ Result<> check_expiry(const GrantChain& chain, WallNs now) {
 }
 
 }  // namespace
+
+std::string role_names(Roles roles) {
+  std::string names;
+  if ((roles & kRoleClient) != 0) names += ", client";
+  if ((roles & kRoleMember) != 0) names += ", member";
+  if ((roles & ~kRolesAll) != 0) names += fmt::format(", unknown {:#x}", roles & ~kRolesAll);
+  return names.empty() ? "none" : names.substr(2);
+}
 
 Result<Grant> issue(const NetworkId& network, const GrantChain& chain, const KeyPair& issuer, Grant grant) {
   Result<Issuer> powers = follow(network, chain);

@@ -26,6 +26,8 @@ using Roles = uint64_t;
 inline constexpr Roles kRoleClient = 1;  // use the network's services
 inline constexpr Roles kRoleMember = 2;  // hold replicas and vote
 inline constexpr Roles kRolesAll = kRoleClient | kRoleMember;
+// For messages: "client, member".
+std::string role_names(Roles roles);
 
 struct Grant {
   GrantKind kind = GrantKind::node;

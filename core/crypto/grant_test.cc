@@ -99,7 +99,8 @@ TEST_F(GrantTest, RefusesWidening) {
   GrantChain good = chain_;
   forge(1, [](Grant& g) { g.roles = kRolesAll | 4; });
   expect_refused(Code::NOT_A_MEMBER,
-                 "link 2 of the membership chain has roles 0x7, more than its issuer's 0x3");
+                 "link 2 of the membership chain has more roles (client, member, unknown 0x4) than its "
+                 "issuer (client, member)");
   chain_ = good;
   forge(2, [](Grant& g) { g.scope = "a/"; });
   expect_refused(Code::NOT_A_MEMBER, "link 3 of the membership chain has a scope outside its issuer's");
@@ -194,7 +195,7 @@ TEST_F(GrantTest, IssueHoldsTheRules) {
   refused(one, admin_, node, "scope outside");
   node.scope = "a/";
   node.roles = 8;
-  refused(one, admin_, node, "more than its issuer's");
+  refused(one, admin_, node, "than its issuer (");
   GrantChain broken = one;
   broken[0].signature[0] ^= 1;
   node.roles = 0;

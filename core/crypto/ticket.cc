@@ -128,7 +128,8 @@ Result<GrantChain> admit(const Ticket& ticket, const NodeId& node, Roles roles) 
   ASPEN_CHECK(check_invitation(ticket));
   const Grant& invitation = ticket.chain.back();
   if ((roles & ~invitation.roles) != 0) {
-    return fail(Code::PERMISSION_DENIED, "ticket admits roles {:#x}, not {:#x}", invitation.roles, roles);
+    return fail(Code::PERMISSION_DENIED, "the ticket admits as {}, not as {}", role_names(invitation.roles),
+                role_names(roles & ~invitation.roles));
   }
   Grant grant{.kind = GrantKind::node,
               .subject = node,

@@ -167,8 +167,8 @@ void SimulatedEndpoint::link_stream(SimulatedLink& link, SimulatedStream& stream
   crypto::Roles missing = target->required_roles & ~link.connection->acceptance.membership.roles;
   if (missing != 0) {
     return stream.reset(Code::PERMISSION_DENIED,
-                        fmt::format("subprotocol {} needs roles {:#x} that the peer does not have",
-                                    stream.subprotocol(), missing));
+                        fmt::format("subprotocol {} needs roles ({}) that the peer does not have",
+                                    stream.subprotocol(), crypto::role_names(missing)));
   }
   stream.set_version(*version);
   executor_.contained([&] { target->on_stream(stream); });

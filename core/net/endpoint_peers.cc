@@ -207,10 +207,10 @@ void EndpointImpl::link_stream(Link& link, StreamState& stream) {
   }
   crypto::Roles missing = target->required_roles & ~link.connection->acceptance.membership.roles;
   if (missing != 0) {
-    return link.reset_stream(
-        stream, Error(Code::PERMISSION_DENIED, fmt::format("subprotocol {} needs roles {:#x} that the peer "
-                                                           "does not have",
-                                                           stream.subprotocol(), missing)));
+    return link.reset_stream(stream, Error(Code::PERMISSION_DENIED,
+                                           fmt::format("subprotocol {} needs roles ({}) that the peer "
+                                                       "does not have",
+                                                       stream.subprotocol(), crypto::role_names(missing))));
   }
   stream.subprotocol_version = *version;
   executor_.contained([&] { target->on_stream(stream); });

@@ -129,7 +129,7 @@ void Group::join(const NodeId& node, const JoinRequest& request, raft::Driver::R
 }
 
 void Group::remove(const NodeId& node, std::move_only_function<void(Result<MemberRemoved>)> done) {
-  if (!leads()) return done(fail(Code::NOT_LEADER, "another member leads"));
+  if (!leads()) return done(fail(Code::NOT_LEADER, "this member is not the leader"));
   auto members = raft::without(driver_->core().config(), node);
   if (!members) return done(std::unexpected(members.error()));
   if (!*members && lists(driver_->core().committed_config(), node)) {
@@ -181,7 +181,7 @@ void Group::finish_check() {
   const raft::Status status = driver_->status();
   Result<> result = raft::check_quorum(status, check_->members, check_->asked);
   if (status.role != raft::Role::leader) {
-    result = fail(Code::NOT_LEADER, "another member leads");
+    result = fail(Code::NOT_LEADER, "this member is not the leader");
   } else if (status.config.members != check_->before) {
     result = fail(Code::UNAVAILABLE, "the members have changed meanwhile");
   } else if (!result && executor_.now() < check_->until) {
