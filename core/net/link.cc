@@ -13,10 +13,7 @@ Link::Link(const LinkContext& context, bool dialed, const Address& remote)
       dialed_(dialed),
       remote_(remote),
       created_at_(context.executor.env().now()),
-      timer_(context.executor, [this] {
-        timer_at_ = kNever;
-        handle_timer(context_.executor.env().now());
-      }) {}
+      timer_(context.executor, [this] { handle_timer(context_.executor.env().now()); }) {}
 
 Link::~Link() {
   if (quic_ != nullptr) ngtcp2_conn_del(quic_);
@@ -56,8 +53,11 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   if (closed()) return;
   ngtcp2_path path = make_path(context_.local, from);
   ngtcp2_pkt_info info{};
+  if (unanswered_.packets++ == 0) unanswered_.since = now;
+  unanswered_.data = false;
+  unanswered_.full = packet.size() >= NGTCP2_MAX_UDP_PAYLOAD_SIZE;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), to_ngtcp2(now)));
-  if (!closed()) mark_dirty();
+  if (!closed()) context_.owner.link_dirty(*this);
 }
 
 void Link::reset_by_peer() {
@@ -74,18 +74,12 @@ TimeNs Link::next_timer() const {
   return at;
 }
 
-// Most packets move the next expiry further away; a timer that fires early costs less than moving it with
-// every packet.
 void Link::arm_timer(TimeNs now) {
-  TimeNs at = std::max(next_timer(), now);
-  if (timer_.armed() && timer_at_ <= at) return;
-  timer_at_ = at;
-  timer_.arm(at);
+  timer_.arm(std::max(next_timer(), now));
 }
 
 void Link::handle_timer(TimeNs now) {
   if (closed()) return;
-  if (next_timer() > now) return arm_timer(now);
   if (phase_ < LinkPhase::established && now >= created_at_ + context_.handshake_timeout) {
     std::string what = fmt::format("{} at {} did not answer within {} ms",
                                    phase_ == LinkPhase::secured ? "the node" : "nobody", remote().to_string(),
@@ -237,7 +231,7 @@ void Link::reset_stream(StreamState& stream, const Error& why) {
 void Link::credit(StreamState& stream, size_t bytes) {
   if (closed()) return;
   if (stream.id >= 0) ngtcp2_conn_extend_max_stream_offset(quic_, stream.id, bytes);
-  mark_dirty();
+  context_.owner.link_dirty(*this);
 }
 
 void Link::stream_ready(StreamState& stream) {

@@ -9,6 +9,11 @@
 //
 // Before `established` only the hello's stream exists, and flow control lets the peer send little more.
 //
+// An acknowledgement by itself costs both ends as much as a message, and ngtcp2 sends one after an eighth of
+// a round trip: on a local network before any answer that it could ride on. So it is held back for
+// kAckDelayMax (RFC 9000, 13.2.1), unless the peer may be waiting for it: its last packet was full, or it has
+// sent many.
+//
 // Invariants: phases only move forward. After `closed` no packet is read or written and ngtcp2 is not called
 // but to free it.
 // Thread safety: none.
@@ -69,6 +74,9 @@ struct LinkContext {
   DurationNs keep_alive;
   DurationNs handshake_timeout;
 };
+
+// An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
+inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
@@ -169,7 +177,11 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void peer_closed();
   void end(Error why, Bytes packet);
   Bytes close_packet(const ngtcp2_connection_close_error& error);
-  void mark_dirty() { context_.owner.link_dirty(*this); }
+  void mark_dirty() {
+    must_write_ = true;
+    context_.owner.link_dirty(*this);
+  }
+  bool holds_ack(TimeNs now) const;
   void mark_ready() { context_.owner.link_ready(*this); }
   void arm_timer(TimeNs now);
   TimeNs next_timer() const;
@@ -215,8 +227,16 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   size_t datagrams_begin_ = 0;
   std::vector<Bytes> datagrams_in_;
 
+  // What came since packets were last written.
+  struct Unanswered {
+    size_t packets = 0;
+    TimeNs since = 0;
+    bool data = false;  // of a stream, in the last one
+    bool full = false;  // the last one
+  } unanswered_;
+  bool must_write_ = false;  // there may be more to say than an acknowledgement
+
   rt::Timer timer_;
-  TimeNs timer_at_ = kNever;
 };
 
 }  // namespace aspen::net

@@ -22,10 +22,6 @@ constexpr uint64_t kConnectionWindowBytes = 64u << 20;
 constexpr size_t kAssemblingBytesMax = 8 * limits::kFrameBytesMax;
 // Loopback and local networks answer within this; it sets how soon a lost first packet is sent again.
 constexpr DurationNs kInitialRoundTrip = 30 * kMillisecond;
-// An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
-constexpr DurationNs kAckDelayMax = kMillisecond;
-// Packets received before one is acknowledged at once. More than QUIC's two: bulk transfers gain a third.
-constexpr size_t kAckPackets = 8;
 constexpr uint64_t kCidsMax = 3;
 constexpr uint64_t kDatagramFrameBytesMax = 65'535;
 
@@ -91,6 +87,7 @@ struct LinkCallbacks {
                          size_t size, void* user, void* stream_user) {
     Link& self = link(user);
     StreamState* to = stream(stream_user);
+    self.unanswered_.data = true;
     size_t credit = size;
     if (to != nullptr && !to->ended() && !to->fault) {
       self.assembling_bytes_ -= to->reader.pending_bytes();
@@ -206,7 +203,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   settings.initial_ts = to_ngtcp2(created_at_);
   settings.initial_rtt = static_cast<ngtcp2_duration>(kInitialRoundTrip);
   settings.cc_algo = NGTCP2_CC_ALGO_CUBIC;
-  settings.ack_thresh = ASPEN_BUGGIFY("net-ack-each-packet") ? 1 : kAckPackets;
+  settings.ack_thresh = 1;  // in whatever packet is written next: when that is, holds_ack() decides
   settings.max_tx_udp_payload_size = kPacketBytesMax;
   settings.handshake_timeout = UINT64_MAX;  // next_timer() has ours, which covers the hello too
   settings.rand_ctx.native_handle = &env;

@@ -4,6 +4,7 @@
 // and until it has returned the packet no other of its functions may be called.
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
+#include "core/base/mutant.h"
 #include "core/net/link.h"
 #include "core/net/quic.h"
 
@@ -12,6 +13,7 @@ namespace {
 
 // Then other connections get their turn.
 constexpr size_t kPacketsPerFlushMax = 128;
+constexpr size_t kUnansweredPacketsMax = 32;
 constexpr size_t kPiecesMax = 8;
 // QUIC's smallest packet less what stands before and after a datagram in it: a short header of at most 25
 // bytes with the packet number, the frame's type and length, the cipher's tag.
@@ -61,8 +63,20 @@ StreamState* Link::next_sender() {
   return stream;
 }
 
+bool Link::holds_ack(TimeNs now) const {
+  if (ASPEN_MUTANT("net-acks-travel-alone")) return false;
+  const bool has_more = must_write_ || !sending_.empty() || !datagrams_out_.empty();
+  const bool peer_waits = unanswered_.full || unanswered_.packets >= kUnansweredPacketsMax;
+  return phase_ == LinkPhase::established && unanswered_.data && !has_more && !peer_waits &&
+         now < unanswered_.since + kAckDelayMax;
+}
+
 bool Link::flush(DatagramSocket& socket, TimeNs now) {
   if (closed()) return false;
+  if (holds_ack(now) && !ASPEN_BUGGIFY("net-ack-each-packet")) {
+    timer_.arm(unanswered_.since + kAckDelayMax);
+    return false;
+  }
   open_pending_streams();
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
@@ -81,6 +95,8 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
     if (size == 0) break;
     socket.commit(static_cast<size_t>(size), Address(path.path.remote.addr));
   }
+  unanswered_ = {};
+  must_write_ = more;
   if (!closed()) arm_timer(now);
   return more;
 }

@@ -30,6 +30,52 @@ Bytes frame_of(uint64_t seed, size_t stream, size_t index) {
   return out;
 }
 
+class AckTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    Connection* connection = world.a.connect(world.b);
+    ASSERT_TRUE(world.until([&] { return world.a.sees(world.b) && world.b.sees(world.a); }));
+    echo.emplace(*connection);
+    ask("first");
+    pass(100 * kMillisecond);
+    world.network.sent = 0;
+  }
+  void ask(Bytes frame) {
+    echo->frames.clear();
+    ASSERT_TRUE(echo->stream->send(std::move(frame)));
+    ASSERT_TRUE(world.until([&] { return !echo->frames.empty(); }));
+  }
+  void pass(DurationNs time) {
+    bool over = false;
+    rt::Timer timer(world.executor, [&] { over = true; });
+    timer.arm(world.env.now() + time);
+    world.until([&] { return over; });
+  }
+  World world{1};
+  std::optional<EchoClient> echo;
+};
+
+TEST_F(AckTest, RidesOnTheNextMessage) {
+  for (int i = 0; i < 100; ++i) {
+    ask("x");
+    pass(500 * kMicrosecond);
+  }
+  EXPECT_EQ(world.network.sent, 200u);
+}
+
+TEST_F(AckTest, LeavesAloneBeforeThePeerRepeatsItself) {
+  ask("x");
+  pass(100 * kMillisecond);
+  EXPECT_EQ(world.network.sent, 3u);
+}
+
+// Virtual time, in which a round trip takes 0.1 ms.
+TEST_F(AckTest, DoesNotHoldUpBulk) {
+  const TimeNs began = world.env.now();
+  ask(Bytes(1u << 20, 'x'));
+  EXPECT_LT(world.env.now() - began, 4 * kMillisecond);
+}
+
 class LossyTest : public testing::TestWithParam<uint64_t> {};
 
 TEST_P(LossyTest, StreamsStayCorrect) {
