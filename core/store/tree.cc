@@ -10,8 +10,9 @@
 namespace aspen::store {
 namespace {
 
-constexpr size_t kWidth = 32;      // rows, or children, of a node
-constexpr size_t kCommonMax = 44;  // bytes of what its keys begin with
+constexpr size_t kWidth = 32;           // rows, or children, of a node
+constexpr size_t kCommonMax = 44;       // bytes of what its keys begin with
+constexpr size_t kRowAheadBytes = 384;  // of the row that a cursor comes to next
 
 size_t common_size(BytesView a, BytesView b) {
   const size_t most = std::min({a.size(), b.size(), kCommonMax});
@@ -66,8 +67,28 @@ struct Place {
   bool exact;
 };
 
+size_t node_bytes(size_t level) {
+  return sizeof(Node) + (level > 0 ? kWidth * sizeof(Node*) : 0);
+}
+
+// A large tree is mostly outside the processor's caches. What is asked for together arrives together, instead
+// of one line after the other as a search comes to it.
+void prefetch(const void* block, size_t size) {
+  constexpr size_t kLine = 64;
+  for (size_t at = 0; at < size; at += kLine) __builtin_prefetch(static_cast<const char*>(block) + at);
+}
+
+Node* prefetched(const Node& parent, size_t at) {
+  prefetch(parent.children()[at], node_bytes(parent.level - 1u));
+  return parent.children()[at];
+}
+
+void prefetch_rows(const Node& node) {
+  for (size_t i = 0; i < node.count; ++i) __builtin_prefetch(node.rows[i]);
+}
+
 Node* make_node(uint8_t level) {
-  void* block = ::operator new(sizeof(Node) + (level > 0 ? kWidth * sizeof(Node*) : 0));
+  void* block = ::operator new(node_bytes(level));
   return new (block) Node(level);
 }
 
@@ -79,9 +100,10 @@ void release(Node* node) {
   const bool last = node->holders.load(std::memory_order_acquire) == 1 ||
                     node->holders.fetch_sub(1, std::memory_order_acq_rel) == 1;
   if (!last) return;
+  prefetch_rows(*node);
   for (size_t i = 0; i < node->count; ++i) {
     node->rows[i]->release();
-    if (node->level > 0) release(node->children()[i]);
+    if (node->level > 0) release(prefetched(*node, i));
   }
   node->~Node();
   ::operator delete(node);
@@ -114,8 +136,8 @@ Place find_place(const Node& node, BytesView key) {
   size_t first = first_from(node.heads, node.count, head);
   size_t last = first;
   while (last < node.count && node.heads[last] == head) ++last;
-  while (first < last) {
-    const size_t middle = (first + last) / 2;
+  // The last one first: keys that begin alike for so long mostly end in a number that rises.
+  for (size_t middle = last - 1; first < last; middle = (first + last) / 2) {
     const int order = node.key(middle).compare(key);
     if (order == 0) return {middle, true};
     order < 0 ? first = middle + 1 : last = middle;
@@ -187,6 +209,7 @@ Split insert(Node& node, size_t at, const Row* row, Node* child) {
   // Rows that come in order leave full nodes behind.
   const size_t kept = at == kWidth ? kWidth : kWidth / 2;
   const size_t given = kWidth - kept;
+  if (given > 0) prefetch_rows(node);
   Node* right = make_node(node.level);
   std::copy_n(node.rows + kept, given, right->rows);
   if (node.level > 0) std::copy_n(node.children() + kept, given, right->children());
@@ -222,6 +245,7 @@ Split put(Node*& slot, RowPtr& row, size_t& size_bytes) {
     set_common(node);
   }
   const size_t at = place.exact || place.at == 0 ? place.at : place.at - 1;
+  prefetched(node, at);
   Split split = put(node.children()[at], row, size_bytes);
   if (split.node == nullptr) return {};
   return insert(node, at + 1, split.lowest.take(), split.node);
@@ -296,7 +320,7 @@ bool Tree::shared() const {
 const Row* Tree::find(BytesView key) const {
   if (root_ == nullptr) return nullptr;
   const Node* node = root_;
-  while (node->level > 0) node = node->children()[child_of(*node, key)];
+  while (node->level > 0) node = prefetched(*node, child_of(*node, key));
   const Place place = find_place(*node, key);
   return place.exact ? node->rows[place.at] : nullptr;
 }
@@ -359,7 +383,11 @@ void TreeCursor::seek_to_last() {
 
 void TreeCursor::next() {
   Step& step = path_[depth_ - 1];
-  if (++step.at == step.node->count) leave_leaf(true);
+  if (++step.at == step.node->count) return leave_leaf(true);
+  if (step.at + 1 < step.node->count) {
+    const Row* ahead = step.node->rows[step.at + 1];
+    prefetch(ahead, std::min(ahead->size_bytes(), kRowAheadBytes));
+  }
 }
 
 void TreeCursor::prev() {
@@ -382,7 +410,7 @@ void TreeCursor::descend(const Node* node, bool to_last) {
   for (;; node = node->children()[path_[depth_ - 1].at]) {
     ASPEN_ASSERT(depth_ < kHeightMax);
     path_[depth_++] = {node, to_last ? node->count - 1u : 0};
-    if (node->level == 0) return;
+    if (node->level == 0) return prefetch_rows(*node);
   }
 }
 
@@ -391,7 +419,7 @@ void TreeCursor::leave_leaf(bool forward) {
     Step& step = path_[depth_ - 1];
     if (forward ? step.at + 1 == step.node->count : step.at == 0) continue;
     step.at += forward ? 1 : -1;
-    return descend(step.node->children()[step.at], !forward);
+    return descend(prefetched(*step.node, step.at), !forward);
   }
 }
 
