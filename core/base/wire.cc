@@ -30,8 +30,8 @@ bool is_text(BytesView bytes) {
 }  // namespace
 
 void Writer::u64(uint64_t value) {
-  char buffer[kVarintMax];
-  out_.append(buffer, put_varint(value, buffer));
+  for (; value >= 0x80; value >>= 7) u8(static_cast<uint8_t>(value | 0x80));
+  u8(static_cast<uint8_t>(value));
 }
 
 void Writer::i64(int64_t value) {
@@ -60,13 +60,12 @@ void Writer::text(BytesView value, size_t max) {
 
 void Writer::begin(uint64_t kind) {
   u64(kind);
-  open_.push_back(out_.size());
+  open_.push(out_.size());
 }
 
 void Writer::end() {
   ASPEN_ASSERT(!open_.empty());
-  size_t start = open_.back();
-  open_.pop_back();
+  size_t start = open_.pop();
   char length[kVarintMax];
   out_.insert(start, length, put_varint(out_.size() - start, length));
 }
@@ -93,8 +92,11 @@ uint64_t Reader::long_u64() {
   size_t start = pos_;
   uint64_t value = 0;
   for (int shift = 0; ok(); shift += 7) {
-    uint8_t byte = u8();
-    if (!ok()) return 0;
+    if (pos_ == end_) {
+      refuse_at(pos_, "truncated");
+      return 0;
+    }
+    const auto byte = static_cast<uint8_t>(input_[pos_++]);
     if (shift == 63 && byte > 1) {
       refuse_at(start, "varint over 64 bits");
       return 0;
@@ -181,11 +183,7 @@ uint64_t Reader::begin() {
   size_t start = pos_;
   uint64_t length = u64();
   if (ok() && length > end_ - pos_) refuse_at(start, "truncated");
-  if (depth_++ == 0) {
-    outermost_end_ = end_;
-  } else {
-    outer_ends_.push_back(end_);
-  }
+  outer_ends_.push(end_);
   if (!ok()) return 0;
   end_ = pos_ + length;
   return kind;
@@ -197,20 +195,15 @@ void Reader::end() {
 }
 
 void Reader::end_skip() {
-  ASPEN_ASSERT(depth_ > 0);
+  ASPEN_ASSERT(!outer_ends_.empty());
   pos_ = end_;
-  if (--depth_ == 0) {
-    end_ = outermost_end_;
-  } else {
-    end_ = outer_ends_.back();
-    outer_ends_.pop_back();
-  }
+  end_ = outer_ends_.pop();
   if (!ok()) pos_ = end_;
 }
 
 Result<> Reader::finish(const char* what) {
   // A decoder that returned early inside a message has not seen the rest of it.
-  if (depth_ > 0) refuse_at(pos_, "a message was not read to its end");
+  if (!outer_ends_.empty()) refuse_at(pos_, "a message was not read to its end");
   if (ok() && pos_ != end_) refuse_at(pos_, fmt::format("{} bytes left over", end_ - pos_));
   if (error_) return fail(Code::PROTOCOL, "{}: {}", what, *error_);
   return {};

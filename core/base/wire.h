@@ -17,6 +17,7 @@
 // where it was, so decoders need no check per field. It never reads outside its input.
 #pragma once
 
+#include <array>
 #include <optional>
 #include <vector>
 
@@ -24,6 +25,28 @@
 #include "core/base/error.h"
 
 namespace aspen::wire {
+
+// An offset for each message that is open, the innermost last. Few are, and those allocate nothing.
+class Offsets {
+ public:
+  bool empty() const { return size_ == 0; }
+  void push(size_t offset) {
+    size_ < first_.size() ? void(first_[size_] = offset) : more_.push_back(offset);
+    ++size_;
+  }
+  // Requires: !empty().
+  size_t pop() {
+    if (--size_ < first_.size()) return first_[size_];
+    const size_t offset = more_.back();
+    more_.pop_back();
+    return offset;
+  }
+
+ private:
+  size_t size_ = 0;
+  std::array<size_t, 4> first_{};
+  std::vector<size_t> more_;
+};
 
 class Writer {
  public:
@@ -47,7 +70,7 @@ class Writer {
 
  private:
   Bytes out_;
-  std::vector<size_t> open_;  // where each open message's fields start
+  Offsets open_;  // where each open message's fields start
 };
 
 class Reader {
@@ -93,10 +116,7 @@ class Reader {
   BytesView input_;
   size_t pos_ = 0;
   size_t end_;
-  // Of the messages that were entered: what ends outside the first, and outside those in it.
-  size_t depth_ = 0;
-  size_t outermost_end_ = 0;
-  std::vector<size_t> outer_ends_;
+  Offsets outer_ends_;  // where what is around each entered message ends
   std::optional<std::string> error_;
 };
 
