@@ -7,7 +7,23 @@
 #include <cerrno>
 #include <utility>
 
+#include "core/rt/spinner.h"
+
 namespace aspen::capi {
+
+bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns) {
+  thread_local rt::Spinner spinner;
+  if (timeout_ns >= 0 && timeout_ns < rt::Spinner::kSpin) return flag;
+  return spinner.spin([&flag] { return flag.load(); });
+}
+
+std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex) {
+  constexpr int kTries = 100;
+  for (int i = 0; i < kTries; ++i) {
+    if (mutex.try_lock()) return {mutex, std::adopt_lock};
+  }
+  return std::unique_lock(mutex);
+}
 
 std::shared_ptr<CompletionQueue> CompletionQueue::create() {
   int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -34,16 +50,19 @@ void CompletionQueue::make_readable() {
 CompletionQueue::Pushed CompletionQueue::push(const aspen_event_t& event) {
   std::lock_guard lock(mutex_);
   events_.push_back(event);
+  has_events_.store(true, std::memory_order_release);
   if (fd_given_ && events_.size() == 1) make_readable();
   return {taken_ + events_.size() - 1, waiting_ > 0};
 }
 
 size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
-  std::lock_guard lock(mutex_);
+  if (!has_events_) return 0;
+  const auto lock = lock_eagerly(mutex_);
   size_t taken = std::min(max, events_.size());
   std::copy_n(events_.begin(), taken, events);
   events_.erase(events_.begin(), events_.begin() + static_cast<ptrdiff_t>(taken));
   taken_ += taken;
+  has_events_.store(!events_.empty(), std::memory_order_release);
   if (fd_given_ && taken > 0 && events_.empty()) {
     uint64_t count;
     while (::read(fd_, &count, sizeof count) < 0 && errno == EINTR) {
@@ -53,6 +72,7 @@ size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
 }
 
 bool CompletionQueue::wait(int64_t timeout_ns) {
+  if (set_in_a_moment(has_events_, timeout_ns)) return true;
   std::unique_lock lock(mutex_);
   return wait_until_done(ready_, lock, timeout_ns, waiting_, [this] { return !events_.empty(); });
 }

@@ -9,6 +9,7 @@
 // Thread safety: all functions, any thread.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
@@ -35,6 +36,12 @@ bool wait_until_done(std::condition_variable& changed, std::unique_lock<std::mut
   return done();
 }
 
+// Whether `flag` is set, or comes to be sooner than this thread could sleep and be woken.
+bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns);
+
+// For who has seen such a flag: the other thread is about to let go of the mutex, too soon to sleep for it.
+std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex);
+
 class CompletionQueue {
  public:
   static std::shared_ptr<CompletionQueue> create();  // null when the process is out of descriptors
@@ -59,6 +66,8 @@ class CompletionQueue {
   std::mutex mutex_;
   std::condition_variable ready_;
   std::deque<aspen_event_t> events_;
+  std::atomic<bool> has_events_ =
+      false;            // for who looks again and again, and would be in the way with the lock
   uint64_t taken_ = 0;  // the number of the first event that waits, or of the next one
   size_t waiting_ = 0;  // threads in wait()
   const int fd_;

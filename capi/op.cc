@@ -51,11 +51,13 @@ void OpState::complete(OpResult result) {
   event_ = event.number;
   const bool wake_waiting = waiting_ > 0;
   lock.unlock();
+  settled_.store(true, std::memory_order_release);
   if (event.wake) queue_->wake();
   if (wake_waiting) completed_.notify_all();
 }
 
 bool OpState::wait(int64_t timeout_ns) {
+  if (set_in_a_moment(settled_, timeout_ns)) return true;
   std::unique_lock lock(mutex_);
   return wait(lock, timeout_ns);
 }
@@ -65,7 +67,8 @@ bool OpState::wait(std::unique_lock<std::mutex>& lock, int64_t timeout_ns) {
 }
 
 bool OpState::done() const {
-  std::lock_guard lock(mutex_);
+  if (settled_) return true;
+  const auto lock = lock_eagerly(mutex_);
   return done_;
 }
 

@@ -132,8 +132,9 @@ class OpState : public std::enable_shared_from_this<OpState> {
   uint64_t tag_;
   aspen_op_t* handle_ = nullptr;
   bool done_ = false;
-  uint64_t event_ = 0;  // its number in the queue
-  size_t waiting_ = 0;  // threads in wait()
+  std::atomic<bool> settled_ = false;  // done, and its event is in the queue: known without the lock
+  uint64_t event_ = 0;                 // its number in the queue
+  size_t waiting_ = 0;                 // threads in wait()
   bool cancel_requested_ = false;
   std::function<void()> cancel_;
   OpResult result_;

@@ -37,7 +37,7 @@ size_t BlockingPool::ended_threads() const {
 }
 
 Result<> BlockingPool::submit(Work work, Work done) {
-  std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (queue_.size() >= limits::kBlockingQueueMax && !ASPEN_MUTANT("rt-blocking-queue-unbounded")) {
     return fail(Code::OVERLOADED, "{} blocking operations are queued; at most {}", queue_.size(),
                 limits::kBlockingQueueMax);
@@ -47,6 +47,7 @@ Result<> BlockingPool::submit(Work work, Work done) {
   bool all_busy = queue_.size() >= idle_ || ASPEN_MUTANT("rt-blocking-threads-eager");
   if (all_busy && threads_.size() < threads_max_) ASPEN_CHECK(start_thread());
   queue_.push_back({std::move(work), std::move(done)});
+  lock.unlock();  // or the thread wakes only to wait for it
   wake_.notify_one();
   return {};
 }

@@ -95,7 +95,9 @@ Loop::Posted* Loop::take_posted() {
 
 void Loop::run_posted() {
   Posted* oldest = take_posted();
-  if (oldest != nullptr) executor_.read_clock();
+  if (oldest == nullptr) return;
+  door_used_ = true;
+  executor_.read_clock();
   while (oldest != nullptr) {
     std::unique_ptr<Posted> posted(oldest);
     oldest = oldest->next;
@@ -140,6 +142,9 @@ void Loop::run() {
     // The clock costs as much as a short turn, so short turns share a time, as the steps of a long one do.
     bool old = executor_.steps() >= kStepsOfOneTime && !ASPEN_MUTANT("rt-loop-time-stands");
     if (old) executor_.read_clock();
+    if (!more && std::exchange(door_used_, false)) {
+      more = spinner_.spin([this] { return posted_.load(std::memory_order_relaxed) != nullptr; });
+    }
     if (!more || executor_.now() - polled >= kPollInterval) {
       poll(more ? 0 : executor_.next_timer());
       executor_.read_clock();

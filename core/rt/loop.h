@@ -5,7 +5,8 @@
 //   loop.run();                    // until stop()
 //
 // The door is a lock-free stack that the loop empties once per turn (in submission order); the eventfd
-// behind it is written only when the loop may be asleep, so a busy loop costs a poster no system call.
+// behind it is written only when the loop may be asleep, so a busy loop costs a poster no system call. Who
+// was answered often asks again at once: after posted work the loop may spin before it sleeps (spinner.h).
 //
 // A round of the loop: what came in through descriptors and the door, then a turn of the executor. While the
 // executor has work, the system is asked for ready descriptors only every kPollInterval: that call costs more
@@ -23,6 +24,7 @@
 
 #include "core/base/error.h"
 #include "core/rt/executor.h"
+#include "core/rt/spinner.h"
 
 namespace aspen::rt {
 
@@ -87,6 +89,8 @@ class Loop {
   std::atomic<Posted*> posted_{nullptr};
   std::atomic<bool> asleep_{false};
   bool stop_ = false;
+  bool door_used_ = false;  // since the loop was last out of work
+  Spinner spinner_;
   // What epoll reported and was not called back yet, so that a callback may destroy other watches.
   struct Due {
     FdWatch* watch;
