@@ -9,6 +9,7 @@
 namespace aspen::node {
 namespace {
 
+constexpr DurationNs kLinger = 3 * kMillisecond;  // several commits on a local network (raft::Options)
 constexpr DurationNs kHandOverTimeout = 2 * kSecond;
 constexpr DurationNs kAnswerTimeout = 500 * kMillisecond;  // of members, before others rely on them
 constexpr DurationNs kPollPeriod = kMillisecond;
@@ -70,6 +71,7 @@ Group::Group(const Ground& ground, raft::StateMachine& machine, GroupOptions opt
   driver.core.self = log_.peer();
   if (options_.heartbeat > 0) driver.core.heartbeat = options_.heartbeat;
   if (options_.election > 0) driver.core.election = options_.election;
+  driver.core.linger = std::min(kLinger, driver.core.heartbeat / 4);
   driver.core.lease_reads = options_.lease_reads;
   if (options_.clock_drift_ppm_max > 0) driver.core.clock_drift_ppm_max = options_.clock_drift_ppm_max;
   driver.core.random = [this] { return executor_.env().random_u64(); };

@@ -105,7 +105,7 @@ void Core::tick(TimeNs now) {
 
 TimeNs Core::next_tick() const {
   if (role_ == Role::leader) {
-    return transfer_ ? std::min(heartbeat_due_, transfer_->deadline) : heartbeat_due_;
+    return std::min({heartbeat_due_, linger_due_, transfer_ ? transfer_->deadline : kNever});
   }
   return may_campaign() || leader_ != kNobody ? election_deadline() : kNever;
 }
@@ -233,6 +233,7 @@ bool Core::has_effects() const {
 }
 
 Effects Core::take_effects() {
+  linger_due_ = kNever;
   if (role_ == Role::leader) {
     start_read_round();
     replicate_all();

@@ -62,6 +62,8 @@ struct Options {
   // than `clock_drift_ppm_max`; members without it make no promises, and a lease does not count on them.
   bool lease_reads = false;
   uint32_t clock_drift_ppm_max = 1000;
+  // What no commit and no read waits for may leave so much later, together with more (core_linger.cc).
+  DurationNs linger = 0;
   std::function<uint64_t()> random;
 };
 
@@ -229,7 +231,8 @@ class Core {
   // Writes all that decides what this core does from `now` on, so that exhaustive exploration (core/lab) can
   // tell states apart: cores with the same text do the same. Peers appear as `name` calls them, which lets
   // states that differ only in who is who be one; times only as far as they are compared. Left out are the
-  // random election timeouts: the explorer lets an election start at any time. Requires: effects were taken.
+  // random election timeouts: the explorer lets an election start at any time. Requires: effects were taken;
+  // no Options::linger, which only delays messages, as the explorer does.
   void encode_state(wire::Writer& writer, TimeNs now, const std::function<PeerId(PeerId)>& name) const;
 
  private:
@@ -330,6 +333,11 @@ class Core {
   FollowerProgress::Window window() const;
   bool append_new(const std::vector<EntryPtr>& entries);
 
+  // core_linger.cc
+  bool append_lingers(const FollowerProgress& follower);
+  bool lingers(const FollowerProgress::Pace& pace);
+  void rank(FollowerProgress& follower, const Message& reply);
+
   // core_catch_up.cc
   void begin_catch_up(Index agreed, Index leader_commit);
   void on_fetch(const Message& message);
@@ -393,7 +401,10 @@ class Core {
   // The leader's.
   std::map<PeerId, FollowerProgress> followers_;
   TimeNs heartbeat_due_ = kNever;
-  Index term_start_ = 0;  // its noop: until this is committed, it does not know what is
+  TimeNs linger_due_ = kNever;  // the first of what lingers has to leave
+  TimeNs streak_until_ = 0;     // Options::linger after the last proposal
+  uint64_t streak_ = 0;         // proposals in a row that came before that
+  Index term_start_ = 0;        // its noop: until this is committed, it does not know what is
   std::optional<Transfer> transfer_;
   size_t uncommitted_bytes_ = 0;
   std::deque<Read> reads_;  // rounds never decrease

@@ -43,12 +43,14 @@ void Core::admit_reads() {
 }
 
 void Core::start_read_round() {
-  if (reads_.empty() || reads_.front().round != round_ + 1) return;  // none, too early, or one under way
-  ++round_;
-  confirm_reads();
+  if (!reads_.empty() && reads_.front().round == round_ + 1) {  // else too early, or one is under way
+    ++round_;
+    confirm_reads();
+  }
   if (reads_.empty()) return;
   for (auto& [peer, follower] : followers_) {
-    if (config().is_voter(peer)) send_heartbeat(peer, follower);
+    if (follower.round_sent >= reads_.front().round || !config().is_voter(peer)) continue;
+    if (!follower.rounds.spare || !lingers(follower.rounds)) send_heartbeat(peer, follower);
   }
 }
 
@@ -126,6 +128,7 @@ void Core::on_read_index(const Message& message) {
     return send(
         {.kind = MessageKind::read_index_reply, .to = message.from, .reject = true, .round = message.round});
   }
+  if (auto it = followers_.find(message.from); it != followers_.end()) it->second.awaited = commit_;
   add_read({.id = message.round, .index = commit_, .round = 0, .from = message.from});
 }
 

@@ -3,7 +3,8 @@
 // A leader sends nothing while it takes inputs; when its effects are taken, each follower gets what it is
 // due: entries as far as its window allows, or an empty append when there are none and it does not know the
 // newest commit index. So everything proposed in one turn leaves in one append, and commit indexes ride
-// along when entries flow and travel at once when they do not.
+// along when entries flow and travel at once when they do not. Under load some of it lingers
+// (core_linger.cc).
 #include <algorithm>
 
 #include "core/base/assert.h"
@@ -34,6 +35,8 @@ Result<Index> Core::propose(std::vector<Bytes> commands, WallNs wall, TimeNs now
   Index first = log_.last_index() + 1;
   for (Bytes& command : commands) append_local(EntryKind::command, std::move(command), wall);
   remember_proposals(first);
+  streak_ = now_ < streak_until_ ? streak_ + 1 : 0;
+  streak_until_ = now_ + options_.linger;
   return first;
 }
 
@@ -150,6 +153,7 @@ void Core::on_append_reply(const Message& message) {
     follower.rejected(message.index, log_.last_not_after(message.hint, message.log_term));
     return;
   }
+  rank(follower, message);
   follower.accepted(message.index, log_.first_index());
   if (message.wait && follower.state() == FollowerProgress::State::replicate) follower.probe(true);
   advance_transfer();
@@ -165,6 +169,7 @@ void Core::on_heartbeat_reply(const Message& message) {
     replicate_due_ = true;
   }
   follower.contact = now_;
+  rank(follower, message);
   follower.round = std::max(follower.round, message.round);
   follower.reluctant = message.reluctant;
   extend_lease(follower, message);
@@ -173,6 +178,7 @@ void Core::on_heartbeat_reply(const Message& message) {
 
 void Core::tick_leader() {
   if (transfer_ && now_ >= transfer_->deadline) transfer_.reset();
+  if (now_ >= linger_due_) replicate_due_ = true;
   if (now_ < heartbeat_due_) return;
   heartbeat_due_ = next_multiple(now_, options_.heartbeat);
   // A leader that no majority answers would serve nobody and hold its clients (thesis 6.2).
@@ -220,6 +226,7 @@ FollowerProgress::Window Core::window() const {
 }
 
 void Core::replicate(PeerId peer, FollowerProgress& follower) {
+  if (append_lingers(follower)) return;
   bool probing = follower.state() == FollowerProgress::State::probe;
   FollowerProgress::Window most = window();
   while (follower.may_send(most)) {
@@ -260,6 +267,7 @@ bool Core::send_append(PeerId peer, FollowerProgress& follower) {
   follower.sent(previous + message.entries.size(), bytes);
   follower.commit_sent = commit_;
   follower.ping = false;
+  follower.appends.quiet_until = now_ + options_.linger;
   send(std::move(message));
   return true;
 }
@@ -273,6 +281,8 @@ void Core::not_sent(const Message& append) {
 
 void Core::send_heartbeat(PeerId peer, FollowerProgress& follower) {
   remember_round();
+  follower.round_sent = round_;
+  follower.rounds.quiet_until = now_ + options_.linger;
   Index commit = std::min(commit_, follower.match());
   if (ASPEN_MUTANT("raft-heartbeat-commits-unmatched")) commit = commit_;
   follower.commit_sent = std::max(follower.commit_sent, commit);

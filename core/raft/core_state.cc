@@ -24,7 +24,7 @@ void encode_by_peer(wire::Writer& writer, const Map& map, const Name& name, F en
 }  // namespace
 
 void Core::encode_state(wire::Writer& writer, TimeNs now, const Name& name) const {
-  ASPEN_ASSERT(out_.empty() && promises_.empty() && !replicate_due_);
+  ASPEN_ASSERT(out_.empty() && promises_.empty() && !replicate_due_ && options_.linger == 0);
   auto ahead = [&](TimeNs at) { return std::max<TimeNs>(at - now, 0); };
   writer.u64(hard_.term);
   writer.u64(name(hard_.vote));

@@ -408,8 +408,10 @@ void Driver::take_effects() {
     }
     was_leader_ = core_.role() == Role::leader;
     // What takes long waits until the others have heard that it is committed: they carry it out at the same
-    // time, instead of taking this member for dead.
-    committed_bytes_ > kApplyAtOnceBytes ? executor_.schedule(apply_later_) : apply();
+    // time, instead of taking this member for dead. A follower's writes and answers go first too: the leader
+    // waits for those.
+    const bool later = committed_bytes_ > kApplyAtOnceBytes || (!was_leader_ && !committed_.empty());
+    later ? executor_.schedule(apply_later_) : apply();
     if (failure_) return;
     for (auto& read : effects.reads_ready) {
       if (auto round = rounds_.extract(read.id)) confirmed_.emplace(read.index, std::move(round.mapped()));

@@ -17,6 +17,7 @@
 //   catch-up N            they fetch entries from several nodes when they lack so many
 //   add-logs T,T,... ...  voters with entries of these terms behind the configuration at index 1
 //   lease-reads           the nodes added from here on make promises and read by lease
+//   linger MS             how long they may hold back what nobody waits for
 //   elect N               lets node N become the leader, and shows nothing else
 //   campaign N            moves time to node N's timeout and ticks it
 //   tick N MS | tick all MS      moves time, then ticks
@@ -129,6 +130,7 @@ class Group {
                     .appends_in_flight_bytes_max = window_bytes_,
                     .catch_up_entries = catch_up_,
                     .lease_reads = lease_reads_,
+                    .linger = linger_,
                     .random = [id] { return (id - 1) * 20 * kMillisecond; }};
     auto state = disk.entries;
     state.resize(std::min(applied, state.size()));
@@ -189,6 +191,8 @@ class Group {
       add_logs({w.begin() + 1, w.end()});
     } else if (w[0] == "lease-reads") {
       lease_reads_ = true;
+    } else if (w[0] == "linger") {
+      linger_ = static_cast<DurationNs>(number(w[1])) * kMillisecond;
     } else if (w[0] == "wipe") {
       nodes_.erase(number(w[1]));
       add(number(w[3]), {});
@@ -466,6 +470,7 @@ class Group {
   size_t window_bytes_ = 0;
   Index catch_up_ = 0;
   bool lease_reads_ = false;
+  DurationNs linger_ = 0;
   bool quiet_ = false;
   std::string out_;
 };

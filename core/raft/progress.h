@@ -69,6 +69,16 @@ class FollowerProgress {
   bool refused = false;       // the transport has no room: nothing before its next answer or heartbeat
   bool reluctant = false;     // had better not lead, as it said last
 
+  // Of one kind of message (core_linger.cc).
+  struct Pace {
+    TimeNs quiet_until = 0;  // Options::linger after the last one
+    bool spare = false;      // its last answer came when a majority had answered without it
+  };
+  Pace appends;
+  Pace rounds;
+  uint64_t round_sent = 0;  // newest read round it was asked about
+  Index awaited = 0;        // reads of its own wait for this commit index
+
  private:
   State state_ = State::probe;
   Index match_ = 0;

@@ -44,6 +44,7 @@ class Simulation {
                       .proposals_bytes_max = 2000,
                       .lease_reads = lease_,
                       .clock_drift_ppm_max = kDriftPercent * 10'000,
+                      .linger = seed % 4 < 2 ? 0 : 200 * kMillisecond,
                       .random = [this] { return random_(); }};
       Durable disk;
       if (id <= voters_max) {
