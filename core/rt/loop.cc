@@ -23,6 +23,15 @@ int check_fd(int fd, const char* what) {
   return fd;
 }
 
+// Linux before 5.11, and sandboxes of that time, wait for whole milliseconds only.
+int wait_for_events(int epoll_fd, epoll_event* events, DurationNs duration) {
+  const timespec timeout{duration / kSecond, duration % kSecond};
+  const int n = epoll_pwait2(epoll_fd, events, kEventsMax, &timeout, nullptr);
+  if (n >= 0 || (errno != ENOSYS && errno != EPERM)) return n;
+  return epoll_wait(epoll_fd, events, kEventsMax,
+                    static_cast<int>((duration + kMillisecond - 1) / kMillisecond));
+}
+
 }  // namespace
 
 FdWatch::FdWatch(Loop& loop, int fd, uint32_t events, Callback ready)
@@ -107,18 +116,17 @@ void Loop::run_posted() {
 
 // Waits for descriptors or the door until `until`; 0 only looks.
 void Loop::poll(TimeNs until) {
-  timespec timeout{};
+  DurationNs duration = 0;
   if (until != 0) {
     asleep_.store(true);
     TimeNs now = executor_.env().now();
     if (posted_.load() == nullptr && until > now) {
       // Sleeping longer than an hour at once gains nothing; kNever needs no case of its own.
-      DurationNs duration = std::min<DurationNs>(until - now, 3600 * kSecond);
-      timeout = {duration / kSecond, duration % kSecond};
+      duration = std::min<DurationNs>(until - now, 3600 * kSecond);
     }
   }
   epoll_event events[kEventsMax];
-  int n = epoll_pwait2(epoll_fd_, events, kEventsMax, &timeout, nullptr);
+  int n = wait_for_events(epoll_fd_, events, duration);
   asleep_.store(false, std::memory_order_relaxed);
   if (n < 0 && errno == EINTR) n = 0;
   check_fd(n, "epoll_pwait2");

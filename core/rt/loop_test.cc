@@ -1,7 +1,11 @@
 #include "core/rt/loop.h"
 
 #include <gtest/gtest.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <condition_variable>
@@ -39,6 +43,23 @@ struct Watchdog {
   }
   Timer timer;
 };
+
+TEST(Loop, RunsOnAKernelWithoutEpollPwait2) {
+  // The filter is this thread's alone.
+  std::jthread old_kernel([] {
+    sock_filter steps[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+                           BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_epoll_pwait2, 0, 1),
+                           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+                           BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    const sock_fprog filter{std::size(steps), steps};
+    ASSERT_EQ(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+    ASSERT_EQ(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter), 0);
+    Loop loop;
+    Timer timer(loop.executor(), [&] { loop.stop(); });
+    timer.arm(system_env().now() + 5 * kMillisecond);
+    EXPECT_NO_THROW(loop.run());
+  });
+}
 
 TEST(Loop, PostsFromOneThreadKeepTheirOrder) {
   constexpr int kThreads = 4;
