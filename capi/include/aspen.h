@@ -609,7 +609,8 @@ ASPEN_API uint8_t aspen_op_quota_counting(const aspen_op_t* op, size_t index);
  * The leader counts the time, on its monotonic clock. A lease does not run out before its time has passed
  * since it was granted, since the latest keep-alive that succeeded was called, and since the leader came to
  * lead: a new one begins with full leases. What holds the leader up (a pause, a disk that stalls, no
- * majority) makes leases last longer, never shorter. Else its keys go within about 0.1 s.
+ * majority) makes leases last longer, never shorter. So do writes that each take more than a fifth of the
+ * shortest lease there is. Else its keys go within about 0.1 s and the time of two writes.
  *
  * There are at most ASPEN_LIMIT_LEASES, of ASPEN_LIMIT_LEASE_KEYS keys and
  * ASPEN_LIMIT_LEASE_VALUE_BYTES of values each. A ticket that covers only some

@@ -18,6 +18,7 @@ void LeaseClock::added(LeaseId id, DurationNs ttl, TimeNs now) {
   auto [found, added] = leases_.try_emplace(id);
   if (!added) return;
   found->second.ttl = ttl;
+  ++ttls_[ttl];
   if (leading_) schedule(id, found->second, arrival(now) + ttl);
 }
 
@@ -25,11 +26,13 @@ void LeaseClock::removed(LeaseId id) {
   auto found = leases_.find(id);
   if (found == leases_.end()) return;
   by_end_.erase({found->second.ends, id});
+  if (--ttls_[found->second.ttl] == 0) ttls_.erase(found->second.ttl);
   leases_.erase(found);
 }
 
 void LeaseClock::replace(const std::vector<Lease>& leases, TimeNs now) {
   leases_.clear();
+  ttls_.clear();
   by_end_.clear();
   for (const Lease& lease : leases) added(lease.id, lease.ttl, now);
 }
@@ -57,9 +60,9 @@ void LeaseClock::tick(TimeNs now, bool committing) {
   ticked_ = now;
 }
 
-std::vector<LeaseId> LeaseClock::take_due(size_t max) {
+std::vector<LeaseId> LeaseClock::take_due(size_t max, DurationNs spared) {
   std::vector<LeaseId> due;
-  while (due.size() < max && !by_end_.empty() && by_end_.begin()->first <= elapsed_) {
+  while (due.size() < max && !by_end_.empty() && by_end_.begin()->first <= std::min(elapsed_, spared)) {
     LeaseId id = by_end_.begin()->second;
     by_end_.erase(by_end_.begin());
     leases_.at(id).expiring = true;

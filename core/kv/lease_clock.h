@@ -43,6 +43,8 @@ class LeaseClock {
   // The state was replaced: these are all the leases now.
   void replace(const std::vector<Lease>& leases, TimeNs now);
   size_t size() const { return leases_.size(); }
+  // kNever when there is no lease.
+  DurationNs shortest_ttl() const { return ttls_.empty() ? kNever : ttls_.begin()->first; }
 
   void lead(TimeNs now);
   void follow();
@@ -50,8 +52,9 @@ class LeaseClock {
 
   // `committing`: what this leader proposes commits, or it has nothing to commit.
   void tick(TimeNs now, bool committing);
-  // Leases that have run out, the earliest first, at most `max`. Each is then being expired.
-  std::vector<LeaseId> take_due(size_t max);
+  // Leases that have run out, the earliest first, at most `max`. Each is then being expired. Not those
+  // that still lasted at `spared`, an arrival().
+  std::vector<LeaseId> take_due(size_t max, DurationNs spared = kNever);
   // The command that was to expire it was not applied, and never will be: it is due again.
   void not_expired(LeaseId id);
 
@@ -85,6 +88,7 @@ class LeaseClock {
   TimeNs ticked_ = 0;
   DurationNs elapsed_ = 0;  // lease time; never goes back, so that an old arrival stays one
   std::map<LeaseId, State> leases_;
+  std::map<DurationNs, size_t> ttls_;  // how many leases have each
   std::set<std::pair<DurationNs, LeaseId>> by_end_;
 };
 

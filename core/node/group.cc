@@ -66,7 +66,8 @@ Group::Group(const Ground& ground, raft::StateMachine& machine, GroupOptions opt
       machine_(machine),
       log_(log.store),
       transport_(ground.links, options_.id, ground.region, ground.background),
-      steward_({.dead_voter_after = options_.dead_voter_after}) {
+      steward_({.dead_voter_after = options_.dead_voter_after,
+                .round = std::max(options_.election, raft::StewardOptions().round)}) {
   raft::DriverOptions driver;
   driver.core.self = log_.peer();
   if (options_.heartbeat > 0) driver.core.heartbeat = options_.heartbeat;
@@ -366,11 +367,13 @@ rt::Task<Result<>> Group::ask_again(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Group::wait_for_membership(rt::Cx& cx) {
+  std::optional<raft::Index> wanted;  // not the newest commit index: under load that is always ahead
   for (;;) {
     if (const auto& failure = driver_->failure()) co_return std::unexpected(*failure);
     const raft::Core& core = driver_->core();
-    if (is_voter() && core.leader() != raft::kNobody && machine_.applied() >= core.commit()) {
-      co_return Result<>();
+    if (is_voter() && core.leader() != raft::kNobody) {
+      if (!wanted) wanted = core.commit();
+      if (machine_.applied() >= *wanted) co_return Result<>();
     }
     if (auto slept = co_await cx.sleep(kPollPeriod); !slept) {
       co_return fail(slept.error().code, "{}, joined but not caught up: entry {} of {} is applied",

@@ -27,18 +27,23 @@ void LeaseKeeper::follow_role(TimeNs now) {
   clock_.lead(now);
   term_ = *reign;
   ++reign_;
-  committed_ = host_.commit();
+  round_last_ = 0;
+}
+
+bool LeaseKeeper::round_counts(TimeNs now) {
+  constexpr int kRoundsOfALease = 5;
+  if (host_.applied() >= round_last_) {
+    round_last_ = host_.last_index();
+    round_began_ = now;
+  }
+  if (ASPEN_MUTANT("node-lease-stands-while-slow")) return now == round_began_;
+  return now - round_began_ < clock_.shortest_ttl() / kRoundsOfALease;
 }
 
 void LeaseKeeper::tick(TimeNs now) {
   follow_role(now);
   if (!clock_.leading()) return;
-  // A keep-alive is confirmed only once what was committed before it is applied: leases must not age faster
-  // than they can be kept.
-  const bool applying = host_.applied() >= committed_ || ASPEN_MUTANT("node-lease-ages-unapplied");
-  const bool committing = host_.commit() > committed_ || host_.commit() == host_.last_index();
-  committed_ = host_.commit();
-  clock_.tick(now, applying && committing);
+  clock_.tick(now, round_counts(now) || ASPEN_MUTANT("node-lease-ages-unapplied"));
   if (!expiring_) expire();
 }
 
@@ -48,7 +53,9 @@ void LeaseKeeper::granted(kv::LeaseId id, DurationNs ttl, TimeNs now) {
 }
 
 void LeaseKeeper::expire() {
-  std::vector<kv::LeaseId> ids = clock_.take_due(limits::kLeasesExpireMax);
+  const bool waits = !unconfirmed_.empty() && !ASPEN_MUTANT("node-lease-ends-while-confirmed");
+  std::vector<kv::LeaseId> ids =
+      clock_.take_due(limits::kLeasesExpireMax, waits ? *unconfirmed_.begin() : kNever);
   if (ids.empty()) return;
   std::ranges::sort(ids);
   expiring_ = true;
@@ -72,9 +79,11 @@ void LeaseKeeper::keep_alive(std::vector<kv::LeaseId> ids, TimeNs now, Kept done
   if (!clock_.leading()) return done(std::unexpected(not_leading()));
   Waiting waiting{std::move(ids), clock_.arrival(now), std::move(done)};
   if (ASPEN_MUTANT("node-lease-kept-unconfirmed")) return confirmed(std::move(waiting));
-  host_.confirm([this, alive = std::weak_ptr<bool>(alive_), reign = reign_,
+  const auto place = unconfirmed_.insert(waiting.arrived);
+  host_.confirm([this, alive = std::weak_ptr<bool>(alive_), reign = reign_, place,
                  waiting = std::move(waiting)](Result<> ready) mutable {
     if (alive.expired()) return waiting.done(fail(Code::SHUTDOWN, "the node is closing"));
+    unconfirmed_.erase(place);
     if (!ready) return waiting.done(std::unexpected(std::move(ready).error()));
     const bool same = reign == reign_ && clock_.leading() && host_.reign() == term_;
     if (!same) return waiting.done(std::unexpected(not_leading()));

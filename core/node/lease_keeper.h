@@ -3,7 +3,14 @@
 //
 // A keep-alive counts from its arrival, and only if this member was still the leader after it (one round of
 // ReadIndex for all that wait): another leader elected since begins with full leases, so none can have ended
-// meanwhile. One for a lease whose expiry is on its way waits until that is applied, or refused.
+// meanwhile. One for a lease whose expiry is on its way waits until that is applied, or refused. While
+// one waits to be confirmed, no lease ends that it may have come in time for.
+//
+// A keep-alive is confirmed only once what was committed before it is applied, and its holder may send no
+// other before: leases must not age faster than they can be kept. So time goes in rounds, each until all that
+// was in the log at its beginning is applied, and of a round a fifth of the shortest lease counts at most. A
+// stall costs no lease more than that, however long it is; where writes are only slow, leases run out all the
+// same.
 //
 //   keeper.tick(now);                                       // every kTickPeriod
 //   keeper.granted(id, ttl, now);  keeper.removed(id);      // as the state machine applies it
@@ -14,6 +21,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "core/kv/lease_clock.h"
@@ -27,7 +35,6 @@ class LeaseHost {
   virtual ~LeaseHost() = default;
   // The term in which this member leads and can read its state; nothing when it does not.
   virtual std::optional<raft::Term> reign() const = 0;
-  virtual raft::Index commit() const = 0;
   virtual raft::Index applied() const = 0;
   virtual raft::Index last_index() const = 0;
   virtual std::vector<kv::LeaseClock::Lease> leases() const = 0;
@@ -66,6 +73,7 @@ class LeaseKeeper {
     Kept done;
   };
   void follow_role(TimeNs now);
+  bool round_counts(TimeNs now);
   void expire();
   void expired(uint64_t reign, const std::vector<kv::LeaseId>& ids, const Result<>& result);
   void confirmed(Waiting waiting);
@@ -73,9 +81,11 @@ class LeaseKeeper {
 
   LeaseHost& host_;
   kv::LeaseClock clock_;
-  raft::Term term_ = 0;           // in which this member leads
-  uint64_t reign_ = 0;            // counts the times it began to
-  raft::Index committed_ = 0;     // at the last tick
+  raft::Term term_ = 0;         // in which this member leads
+  uint64_t reign_ = 0;          // counts the times it began to
+  raft::Index round_last_ = 0;  // the round ends when this is applied
+  TimeNs round_began_ = 0;
+  std::multiset<kv::LeaseClock::Arrival> unconfirmed_;
   bool expiring_ = false;         // a proposal is on its way
   std::vector<Waiting> waiting_;  // for what becomes of it
   std::shared_ptr<bool> alive_;   // callbacks outlive a keeper that is closing

@@ -12,7 +12,6 @@ using Ids = std::vector<kv::LeaseId>;
 
 struct FakeHost final : LeaseHost {
   std::optional<raft::Term> reign() const override { return term; }
-  raft::Index commit() const override { return committed; }
   raft::Index applied() const override { return done; }
   raft::Index last_index() const override { return last; }
   std::vector<kv::LeaseClock::Lease> leases() const override { return known; }
@@ -20,7 +19,6 @@ struct FakeHost final : LeaseHost {
   void confirm(Confirmed ready) override { confirming.push_back(std::move(ready)); }
 
   std::optional<raft::Term> term = 5;
-  raft::Index committed = 10;
   raft::Index last = 10;
   raft::Index done = 10;
   std::vector<kv::LeaseClock::Lease> known;
@@ -148,13 +146,47 @@ TEST_F(LeaseKeeperTest, LeasesDoNotAgeWhileWhatIsCommittedIsNotApplied) {
   host_.known = {{1, kSecond}};
   keeper_.tick(now_);
   for (int i = 0; i < 100; ++i) {
-    host_.last = ++host_.committed;  // the log goes on
+    ++host_.last;  // the log goes on
     run(LeaseKeeper::kTickPeriod);
   }
   EXPECT_EQ(next_proposed(), Ids());
-  host_.done = host_.committed;
+  host_.done = host_.last;
   run(kSecond);
   EXPECT_EQ(next_proposed(), Ids{1});
+}
+
+TEST_F(LeaseKeeperTest, LeasesRunOutInTimeWhileWritesAreOnlySlow) {
+  host_.known = {{1, 2 * kSecond}, {2, 100 * kMillisecond}};
+  keeper_.tick(now_);
+  keeper_.removed(2);
+  host_.last += 4;  // each entry takes so many ticks
+  for (const TimeNs end = now_ + 2 * kSecond; now_ < end; ++host_.last, ++host_.done) {
+    EXPECT_EQ(next_proposed(), Ids());
+    run(LeaseKeeper::kTickPeriod);
+  }
+  EXPECT_EQ(next_proposed(), Ids{1});
+}
+
+TEST_F(LeaseKeeperTest, AStallCostsAFifthOfTheShortestLease) {
+  host_.known = {{1, kSecond}, {2, 60 * kSecond}};
+  keeper_.tick(now_);
+  ++host_.last;
+  run(30 * kSecond);
+  EXPECT_EQ(keeper_.remaining(1, now_).value_or(0), 800 * kMillisecond);
+}
+
+TEST_F(LeaseKeeperTest, AKeepAliveThatCameInTimeOutlastsAStall) {
+  host_.known = {{1, kSecond}, {2, kSecond}};
+  keeper_.tick(now_);
+  run(950 * kMillisecond);
+  ++host_.last;
+  auto kept = keep_alive({1});
+  run(30 * kSecond);
+  ++host_.done;
+  confirm();
+  EXPECT_EQ(*kept, "1000");
+  run(LeaseKeeper::kTickPeriod);
+  EXPECT_EQ(next_proposed(), Ids{2});
 }
 
 TEST_F(LeaseKeeperTest, AnotherTermBeginsWithFullLeases) {
@@ -193,7 +225,7 @@ TEST_F(LeaseKeeperTest, DoesNotAgeWhileNothingCommits) {
   run(LeaseKeeper::kTickPeriod);
   run(60 * kSecond);
   EXPECT_EQ(next_proposed(), Ids());
-  host_.committed = host_.done = 20;
+  host_.done = 20;
   run(kSecond);
   EXPECT_EQ(next_proposed(), Ids{1});
 }

@@ -27,7 +27,6 @@ class ReplicaLeases final : LeaseHost {
 
  private:
   std::optional<raft::Term> reign() const override;
-  raft::Index commit() const override { return driver_.core().commit(); }
   raft::Index applied() const override { return machine_.applied(); }
   raft::Index last_index() const override { return driver_.core().last_index(); }
   std::vector<kv::LeaseClock::Lease> leases() const override;

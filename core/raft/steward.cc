@@ -64,6 +64,7 @@ Steward::Steward(StewardOptions options) : options_(options) {
 std::optional<Steward::Change> Steward::decide(const Status& status, TimeNs now) {
   if (status.role != Role::leader) {
     well_at_.clear();
+    round_ends_ = 0;
     return std::nullopt;
   }
   look(status, now);
@@ -73,6 +74,10 @@ std::optional<Steward::Change> Steward::decide(const Status& status, TimeNs now)
 }
 
 void Steward::look(const Status& status, TimeNs now) {
+  if (now >= round_ends_ || ASPEN_MUTANT("raft-promote-only-at-rest")) {
+    round_ends_ = now + options_.round;
+    round_commit_ = status.commit;
+  }
   well_.clear();
   std::map<PeerId, TimeNs> before = std::exchange(well_at_, {});
   for (const Member& member : status.config.members) {
@@ -114,7 +119,7 @@ std::optional<Steward::Change> Steward::promote(const Status& status) const {
     if (progress == status.progress.end() || !progress->second.active) continue;
     // How far behind is a matter of speed only: until it has the rest, the others are the majority.
     bool early = ASPEN_BUGGIFY("raft-promote-early") || ASPEN_MUTANT("raft-promote-unready");
-    bool caught_up = progress->second.match + options_.caught_up_entries >= status.commit || early;
+    bool caught_up = progress->second.match + options_.caught_up_entries >= round_commit_ || early;
     if (progress->second.match == 0 || !caught_up) continue;
     bool quorum_stays = is_majority(well_.size() + 1, count_voters(status.config.members) + 1);
     if (!quorum_stays && !ASPEN_MUTANT("raft-promote-loses-quorum")) continue;

@@ -12,8 +12,8 @@
 //     majority of the OLD voters commits it, or it does not happen.
 //   - All that are not well go at once. With one left among the rest, the rest would not all be well.
 //
-// A learner is promoted when it is in contact and close to what is committed, one at a time, and only if
-// those voters that are well are then still a majority.
+// A learner is promoted when it is in contact and close to what was committed a moment ago, one at a time,
+// and only if those voters that are well are then still a majority.
 //
 // Well: the leader has heard from it within an election timeout, and it lacks at most `lag_entries` of what
 // is committed. A new leader gives everybody the whole time.
@@ -43,6 +43,9 @@ struct StewardOptions {
   // A learner this close to what is committed is promoted: the rest arrives while the change commits. Entries
   // that are still on their way to everybody are not held against it.
   Index caught_up_entries = 128;
+  // Nor are those of a round of this length: under load one that keeps pace never has the last
+  // (thesis 4.2.1).
+  DurationNs round = Options().election;
 };
 
 // The members without those of the node; nullopt: it has none. Errors: INVALID_ARGUMENT when it is the only
@@ -74,6 +77,8 @@ class Steward {
   std::optional<Change> demote(const Status& status, TimeNs now) const;
 
   StewardOptions options_;
+  TimeNs round_ends_ = 0;
+  Index round_commit_ = 0;            // when it began
   std::map<PeerId, TimeNs> well_at_;  // voters, when they last were
   std::set<PeerId> well_;             // voters, now
 };

@@ -155,6 +155,23 @@ TEST_F(StewardTest, PromotesALearnerThatHasCaughtUp) {
   EXPECT_EQ(decide(), "");
 }
 
+TEST_F(StewardTest, PromotesALearnerThatKeepsPaceUnderLoad) {
+  add(6, MemberRole::learner);
+  // At 10,000 entries a second.
+  auto promoted_when_behind_by = [this](Index entries) {
+    bool promoted = false;
+    for (int i = 0; i < 20; ++i) {
+      status_.commit += 1000;
+      for (auto& [peer, progress] : status_.progress) progress.match = status_.commit;
+      status_.progress[6].match -= entries;
+      promoted |= !decide_for(100 * kMillisecond).empty();
+    }
+    return promoted;
+  };
+  EXPECT_FALSE(promoted_when_behind_by(5000));
+  EXPECT_TRUE(promoted_when_behind_by(1500));
+}
+
 TEST_F(StewardTest, PromotesOneAtATime) {
   add(6, MemberRole::learner);
   add(7, MemberRole::learner);
