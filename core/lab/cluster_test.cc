@@ -27,6 +27,31 @@ TEST(Cluster, PacketsAndRolesAreTraced) {
   EXPECT_NE(world.trace().hash(), before);
 }
 
+// That member keeps naming a leader which the client cannot reach.
+TEST(Cluster, AStaleReadFindsTheOnlyMemberInReach) {
+  for (size_t near = 0; near < 5; ++near) {
+    int answered = 0;
+    World world({.seed = 8});
+    Cluster cluster(world, {.members = 5});
+    ASSERT_TRUE(cluster.form());
+    world.run_for(5 * kSecond);
+    Machine& client = *cluster.client_machines().front();
+    for (size_t i = 0; i < cluster.size(); ++i) {
+      if (i != near) world.network().partition({client.address()}, {cluster.member(i).address()});
+    }
+    world.run_for(kConnectionsEnd);
+    auto read = [&](rt::Cx& cx) -> rt::Task<Result<>> {
+      ASPEN_CO_CHECK(co_await client.engine()->router().get(cx, {.key = "k"}, node::kAnyAge));
+      ++answered;
+      co_return Result<>();
+    };
+    client.host()->deliver([&] { client.engine()->operations().spawn("read", read); });
+    world.run_for(2 * kSecond);
+    EXPECT_EQ(answered, 1) << "member " << near;
+    EXPECT_TRUE(cluster.settle());
+  }
+}
+
 NodeId first_key() {
   World world({.seed = 8});
   Cluster cluster(world, {.members = 1});

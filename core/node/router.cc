@@ -319,7 +319,20 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     bool stale_here = request.freshness.stale() && (request.freshness.age_max == 0 || attempt == 0);
     bool here = (stale_here || first_here) && local_ != nullptr && !local_->has_stopped();
     NodeId target = here ? self_ : pick(before);
-    before = target;
+    // What any member can answer goes to a connected one every other time: it may keep naming a leader that
+    // is out of reach from here, and the turn of the members would begin behind that one again and again.
+    const bool anybody = request.freshness.stale() || !only_the_leader_answers(request.kind);
+    std::vector<NodeId> connected;
+    if (anybody && !here && attempt % 2 == 1) {
+      std::ranges::copy_if(order_, std::back_inserter(connected), [&](const NodeId& node) {
+        return node != before && peers_.at(node).stream != nullptr;
+      });
+    }
+    if (connected.empty()) {
+      before = target;
+    } else {
+      target = connected[attempt / 2 % connected.size()];
+    }
     if (target == self_ && local_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node knows no member");
     bool reached = false;
     DurationNs patience = ASPEN_BUGGIFY("node-router-impatient") ? kImpatience : kNoPatience;
