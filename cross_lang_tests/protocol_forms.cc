@@ -130,7 +130,8 @@ Json raft_fields(const raft::Message& m) {
     case heartbeat_reply:
       return {{"round", number(m.round)},
               {"promise", number(static_cast<uint64_t>(m.promise))},
-              {"reluctant", m.reluctant}};
+              {"reluctant", m.reluctant},
+              {"room", m.room ? Json(number(*m.room)) : Json()}};
     case snapshot:
       return {{"snapshot", spell(*m.snapshot)}};
     case timeout_now:

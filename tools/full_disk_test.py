@@ -58,9 +58,15 @@ class FullDisk(Case):
         self.assert_reads(written)
 
     def test_deleting_makes_room(self):
+        self.fill_and_delete("size=300m", "size=300m", "size=300m")
+
+    def test_deleting_makes_room_where_the_leader_has_plenty(self):
+        self.fill_and_delete(LARGE, "size=300m", "size=300m")
+
+    def fill_and_delete(self, *sizes):
         """Again and again, and nobody has to compact."""
-        for disk in self.disks:
-            subprocess.run(["mount", "-o", "remount,size=300m", disk], check=True)
+        for disk, size in zip(self.disks, sizes):
+            subprocess.run(["mount", "-o", f"remount,{size}", disk], check=True)
         written = 0
         while self.put(written).returncode == 0:
             written += 1

@@ -61,7 +61,7 @@ struct Command {
   // Of a step, and a quota_set, which is the first one of its quota: how many records it looks at, at most.
   // 0: as many as the limits allow; of a quota_set, as old logs have it, all there are.
   uint64_t rows_max = 0;
-  // Of a write, a revoke and an expiry, said by the leader when its disk has little room: what was there
+  // Of a write, a revoke and an expiry, said by the leader when the disks have little room: what was there
   // before is not kept, or erasing would take as much room as it gives back. All before this revision is
   // compacted.
   bool forgets = false;

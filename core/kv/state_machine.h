@@ -44,7 +44,7 @@ class StateMachine final : public raft::StateMachine {
   Result<> check_room() const override { return store_->check_room(); }
   Result<> check_room_for_data(size_t bytes) const override { return store_->check_room_for_data(bytes); }
   // What can go should: history, too.
-  bool has_little_room() const { return store_->has_little_room(); }
+  std::optional<uint64_t> little_room(size_t coming) const override { return store_->little_room(coming); }
   raft::Index applied() const override { return applied_.load(std::memory_order_acquire); }
   // Log time: of the last entry applied.
   WallNs last_time() const { return last_time_; }

@@ -65,10 +65,11 @@ bool Replica::forgets(const kv::Command& command) const {
   if (!kv::may_forget(command)) return false;
   if (ASPEN_BUGGIFY("node-erasing-forgets")) return true;
   // Who wants to keep all can until nothing else helps.
-  return options_.history.keeps_all() ? !machine_->check_room_for_data(0) : machine_->has_little_room();
+  const std::optional<uint64_t> room = group_->driver().little_room();
+  return room && (*room == 0 || !options_.history.keeps_all());
 }
 
-// The leader lets go of what is older than the options say, and with little room on its disk of all but the
+// The leader lets go of what is older than the options say, and with little room on the disks of all but the
 // last seconds, which reads and transactions under way need.
 void Replica::keep_history(TimeNs now) {
   constexpr kv::CompactionPolicy::Options kWithLittleRoom = {.keep_time = 10 * kSecond, .revisions_min = 2};
@@ -83,7 +84,7 @@ void Replica::keep_history(TimeNs now) {
   std::optional<uint64_t> to;
   for (kv::CompactionPolicy* policy : {&history_->usual, &history_->with_little_room}) {
     policy->sample(machine_->applied(), now);
-    if (to || (policy == &history_->with_little_room && !machine_->has_little_room())) continue;
+    if (to || (policy == &history_->with_little_room && !driver().little_room())) continue;
     to = policy->due(machine_->applied(), machine_->compacted(), now);
   }
   if (!to || compacting_) return;
@@ -114,7 +115,7 @@ void Replica::take_steps() {
 // What was compacted gives its room back when that is saved. With little room it does not wait for others.
 rt::Task<Result<>> Replica::save_compaction(rt::Cx& cx) {
   const uint64_t compacted = machine_->compacted();
-  const bool due = compacted != saved_compaction_ && machine_->has_little_room();
+  const bool due = compacted != saved_compaction_ && machine_->little_room(0);
   if (!due || driver().replacing()) co_return Result<>();
   auto saved = co_await background().run(cx, [machine = machine_.get()] { return machine->flush(); });
   if (saved) saved_compaction_ = compacted;

@@ -242,7 +242,8 @@ TEST_F(RestoreTest, VerifyFindsDamageInANodesDirectory) {
   };
   fs::path sst;
   for (const auto& entry : fs::directory_iterator(copy("state") + "/state")) {
-    if (entry.path().extension() == ".sst") sst = entry.path();
+    if (entry.path().extension() != ".sst") continue;
+    if (sst.empty() || entry.file_size() > fs::file_size(sst)) sst = entry.path();
   }
   ASSERT_FALSE(sst.empty());
   damage(sst);

@@ -197,6 +197,11 @@ class Core {
   // Whether this member had better not lead, its disk being in trouble. Others then campaign first, and one
   // that is asked to take over does not.
   void set_reluctant(bool reluctant) { reluctant_ = reluctant; }
+  // For how many more bytes of commands this member's disk has room, at most kNumberMax; nothing: for plenty.
+  // The core only carries that to the leader, and decides nothing by it.
+  void set_room(std::optional<uint64_t> bytes) { room_ = bytes; }
+  // The same of the followers without which this leader has no majority.
+  std::optional<uint64_t> followers_room() const;
   // The transport had no room for this append. What left before it is still on its way; with the follower's
   // next answer, or the next heartbeat, it is tried again.
   void not_sent(const Message& append);
@@ -391,6 +396,7 @@ class Core {
   DurationNs election_timeout_ = 0;
   TimeNs patient_until_ = 0;  // resumed(): until then a leader takes nobody for silent
   bool reluctant_ = false;
+  std::optional<uint64_t> room_;
   std::map<PeerId, bool> votes_;  // of the running (pre-)election
   TimeNs promised_until_ = 0;     // we vote for nobody before, unless the leader itself wants a successor
   std::optional<CatchUp> catch_up_;

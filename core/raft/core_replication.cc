@@ -137,7 +137,8 @@ void Core::on_heartbeat(const Message& message) {
   Message reply{.kind = MessageKind::heartbeat_reply,
                 .to = message.from,
                 .round = message.round,
-                .reluctant = reluctant_};
+                .reluctant = reluctant_,
+                .room = room_};
   promise(reply);
   send(std::move(reply));
   ask_leader_again();
@@ -172,8 +173,28 @@ void Core::on_heartbeat_reply(const Message& message) {
   rank(follower, message);
   follower.round = std::max(follower.round, message.round);
   follower.reluctant = message.reluctant;
+  follower.room = message.room;
   extend_lease(follower, message);
   confirm_reads();
+}
+
+std::optional<uint64_t> Core::followers_room() const {
+  constexpr uint64_t kPlenty = UINT64_MAX;
+  // One that is behind needs its room, and maybe more, for what it lacks.
+  auto helps = [this](const FollowerProgress& follower) {
+    return follower.keeps_pace && now_ - follower.contact < options_.election;
+  };
+  uint64_t least = kPlenty;
+  for (const auto& [peer, follower] : followers_) {
+    if (follower.room && helps(follower) && config().is_voter(peer)) least = std::min(least, *follower.room);
+  }
+  if (least == kPlenty) return std::nullopt;
+  const uint64_t room = quorum_reached(config(), [&](PeerId peer) {
+    if (peer == options_.self) return kPlenty;
+    const FollowerProgress& follower = followers_.at(peer);
+    return helps(follower) ? follower.room.value_or(kPlenty) : least;
+  });
+  return room == kPlenty ? std::nullopt : std::optional(room);
 }
 
 void Core::tick_leader() {
@@ -203,6 +224,7 @@ void Core::tick_leader() {
       follower.probe_again();
     }
     follower.match_at_tick = follower.match();
+    follower.keeps_pace = follower.match() >= std::exchange(follower.commit_at_tick, commit_);
   }
   replicate_due_ = true;
 }
@@ -323,7 +345,12 @@ void Core::commit_to(Index index) {
   if (index <= commit_) return;
   ASPEN_ASSERT(index <= log_.last_index());
   if (role_ == Role::leader) {
-    for (Index i = commit_ + 1; i <= index; ++i) uncommitted_bytes_ -= log_.at(i)->size_bytes();
+    uint64_t bytes = 0;
+    for (Index i = commit_ + 1; i <= index; ++i) bytes += log_.at(i)->size_bytes();
+    uncommitted_bytes_ -= bytes;
+    for (auto& [peer, follower] : followers_) {
+      if (follower.room) *follower.room -= std::min(*follower.room, bytes);
+    }
   }
   commit_ = index;
   settle_proposals();

@@ -182,6 +182,20 @@ TEST_F(Trio, TheReluctantAreNotAskedToLead) {
   EXPECT_EQ(core(3).role(), Role::leader);
 }
 
+TEST_F(Trio, WhatIsCommittedCountsAgainstTheRoomThatFollowersTold) {
+  elect(1);
+  core(2).set_room(100);
+  core(3).set_room(5000);
+  now_ = core(1).next_tick();
+  core(1).tick(now_);
+  run();
+  EXPECT_EQ(core(1).followers_room(), 5000u);
+  ASSERT_TRUE(core(1).propose({Bytes(1000, 'x')}, 0, now_).has_value());
+  run();
+  EXPECT_LE(core(1).followers_room().value(), 4000u);
+  EXPECT_GT(core(1).followers_room().value(), 3000u);
+}
+
 TEST_F(Trio, RefusesMoreUncommittedBytesThanItsLimit) {
   elect(1);
   std::vector<Bytes> large = {Bytes(kEntryBytesMax, 'a')};

@@ -144,13 +144,15 @@ bool Driver::takes(const std::vector<EntryPtr>& entries) {
   return !commands || (check_room_for_log() && takes_without_room(bytes));
 }
 
-// What is under way when the state's disk is found full, and what may give room back: that stays in memory.
+// What is under way when the state's disk is found full, and what may give room back: that stays in memory,
+// and in the log, which must leave the state the room that it needs to give any back.
 bool Driver::takes_without_room(size_t bytes) {
   if (machine_.check_room()) {
     roomless_bytes_ = 0;
     return true;
   }
-  if (roomless_bytes_ + bytes > limits::kProposalsQueuedBytesMax) return false;
+  const size_t most = std::min(options_.log_bytes_max, limits::kProposalsQueuedBytesMax);
+  if (roomless_bytes_ + bytes > most && !ASPEN_MUTANT("raft-driver-log-takes-the-last-room")) return false;
   roomless_bytes_ += bytes;
   return true;
 }
@@ -171,10 +173,7 @@ void Driver::propose(Bytes command, Reply reply, Adds adds) {
   if (core_.role() != Role::leader) return reply(std::unexpected(not_leader(Applied::NO)));
   Result<> room = check_room_for_log();
   if (room && (adds == Adds::data || !takes_without_room(command.size()))) room = machine_.check_room();
-  if (room && adds == Adds::data) {
-    room = machine_.check_room_for_data(command.size() + proposals_bytes_ + uncommitted_bytes_ +
-                                        committed_bytes_);
-  }
+  if (room && adds == Adds::data) room = check_room_for_data(command.size());
   if (!room && !ASPEN_MUTANT("raft-driver-fills-the-disk")) return reply(std::unexpected(room.error()));
   bool full = proposals_bytes_ + command.size() > limits::kProposalsQueuedBytesMax;
   if (full || ASPEN_BUGGIFY("raft-driver-proposals-full")) {
@@ -189,6 +188,23 @@ void Driver::propose(Bytes command, Reply reply, Adds adds) {
 Result<> Driver::check_room() const {
   ASPEN_CHECK(check_room_for_log());
   return machine_.check_room();
+}
+
+Result<> Driver::check_room_for_data(size_t bytes) const {
+  const size_t wanted = bytes + proposals_bytes_ + uncommitted_bytes_;
+  ASPEN_CHECK(machine_.check_room_for_data(wanted + committed_bytes_));
+  const std::optional<uint64_t> room = core_.followers_room();
+  if (!room || *room >= wanted || ASPEN_MUTANT("raft-driver-fills-the-followers")) return {};
+  return fail(Code::OVERLOADED,
+              "the disk is nearly full on members that a majority needs, with room for {} of {} bytes: "
+              "delete what is not needed, or make room",
+              *room, wanted);
+}
+
+std::optional<uint64_t> Driver::little_room() const {
+  const std::optional<uint64_t> own = own_room(), others = core_.followers_room();
+  if (own && others) return std::min(*own, *others);
+  return own ? own : others;
 }
 
 Result<> Driver::check_room_for_log() const {
@@ -250,6 +266,7 @@ void Driver::look_after_disk() {
   const DurationNs since = executor_.now() - std::exchange(turned_at_, executor_.now());
   const bool paused = since > 2 * options_.core.heartbeat && !ASPEN_MUTANT("raft-driver-counts-pauses");
   awake_ += paused ? 2 * options_.core.heartbeat : since;
+  core_.set_room(own_room());
   std::string found = find_trouble();
   if (found.empty() != trouble_.empty()) {
     if (found.empty()) {

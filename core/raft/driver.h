@@ -17,6 +17,10 @@
 // A log or state that has hardly room on its disk (check_room of both): the leader refuses commands, a
 // follower takes no entries, as if they were lost; both go on voting.
 //
+// A majority must not come so far: it could not take the commands that give room back either. Followers take
+// what they are sent, so they tell the leader when their room is little, and it refuses data for which it, or
+// a follower that it needs, has none.
+//
 // A member whose disk is in such trouble, or holds up a write or the state machine for several elections, had
 // better not lead: it asks another to take over, again and again, and does not campaign first. trouble() says
 // what it is, and so does the log.
@@ -97,7 +101,7 @@ class Driver {
   void step(Message message);
   // The state machine's reply once the command is applied, or an error. NOT_LEADER and SHUTDOWN say in
   // `applied` whether the command may still take effect. Those that add nothing may give room back: they are
-  // taken also while the state's disk is full, as many as fit into memory.
+  // taken also while the state's disk is full, as many bytes as a log should have.
   enum class Adds : uint8_t { data, nothing };
   void propose(Bytes command, Reply reply, Adds adds = Adds::data);
   // Calls back when a read of the state machine is linearizable. NOT_LEADER when this member cannot say: it
@@ -131,6 +135,8 @@ class Driver {
   // The leader as this member knows it; nobody once it has failed and hears nothing any more.
   PeerId leader() const { return failure_ ? kNobody : core_.leader(); }
   const std::optional<Error>& failure() const { return failure_; }
+  // For how many bytes of data this member, and a majority that it leads, have room; nothing: for plenty.
+  std::optional<uint64_t> little_room() const;
   // What is wrong with this member's disk; empty: nothing.
   const std::string& trouble() const { return trouble_; }
   // While it is replaced by a snapshot, the state machine must not be read.
@@ -171,6 +177,8 @@ class Driver {
   void apply();
   void apply_some(size_t most);
   Result<> check_room() const;
+  Result<> check_room_for_data(size_t bytes) const;
+  std::optional<uint64_t> own_room() const { return machine_.little_room(committed_bytes_); }
   Result<> check_room_for_log() const;
   Result<> check_log() const;
   std::string find_trouble() const;

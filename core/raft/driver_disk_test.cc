@@ -50,6 +50,49 @@ TEST_F(DriverTest, WhatIsUnderWayCountsAgainstTheRoomForData) {
   EXPECT_LE(answers.errors.size(), 4u);
 }
 
+TEST_F(DriverTest, DataNeedsRoomOnAMajority) {
+  TestMember& one = group_of_three();
+  member(2).machine.room_for_data = 0;
+  member(3).machine.room_for_data = 500;
+  ASSERT_TRUE(run_until([&] { return one.driver->little_room() == 500u; }));
+  Answers answers;
+  propose(one, Bytes(1000, 'x'), answers);
+  ASSERT_TRUE(run_until([&] { return answers.total() == 1; }));
+  ASSERT_EQ(answers.errors.size(), 1u);
+  bool erased = false;
+  one.driver->propose(
+      Bytes(1000, 'x'), [&](const Result<Bytes>& reply) { erased = reply.has_value(); },
+      Driver::Adds::nothing);
+  EXPECT_TRUE(run_until([&] { return erased; }));
+  member(3).machine.room_for_data = SIZE_MAX;
+  ASSERT_TRUE(run_until([&] { return !one.driver->little_room(); }));
+  propose(one, Bytes(1000, 'x'), answers);
+  EXPECT_TRUE(run_until([&] { return answers.ok == 1; }));
+  cut = {3};
+  EXPECT_TRUE(run_until([&] { return one.driver->little_room() == 0u; }));
+}
+
+TEST_F(DriverTest, TheRoomOfAFollowerThatIsBehindIsNoHelp) {
+  log_bytes_max = 100'000;
+  TestMember& one = group_of_three();
+  member(3).machine.has_room = false;  // it answers, and soon takes no entries
+  for (int i = 0; i < 20; ++i) put(Bytes(10'000, 'x'));
+  member(2).machine.room_for_data = 500;
+  EXPECT_TRUE(run_until([&] { return one.driver->little_room() == 500u; }));
+}
+
+TEST_F(DriverTest, TheLogOfAFollowerLeavesItsStateTheLastRoom) {
+  log_bytes_max = 100'000;
+  group_of_three();
+  TestMember& follower = member(3);
+  follower.machine.has_room = false;
+  const Index before = follower.driver->core().last_index();
+  for (int i = 0; i < 20; ++i) put(Bytes(10'000, 'x'));
+  EXPECT_LE(follower.driver->core().last_index(), before + 10);
+  follower.machine.has_room = true;
+  EXPECT_TRUE(run_until([&] { return same_everywhere(); }));
+}
+
 // Its log would take all the room there is, and with it the other groups'.
 TEST_F(DriverTest, AStateThatIsNeverSavedStopsCommandsAndNotTheGroup) {
   log_bytes_max = 10'000;

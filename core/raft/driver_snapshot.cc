@@ -38,7 +38,10 @@ void Driver::send_snapshot(Message offer) {
 void Driver::snapshot_sent(const Message& offer, std::shared_ptr<SnapshotSource> source,
                            const Result<>& result) {
   const bool again = !result && result.error().code != Code::CORRUPT && core_.role() == Role::leader;
-  if (again) unfinished_.keep_copy(offer.to, {*offer.snapshot, std::move(source)});
+  // A later copy may be smaller, and nothing that this one has gives its room back here.
+  const bool too_large =
+      again && result.error().code == Code::OVERLOADED && !ASPEN_MUTANT("raft-snapshot-copy-holds-the-room");
+  if (again && !too_large) unfinished_.keep_copy(offer.to, {*offer.snapshot, std::move(source)});
   core_.snapshot_sent(offer.to, result.has_value(), executor_.now());
   wake();
 }

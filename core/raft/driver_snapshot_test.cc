@@ -122,6 +122,14 @@ TEST_F(FarBehind, ACopyThatTheLogHasOutrunIsNotSentAgain) {
   EXPECT_EQ(snapshots_began.size(), 2u);
 }
 
+TEST_F(FarBehind, ACopyThatFoundNoRoomIsNotSentAgain) {
+  member(3).machine.fail_finish = Error(Code::OVERLOADED, "the disk is full");
+  cut.clear();
+  ASSERT_TRUE(run_until([&] { return !snapshots_began.empty(); }));
+  put("meanwhile");
+  EXPECT_TRUE(run_until([&] { return snapshots_began.back().index > snapshots_began.front().index; }));
+}
+
 TEST_F(FarBehind, AnotherLeaderBeginsAnew) {
   snapshots_to_break = 1;
   cut.clear();

@@ -48,6 +48,10 @@ class ListMachine final : public StateMachine {
     if (bytes <= room_for_data) return {};
     return fail(Code::OVERLOADED, "the disk is nearly full");
   }
+  std::optional<uint64_t> little_room(size_t coming) const override {
+    const size_t room = room_for_data;
+    return room == SIZE_MAX ? std::nullopt : std::optional(room - std::min(room, coming));
+  }
   Index applied() const override { return applied_; }
   Result<Index> flush() override {
     if (fail_flush) return fail(fail_code, "cannot flush");

@@ -12,7 +12,7 @@
 //   5 append                        previous index, previous term, commit, count, entries
 //   6 append_reply                  index, reject; if rejected: hint index, hint term; else: wait
 //   7 heartbeat                     commit, round
-//   8 heartbeat_reply               round, promise in nanoseconds, reluctant
+//   8 heartbeat_reply               round, promise in nanoseconds, reluctant; last, if it is little, room
 //   9 snapshot                      snapshot meta
 //   11 timeout_now                  nothing; 10 is reserved
 //   12 read_index                   round
@@ -256,6 +256,7 @@ void put_fields(Writer& writer, const Message& message) {
       writer.u64(message.round);
       writer.u64(static_cast<uint64_t>(message.promise));
       writer.boolean(message.reluctant);
+      if (message.room) writer.u64(*message.room);
       break;
     case MessageKind::read_index:
       writer.u64(message.round);
@@ -320,6 +321,7 @@ void get_fields(Reader& reader, Message& message) {
       message.round = get_number(reader, "round");
       message.promise = static_cast<DurationNs>(get_number(reader, "promise"));
       message.reluctant = reader.boolean();
+      if (reader.ok() && !reader.at_end()) message.room = get_number(reader, "room");
       break;
     case MessageKind::read_index:
       message.round = get_number(reader, "round");

@@ -56,7 +56,7 @@ class FollowerProgress {
   void maybe_newcomer(Index last, TimeNs now);
   // It got a snapshot not long ago, and has not yet caught up with where the log was then.
   bool newcomer(TimeNs now) const { return match_ < newcomer_until_ && now < newcomer_end_; }
-  // Everything but the times, and what only compaction looks at; see Core::encode_state.
+  // All but the times, and what only compaction and followers_room() look at; see Core::encode_state.
   void encode_state(wire::Writer& writer) const;
 
   TimeNs contact;             // last heard from
@@ -68,6 +68,11 @@ class FollowerProgress {
   bool ping = false;          // send an append even if it is empty
   bool refused = false;       // the transport has no room: nothing before its next answer or heartbeat
   bool reluctant = false;     // had better not lead, as it said last
+
+  // As it said last (Core::set_room), less what was committed since.
+  std::optional<uint64_t> room;
+  Index commit_at_tick = 0;  // the leader's, at the last heartbeat
+  bool keeps_pace = true;    // it then had what was committed at the one before
 
   // Of one kind of message (core_linger.cc).
   struct Pace {

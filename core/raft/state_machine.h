@@ -69,6 +69,8 @@ class StateMachine {
   virtual Result<> check_room() const { return {}; }
   // The same before it is so far, of so many bytes of commands that add data.
   virtual Result<> check_room_for_data(size_t bytes) const { return (void)bytes, Result<>(); }
+  // For how many bytes of those there is room after those coming, once that is little. The leader is told.
+  virtual std::optional<uint64_t> little_room([[maybe_unused]] size_t coming) const { return std::nullopt; }
   virtual Index applied() const = 0;
   // True when what apply() returns are no replies: who waits for a command's is handed over by expect(), just
   // before apply() is given the command, and the machine calls it once, later.

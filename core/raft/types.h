@@ -144,6 +144,7 @@ struct Message {
   bool wait = false;       // append_reply, accepted: others bring what follows (core_catch_up.cc)
   DurationNs promise = 0;  // heartbeat_reply: for this long the sender gives nobody a vote (core_lease.cc)
   bool reluctant = false;  // heartbeat_reply: the sender had better not lead (Core::set_reluctant)
+  std::optional<uint64_t> room = {};  // heartbeat_reply: Core::set_room
   std::vector<EntryPtr> entries = {};
   std::optional<SnapshotMeta> snapshot = {};
 };

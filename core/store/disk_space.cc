@@ -12,9 +12,7 @@
 namespace aspen::store {
 namespace {
 
-// A file is merged with those of the next level that have the same keys: ten times as many, as a rule.
-constexpr uint64_t kFilesTogether = 12;
-constexpr uint64_t kFilesOfPiece = 4;  // it has few of them, of which much goes
+constexpr uint64_t kFilesOfPiece = 4;  // a piece has few files, of which much goes
 // In layers: what is on its way when the store takes no more data, and what its log may grow by, which is on
 // the same disk.
 constexpr uint64_t kUnderWay = 12;
@@ -77,6 +75,7 @@ void DiskSpace::added(const NewFile& file) {
   std::lock_guard lock(mutex_);
   added_.bytes += file.bytes;
   added_.erased += file.erased;
+  (void)measure();  // the thread may be in a merge for long
 }
 
 DiskSpace::Use DiskSpace::use() const {
@@ -101,35 +100,42 @@ void DiskSpace::run() {
   while (!closing_) {
     lock.unlock();
     look();
-    if (!pass_ && little_ && pass_is_due()) begin_pass();
+    if (!pass_ && is_little() && pass_is_due()) begin_pass();
     const bool goes_on = pass_ && merge_piece();
     lock.lock();
     if (goes_on || closing_) continue;
-    changed_.wait_for(lock, little_ ? std::chrono::milliseconds(kLookPeriodOfLittle) : kLookPeriod);
+    changed_.wait_for(lock, is_little() ? std::chrono::milliseconds(kLookPeriodOfLittle) : kLookPeriod);
   }
 }
 
-void DiskSpace::look() {
+bool DiskSpace::measure() {
   auto found = volume(path_);
   if (!found) {
-    merges_itself(true);
     spare_ = std::numeric_limits<int64_t>::max();
-    little_ = false;
-    return;
+    return true;
   }
   const uint64_t free = uint64_t{found->f_bavail} * found->f_frsize;
   const Use use = this->use();
-  // A merge that finds no room is worse than none: RocksDB then wants twice as much for the next.
-  merges_itself(free > merge_bytes(use));
   uint64_t needed = merge_bytes(use) + kUnderWay * layer_bytes_;
   if (short_) needed += 2 * layer_bytes_;  // not for a moment only
   const int64_t spare = static_cast<int64_t>(free) - static_cast<int64_t>(needed);
   spare_ = spare;
   const uint64_t part = uint64_t{found->f_blocks} * found->f_frsize / kLittlePart;
-  little_ = spare < static_cast<int64_t>(std::min(use.all, part));
-  if (std::exchange(short_, spare <= 0) == short_) return;
-  short_ ? log(LogLevel::warn, "{}: the disk is nearly full; the store takes no more data", path_)
-         : log(LogLevel::info, "{}: the disk has room again", path_);
+  plenty_ = static_cast<int64_t>(std::min(use.all, part)) + 1;
+  if (short_ != (spare <= 0)) {
+    short_ = !short_;
+    short_ ? log(LogLevel::warn, "{}: the disk is nearly full; the store takes no more data", path_)
+           : log(LogLevel::info, "{}: the disk has room again", path_);
+  }
+  return free > merge_bytes(use);
+}
+
+void DiskSpace::look() {
+  std::unique_lock lock(mutex_);
+  const bool has_room = measure();
+  lock.unlock();
+  // A merge that finds no room is worse than none: RocksDB then wants twice as much for the next.
+  merges_itself(has_room);
 }
 
 void DiskSpace::merges_itself(bool does) {
@@ -146,7 +152,7 @@ bool DiskSpace::pass_is_due() {
   const uint64_t all = use().all;
   std::lock_guard lock(mutex_);
   if (added_.bytes > all / kNewPart || added_.erased > rows / kErasedPart) return true;
-  return added_.bytes > 0 && now >= next_pass_anyway_;
+  return (added_.bytes > 0 || !passed_) && now >= next_pass_anyway_;
 }
 
 void DiskSpace::begin_pass() {
@@ -182,6 +188,7 @@ bool DiskSpace::merge_piece() {
     const bool gained = use().all + pass_->all_bytes / kGainedPart < pass_->all_bytes;
     pause_ = gained ? kPassPauseMin : std::clamp<Clock::duration>(2 * pause_, kPassPauseMin, kPassPauseMax);
     next_pass_anyway_ = std::max(next_pass_, now + pause_);
+    passed_ = merged.ok();
     pass_.reset();
   }
   return true;

@@ -21,6 +21,7 @@
 #include <thread>
 
 #include "core/base/log.h"
+#include "core/base/mutant.h"
 
 namespace aspen::store {
 namespace {
@@ -34,13 +35,15 @@ constexpr size_t kManifestBytesMax = 16u << 20;
 // Beside RocksDB's own: the one that is being written. RocksDB takes it over by a second link, and removes
 // this one when it is in use.
 constexpr const char* kUnfinishedFile = "/unfinished";
+constexpr const char* kUnfinishedCompanion = "/unfinished-companion";
+constexpr int kFilesOfLayer = 2;
 constexpr size_t kWriteBytesPerSync = 1u << 20;  // spreads the sync of a large table file over its writing
 // A file that nothing else has rewritten for so long is, when others are: for the sake of obsolete rows in
 // it.
 constexpr uint64_t kRewriteSeconds = 24 * 3600;
 constexpr double kBloomBitsPerKey = 10;
 // Files that are not merged yet make reads slow. RocksDB lets any number be added.
-constexpr uint64_t kUnmergedFilesMax = 24;
+constexpr uint64_t kUnmergedFilesMax = 24 * kFilesOfLayer;
 constexpr auto kMergePatience = std::chrono::seconds(10);  // without any progress
 
 rocksdb::Slice slice(BytesView bytes) {
@@ -195,6 +198,9 @@ rocksdb::Options tuned_options(const RocksOptions& options) {
   tuned.create_if_missing = true;
   tuned.compression = rocksdb::kNoCompression;  // which codecs a build has differs; files must open anywhere
   tuned.level_compaction_dynamic_level_bytes = true;
+  tuned.level0_file_num_compaction_trigger *= kFilesOfLayer;
+  tuned.level0_slowdown_writes_trigger *= kFilesOfLayer;
+  tuned.level0_stop_writes_trigger *= kFilesOfLayer;
   tuned.max_background_jobs = 2;
   tuned.max_open_files = kOpenFilesMax;
   tuned.max_manifest_file_size = kManifestBytesMax;
@@ -294,6 +300,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
     tuned.max_bytes_for_level_base = kLayersOfFirstLevel * layer_bytes_max;
     tuned.target_file_size_base = std::min(kFileBytesMax, share / 2);
   }
+  tuned.max_compaction_bytes = DiskSpace::kFilesTogether * tuned.target_file_size_base;
   tuned.disable_auto_compactions = true;  // DiskSpace decides
   tuned.compaction_filter_factory = filters;
   tuned.periodic_compaction_seconds = kRewriteSeconds;
@@ -352,30 +359,33 @@ Result<> RocksFiles::add(const Layer& layer) {
     return fail(Code::OVERLOADED, "{}: the disk has no room to merge more files; make room", path_);
   }
   Result<> written = add_file(layer);
+  if (written) return {};
   // What there is of it takes the room from others.
-  if (!written) (void)::unlink((path_ + kUnfinishedFile).c_str());
+  for (const char* name : {kUnfinishedFile, kUnfinishedCompanion}) (void)::unlink((path_ + name).c_str());
   return written;
 }
 
 Result<> RocksFiles::add_file(const Layer& layer) {
   ASPEN_TRY(const std::vector<KeyRange> erased, with_ends(layer.erased));
   if (layer.rows.empty() && erased.empty()) return {};  // RocksDB takes no empty files
-  const std::string path = path_ + kUnfinishedFile;
-  // It may be another name of a file in use, which must not be written over.
-  if (::unlink(path.c_str()) != 0 && errno != ENOENT) {
-    return fail(Code::IO, "cannot remove {}: {}", path, std::strerror(errno));
-  }
+  std::vector<std::string> paths = {path_ + kUnfinishedCompanion,
+                                    path_ + kUnfinishedFile};  // the later counts
   // The system keeps the file in memory: it is merged soon.
   rocksdb::SstFileWriter file(rocksdb::EnvOptions(db_->GetDBOptions()), db_->GetOptions(), nullptr, false);
-  ASPEN_CHECK(check(file.Open(path)));
+  TreeCursor at(layer.rows);
+  at.seek({});
+  ASPEN_CHECK(begin_file(file, paths.front()));
+  ASPEN_CHECK(check(file.Delete(slice(at.valid() ? at.row().key() : BytesView(erased.front().start)))));
+  ASPEN_CHECK(check(file.Finish()));
+
+  ASPEN_CHECK(begin_file(file, paths.back()));
   for (const KeyRange& range : erased) {
     ASPEN_CHECK(check(file.DeleteRange(slice(range.start), slice(range.end))));
   }
   const Store::Obsolete obsolete = filters_->get();
   // Nobody knows how many rows a range has had.
   uint64_t erased_rows = erased.empty() ? 0 : uint64_t{1} << 32;
-  TreeCursor at(layer.rows);
-  for (at.seek({}); at.valid(); at.next()) {
+  for (; at.valid(); at.next()) {
     const Row& row = at.row();
     // One that goes may have an older one in the files.
     const bool goes = row.erased() || (obsolete && obsolete(row.key(), row.value()));
@@ -387,9 +397,18 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
-  ASPEN_CHECK(check(db_->IngestExternalFile({path}, options)));
+  if (ASPEN_MUTANT("store-merges-all-at-once")) paths.erase(paths.begin());
+  ASPEN_CHECK(check(db_->IngestExternalFile(paths, options)));
   space_.added({.bytes = written.file_size, .erased = erased_rows});
   return {};
+}
+
+Result<> RocksFiles::begin_file(rocksdb::SstFileWriter& file, const std::string& path) const {
+  // It may be another name of a file in use, which must not be written over.
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) {
+    return fail(Code::IO, "cannot remove {}: {}", path, std::strerror(errno));
+  }
+  return check(file.Open(path));
 }
 
 // RocksDB's ranges have an end: for "everything from here" it is just after the last key of the files.

@@ -11,6 +11,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
+#include <span>
 #include <system_error>
 #include <thread>
 #include <vector>
@@ -48,6 +49,20 @@ std::unique_ptr<Iterator> iterate_over(const Layers& layers, std::unique_ptr<Ite
                                        size_t* passed = nullptr, size_t marks_max = SIZE_MAX) {
   for (const Layer& layer : layers) files = iterate_over(layer, std::move(files), passed, marks_max);
   return files;
+}
+
+// One that says what all of them do.
+Layer joined(const Layers& layers) {
+  Layer all = layers.front();
+  for (const Layer& layer : std::span(layers).subspan(1)) {
+    for (const KeyRange& range : layer.erased) {
+      all.rows.erase_range(range.start, range.end);
+      all.erased.push_back(range);
+    }
+    TreeCursor at(layer.rows);
+    for (at.seek({}); at.valid(); at.next()) all.rows.put(at.row_ptr());
+  }
+  return all;
 }
 
 class LayeredSnapshot final : public Reader {
@@ -144,13 +159,16 @@ class RocksStore final : public Store {
   }
 
   Result<> check_room_for_data(size_t bytes) const override {
-    const auto wanted = static_cast<int64_t>(unwritten_bytes_.load(std::memory_order_relaxed) + bytes);
-    if (files_->space().spare() > wanted) return {};
+    if (spare() > static_cast<int64_t>(bytes)) return {};
     return fail(Code::OVERLOADED, "{}: the disk is nearly full: delete what is not needed, or make room",
                 files_->path());
   }
 
-  bool has_little_room() const override { return files_->space().is_little(); }
+  std::optional<uint64_t> little_room(size_t coming) const override {
+    const int64_t room = spare() - static_cast<int64_t>(coming);
+    if (room >= files_->space().plenty()) return std::nullopt;
+    return static_cast<uint64_t>(std::max<int64_t>(room, 0));
+  }
 
   Result<> flush() override { return flush(std::unique_lock(mutex_)); }
 
@@ -160,6 +178,11 @@ class RocksStore final : public Store {
   static constexpr auto kRoomPeriod = std::chrono::milliseconds(100);  // between attempts on a full disk
   // Those that wait for their files; when there are more, writes wait.
   static constexpr size_t kFullLayersMax = 3;
+
+  int64_t spare() const {
+    const auto unwritten = static_cast<int64_t>(unwritten_bytes_);  // first: it shrinks when the file counts
+    return files_->space().spare() - unwritten;
+  }
 
   // Requires: mutex_. One that has failed does not wait, to say so; nor one on a full disk, so that what was
   // committed can be read.
@@ -236,23 +259,37 @@ class RocksStore final : public Store {
         changed_.wait_for(lock, kLookAgain, due);
       }
       if (closing_) return;
-      if (due()) written.push_back(write_oldest(lock));
+      if (due()) std::ranges::move(write_oldest(lock), std::back_inserter(written));
       lock.unlock();
       std::erase_if(written, [](const Layer& layer) { return !layer.rows.shared(); });
       lock.lock();
     }
   }
 
-  // Requires: there is one that is full. Returns it when it has its file.
-  Layer write_oldest(std::unique_lock<std::mutex>& lock) {
-    Layer layer = layers_.front();
+  // Makes a file of the first of them. If that finds no room, a range that a later one erases may be what
+  // would give it: then those up to that one are tried together. Leaves the layers that the file is of.
+  Result<> write_file(Layers& layers) {
+    auto add = [this](const Layer& layer) {
+      Result<> written = files_->add(layer);
+      if (written) update_cache(layer);
+      return written;
+    };
+    Result<> written = add(layers.front());
+    const bool no_room =
+        !written && written.error().code == Code::OVERLOADED && !ASPEN_MUTANT("store-erasing-waits-for-room");
+    while (layers.size() > 1 && (!no_room || layers.back().erased.empty())) layers.pop_back();
+    return layers.size() > 1 ? add(joined(layers)) : written;
+  }
+
+  // Requires: there is one that is full. Returns those that have got their file.
+  Layers write_oldest(std::unique_lock<std::mutex>& lock) {
+    Layers oldest(layers_.begin(), layers_.end() - 1);
     lock.unlock();
-    Result<> written = files_->add(layer);
-    if (written) update_cache(layer);
+    Result<> written = write_file(oldest);
     lock.lock();
     if (written) {
-      layers_.erase(layers_.begin());
-      ++layers_written_;
+      layers_.erase(layers_.begin(), layers_.begin() + std::ssize(oldest));
+      layers_written_ += oldest.size();
       unwritten_bytes_ = size_of_layers();
       no_room_.reset();
       full_ = false;
@@ -267,7 +304,7 @@ class RocksStore final : public Store {
       failure_ = written.error();
     }
     changed_.notify_all();
-    return written ? std::move(layer) : Layer();
+    return written ? std::move(oldest) : Layers();
   }
 
   // In steps, so that nobody waits long.

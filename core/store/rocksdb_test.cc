@@ -156,6 +156,12 @@ class Rocks : public testing::Test {
     stream.seekp(middle);
     stream.put(byte);
   }
+  // In the middle of a small file are no rows, but what is read when it is opened.
+  void damage_rows(const std::string& path) {
+    for (const fs::path& file : files(path, ".sst")) {
+      if (fs::file_size(file) > 4096) flip_middle(file);
+    }
+  }
 
   TestDir dir_;
 };
@@ -362,7 +368,7 @@ TEST_F(Rocks, RefusesAStoreWithoutItsCurrentFile) {
 // Tables are checked as they are read: not opening, but reading fails.
 TEST_F(Rocks, ReportsADamagedBlockWhenItIsRead) {
   std::string path = filled();
-  for (const fs::path& file : files(path, ".sst")) flip_middle(file);
+  damage_rows(path);
   auto store = open_rocksdb(options(path));
   if (!store) {
     EXPECT_EQ(code_of(store), Code::CORRUPT);
@@ -425,7 +431,7 @@ TEST_F(Rocks, FlushesWhenAllThatWasWrittenIsErased) {
 // RocksDB then merges no files any more. Waiting for that would never end.
 TEST_F(Rocks, TakesNoMoreWritesWhenItsFilesCannotBeMerged) {
   std::string path = filled();
-  for (const fs::path& file : files(path, ".sst")) flip_middle(file);
+  damage_rows(path);
   std::unique_ptr<Store> store = open(path);
   Result<> written;
   for (int i = 0; i < 100 && written; ++i) {
@@ -457,7 +463,7 @@ TEST_F(Rocks, WaitsForMergesWhenThereAreManyFiles) {
     write("m");
     most = std::max(most, files(path, ".sst").size());
   }
-  EXPECT_LT(most, 40u);
+  EXPECT_LT(most, 2 * 40u);  // each has a companion
 }
 
 }  // namespace

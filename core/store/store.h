@@ -109,8 +109,9 @@ class Store : public Reader {
   // OVERLOADED before it is, when there is no room for so many more bytes: what there is left is for erasing,
   // and for giving back what was erased.
   virtual Result<> check_room_for_data(size_t bytes) const { return (void)bytes, Result<>(); }
-  // Before that: what can go should.
-  virtual bool has_little_room() const { return false; }
+  // For how many bytes of data there is room after those coming, once that is so little that what can go
+  // should.
+  virtual std::optional<uint64_t> little_room([[maybe_unused]] size_t coming) const { return std::nullopt; }
   virtual std::unique_ptr<Reader> snapshot() const = 0;
   // Makes everything written so far durable. May take long.
   // OVERLOADED when the disk is full: what was written stays in memory, and it is tried again by itself.

@@ -72,6 +72,11 @@ def reply(row):
     return boolean(row["reject"])
 
 
+def heartbeat_reply(row):
+    room = b"" if row["room"] is None else varint(row["room"])
+    return varint(row["round"]) + varint(row["promise"]) + boolean(row["reluctant"]) + room
+
+
 FIELDS = {
     1: vote,
     2: reply,
@@ -80,7 +85,7 @@ FIELDS = {
     5: append,
     6: append_reply,
     7: lambda row: varint(row["commit"]) + varint(row["round"]),
-    8: lambda row: varint(row["round"]) + varint(row["promise"]) + boolean(row["reluctant"]),
+    8: heartbeat_reply,
     9: lambda row: snapshot_meta(row["snapshot"]),
     11: lambda row: b"",
     12: lambda row: varint(row["round"]),
@@ -202,8 +207,10 @@ MESSAGES = [
     ("append_reply, wait", raft(6, index=12, reject=False, wait=True)),
     ("append_reply, rejected", raft(6, **REJECTED)),
     ("heartbeat", raft(7, commit=12, round=300)),
-    ("heartbeat_reply", raft(8, round=MOST, promise=0, reluctant=False)),
-    ("heartbeat_reply with a promise", raft(8, round=7, promise=300_000_000, reluctant=True)),
+    ("heartbeat_reply", raft(8, round=MOST, promise=0, reluctant=False, room=None)),
+    ("heartbeat_reply with a promise", raft(8, round=7, promise=300_000_000, reluctant=True, room=None)),
+    ("heartbeat_reply with little room", raft(8, round=7, promise=0, reluctant=False, room=5_000_000)),
+    ("heartbeat_reply without room", raft(8, round=7, promise=0, reluctant=True, room=0)),
     ("snapshot", raft(9, snapshot=META)),
     ("timeout_now", raft(11, term=MOST)),
     ("read_index", raft(12, round=MOST)),
@@ -285,7 +292,8 @@ INVALID_MESSAGES = [
     ("kind 16", message(16, raft_fields(raft(11))), "kind"),
     ("an index in a rejection", message(13, raft_fields(raft(13, round=7, reject=True)) + b"\7"), "left_over"),
     ("fetched terms that fall", raft(15, previous_index=9, previous_term=5, entries=[entry_of(COMMAND, term=4)]), "value"),
-    ("a promise of 2^62", raft(8, round=1, promise=MOST + 1, reluctant=False), "limit"),
+    ("a promise of 2^62", raft(8, round=1, promise=MOST + 1, reluctant=False, room=None), "limit"),
+    ("room of 2^62", raft(8, round=1, promise=0, reluctant=False, room=MOST + 1), "limit"),
     ("from nobody", raft(11) | {"from": 0}, "value"),
     ("to nobody", raft(11) | {"to": 0}, "value"),
     ("a term of 2^62", raft(11, term=MOST + 1), "limit"),
@@ -307,7 +315,7 @@ INVALID_MESSAGES = [
     ("a hint in an acceptance", message(6, raft_fields(raft(6, index=9, reject=False, wait=False)) + b"\7\3"), "left_over"),
     ("a rejection without hint", message(6, raft_fields(raft(6, **REJECTED))[:-2]), "truncated"),
     ("a hint of 2^62", raft(6, **REJECTED | {"hint_index": MOST + 1}), "limit"),
-    ("a round of 2^62", raft(8, round=MOST + 1, promise=0, reluctant=False), "limit"),
+    ("a round of 2^62", raft(8, round=MOST + 1, promise=0, reluctant=False, room=None), "limit"),
     ("a snapshot of members out of order", raft(9, snapshot=META | {"config": DESCENDING}), "order"),
 ]
 

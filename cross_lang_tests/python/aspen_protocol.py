@@ -224,6 +224,12 @@ def append_reply(d: Decoder) -> Row:
     return row
 
 
+def heartbeat_reply(d: Decoder) -> Row:
+    row = fields(d, round=NUMBER, promise=NUMBER, reluctant="bool")
+    row["room"] = d.value(NUMBER) if d.position < d.end else None
+    return row
+
+
 def read_index_reply(d: Decoder) -> Row:
     row = fields(d, round=NUMBER, reject="bool")
     if not row["reject"]:
@@ -245,7 +251,7 @@ RAFT_FIELDS: Dict[int, Callable[[Decoder, int], Row]] = {
     5: append,
     6: lambda d, term: append_reply(d),
     7: lambda d, term: fields(d, commit=NUMBER, round=NUMBER),
-    8: lambda d, term: fields(d, round=NUMBER, promise=NUMBER, reluctant="bool"),
+    8: lambda d, term: heartbeat_reply(d),
     9: lambda d, term: {"snapshot": snapshot_meta(d)},
     11: lambda d, term: {},
     12: lambda d, term: fields(d, round=NUMBER),
