@@ -200,8 +200,9 @@ class Core {
   // For how many more bytes of commands this member's disk has room, at most kNumberMax; nothing: for plenty.
   // The core only carries that to the leader, and decides nothing by it.
   void set_room(std::optional<uint64_t> bytes) { room_ = bytes; }
-  // The same of the followers without which this leader has no majority.
-  std::optional<uint64_t> followers_room() const;
+  // The same of the followers without which this leader has no majority. One that has been silent or behind
+  // for longer than `patience` is no help.
+  std::optional<uint64_t> followers_room(DurationNs patience = 0) const;
   // The transport had no room for this append. What left before it is still on its way; with the follower's
   // next answer, or the next heartbeat, it is tried again.
   void not_sent(const Message& append);

@@ -178,21 +178,20 @@ void Core::on_heartbeat_reply(const Message& message) {
   confirm_reads();
 }
 
-std::optional<uint64_t> Core::followers_room() const {
+std::optional<uint64_t> Core::followers_room(DurationNs patience) const {
   constexpr uint64_t kPlenty = UINT64_MAX;
-  // One that is behind needs its room, and maybe more, for what it lacks.
-  auto helps = [this](const FollowerProgress& follower) {
-    return follower.keeps_pace && now_ - follower.contact < options_.election;
-  };
   uint64_t least = kPlenty;
   for (const auto& [peer, follower] : followers_) {
-    if (follower.room && helps(follower) && config().is_voter(peer)) least = std::min(least, *follower.room);
+    const bool counts =
+        follower.room && now_ - follower.contact < options_.election && config().is_voter(peer);
+    if (counts) least = std::min(least, *follower.room);
   }
   if (least == kPlenty) return std::nullopt;
   const uint64_t room = quorum_reached(config(), [&](PeerId peer) {
     if (peer == options_.self) return kPlenty;
     const FollowerProgress& follower = followers_.at(peer);
-    return helps(follower) ? follower.room.value_or(kPlenty) : least;
+    // One that is behind needs its room, and maybe more, for what it lacks.
+    return follower.behind_for > patience ? least : follower.room.value_or(kPlenty);
   });
   return room == kPlenty ? std::nullopt : std::optional(room);
 }
@@ -224,7 +223,8 @@ void Core::tick_leader() {
       follower.probe_again();
     }
     follower.match_at_tick = follower.match();
-    follower.keeps_pace = follower.match() >= std::exchange(follower.commit_at_tick, commit_);
+    const bool keeps_pace = follower.match() >= std::exchange(follower.commit_at_tick, commit_);
+    follower.behind_for = active && keeps_pace ? 0 : follower.behind_for + options_.heartbeat;
   }
   replicate_due_ = true;
 }

@@ -202,7 +202,9 @@ Result<> Driver::check_room_for_data(size_t bytes) const {
 }
 
 std::optional<uint64_t> Driver::little_room() const {
-  const std::optional<uint64_t> own = own_room(), others = core_.followers_room();
+  constexpr int kAwayElections = 20;
+  const std::optional<uint64_t> own = own_room();
+  const std::optional<uint64_t> others = core_.followers_room(kAwayElections * options_.core.election);
   if (own && others) return std::min(*own, *others);
   return own ? own : others;
 }

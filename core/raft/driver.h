@@ -136,6 +136,7 @@ class Driver {
   PeerId leader() const { return failure_ ? kNobody : core_.leader(); }
   const std::optional<Error>& failure() const { return failure_; }
   // For how many bytes of data this member, and a majority that it leads, have room; nothing: for plenty.
+  // For decisions that cannot be taken back: a follower that is away for a moment still counts.
   std::optional<uint64_t> little_room() const;
   // What is wrong with this member's disk; empty: nothing.
   const std::string& trouble() const { return trouble_; }

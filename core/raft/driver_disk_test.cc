@@ -65,10 +65,12 @@ TEST_F(DriverTest, DataNeedsRoomOnAMajority) {
       Driver::Adds::nothing);
   EXPECT_TRUE(run_until([&] { return erased; }));
   member(3).machine.room_for_data = SIZE_MAX;
-  ASSERT_TRUE(run_until([&] { return !one.driver->little_room(); }));
+  ASSERT_TRUE(run_until([&] { return !one.driver->core().followers_room(); }));
   propose(one, Bytes(1000, 'x'), answers);
   EXPECT_TRUE(run_until([&] { return answers.ok == 1; }));
   cut = {3};
+  ASSERT_TRUE(run_until([&] { return one.driver->core().followers_room() == 0u; }));
+  EXPECT_FALSE(one.driver->little_room()) << "history would go for a pause";
   EXPECT_TRUE(run_until([&] { return one.driver->little_room() == 0u; }));
 }
 
@@ -78,7 +80,11 @@ TEST_F(DriverTest, TheRoomOfAFollowerThatIsBehindIsNoHelp) {
   member(3).machine.has_room = false;  // it answers, and soon takes no entries
   for (int i = 0; i < 20; ++i) put(Bytes(10'000, 'x'));
   member(2).machine.room_for_data = 500;
-  EXPECT_TRUE(run_until([&] { return one.driver->little_room() == 500u; }));
+  EXPECT_TRUE(run_until([&] { return one.driver->core().followers_room() == 500u; }));
+  // Its want of room counts all the same.
+  member(3).machine.room_for_data = 0;
+  cut = {2};
+  EXPECT_TRUE(run_until([&] { return one.driver->core().followers_room() == 0u; }));
 }
 
 TEST_F(DriverTest, TheLogOfAFollowerLeavesItsStateTheLastRoom) {

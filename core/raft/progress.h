@@ -71,8 +71,8 @@ class FollowerProgress {
 
   // As it said last (Core::set_room), less what was committed since.
   std::optional<uint64_t> room;
-  Index commit_at_tick = 0;  // the leader's, at the last heartbeat
-  bool keeps_pace = true;    // it then had what was committed at the one before
+  Index commit_at_tick = 0;   // the leader's, at the last heartbeat
+  DurationNs behind_for = 0;  // silent, or at each heartbeat without what was committed at the one before
 
   // Of one kind of message (core_linger.cc).
   struct Pace {
