@@ -34,7 +34,7 @@ endif()
 
 include(cmake/aspen.cmake)
 
-foreach(module base rt actor crypto net store journal raft kv node lab)
+foreach(module base rt actor crypto net store journal raft kv group kv_service backup node lab)
   add_subdirectory(core/${module})
 endforeach()
 add_subdirectory(capi)

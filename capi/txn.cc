@@ -1,6 +1,6 @@
 // Optimistic transactions and branches (aspen_txn_*).
 #include "capi/kv_call.h"
-#include "core/node/shared_draft.h"
+#include "core/kv_service/shared_draft.h"
 
 using aspen::Code;
 using aspen::Error;

@@ -1,6 +1,6 @@
 #include "cross_lang_tests/lease_forms.h"
 
-#include "core/node/lease_protocol.h"
+#include "core/kv_service/lease_protocol.h"
 
 namespace aspen {
 namespace {

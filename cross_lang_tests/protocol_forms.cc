@@ -4,13 +4,13 @@
 #include <map>
 
 #include "core/base/limits.h"
+#include "core/group/protocol.h"
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/layout.h"
 #include "core/kv/read.h"
 #include "core/net/frame.h"
 #include "core/net/hello.h"
-#include "core/node/protocol.h"
 #include "core/raft/types.h"
 #include "cross_lang_tests/lease_forms.h"
 #include "cross_lang_tests/watch_forms.h"

@@ -1,6 +1,6 @@
 #include "cross_lang_tests/watch_forms.h"
 
-#include "core/node/watch_protocol.h"
+#include "core/kv_service/watch_protocol.h"
 
 namespace aspen {
 namespace {

@@ -9,9 +9,9 @@
 #include <map>
 #include <thread>
 
-#include "core/lab/explorations.h"
+#include "core/lab/exploration/explorations.h"
 #include "core/lab/runner.h"
-#include "core/lab/trace.h"
+#include "core/lab/world/trace.h"
 #include "tools/output.h"
 #include "tools/program.h"
 

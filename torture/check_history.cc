@@ -1,4 +1,4 @@
-// Checks recorded histories of the key-value store with our own checker (core/lab/kv_check.h).
+// Checks recorded histories of the key-value store with our own checker (core/lab/oracles/kv_check.h).
 //
 //   aspen_check_history FILE...     the files of one cluster's clients; torture/history.py tells their form
 //
@@ -14,7 +14,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "core/lab/kv_check.h"
+#include "core/lab/oracles/kv_check.h"
 
 namespace {
 

@@ -18,8 +18,8 @@
 #include <string>
 #include <vector>
 
-#include "core/lab/client.h"
-#include "core/lab/raft_oracles.h"
+#include "core/lab/oracles/raft_oracles.h"
+#include "core/lab/workloads/client.h"
 
 namespace aspen::lab {
 

@@ -7,7 +7,7 @@
 
 #include "core/base/buggify.h"
 #include "core/crypto/key.h"
-#include "core/lab/scripts.h"
+#include "core/lab/workloads/scripts.h"
 
 namespace aspen::lab {
 namespace {

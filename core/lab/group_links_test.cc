@@ -1,7 +1,7 @@
-#include "core/node/group_links.h"
+#include "core/group/group_links.h"
 
-#include "core/lab/network_test_world.h"
-#include "core/node/protocol.h"
+#include "core/group/protocol.h"
+#include "core/lab/world/network_test_world.h"
 
 namespace aspen::lab::network_test {
 namespace {

@@ -9,18 +9,18 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "core/lab/backup_drill.h"
-#include "core/lab/cancel_injection.h"
-#include "core/lab/directory_load.h"
-#include "core/lab/draft_load.h"
-#include "core/lab/group_load.h"
-#include "core/lab/history_load.h"
-#include "core/lab/index_lab.h"
-#include "core/lab/kv_check.h"
-#include "core/lab/lease_load.h"
-#include "core/lab/quota_load.h"
-#include "core/lab/scripts.h"
-#include "core/lab/watch_load.h"
+#include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/oracles/kv_check.h"
+#include "core/lab/workloads/backup_drill.h"
+#include "core/lab/workloads/directory_load.h"
+#include "core/lab/workloads/draft_load.h"
+#include "core/lab/workloads/group_load.h"
+#include "core/lab/workloads/history_load.h"
+#include "core/lab/workloads/index_lab.h"
+#include "core/lab/workloads/lease_load.h"
+#include "core/lab/workloads/quota_load.h"
+#include "core/lab/workloads/scripts.h"
+#include "core/lab/workloads/watch_load.h"
 
 namespace aspen::lab {
 namespace {

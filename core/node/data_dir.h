@@ -16,7 +16,7 @@
 #include <optional>
 #include <string>
 
-#include "core/node/platform.h"
+#include "core/group/platform.h"
 
 namespace aspen::node {
 

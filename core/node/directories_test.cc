@@ -1,5 +1,5 @@
 // The directory layer, on real clusters.
-#include "core/node/directories.h"
+#include "core/kv_service/directories.h"
 
 #include <algorithm>
 #include <map>

@@ -15,15 +15,15 @@
 #include <string>
 #include <unordered_map>
 
-#include "core/node/backups.h"
-#include "core/node/groups.h"
-#include "core/node/lease_renewer.h"
+#include "core/backup/backups.h"
+#include "core/group/groups.h"
+#include "core/group/platform.h"
+#include "core/kv_service/lease_renewer.h"
+#include "core/kv_service/open_watches.h"
+#include "core/kv_service/replica.h"
+#include "core/kv_service/router.h"
+#include "core/kv_service/service.h"
 #include "core/node/node.h"
-#include "core/node/open_watches.h"
-#include "core/node/platform.h"
-#include "core/node/replica.h"
-#include "core/node/router.h"
-#include "core/node/service.h"
 
 namespace aspen::node {
 

@@ -1,7 +1,7 @@
 // A client against a member that answers as the test wants: what is sent again, under which number, and
 // what a caller is told about a write whose reply did not come.
+#include "core/group/protocol.h"
 #include "core/net/endpoint.h"
-#include "core/node/protocol.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::node {

@@ -1,6 +1,6 @@
 // Groups beside the store's on real nodes: founded, joined, used from any member, surviving restarts and the
 // loss of a member, and refused when asked for what cannot be.
-#include "core/node/groups.h"
+#include "core/group/groups.h"
 
 #include <set>
 

@@ -1,6 +1,6 @@
 // Peers that misuse watches: what they send is refused or bounded, and the node goes on.
+#include "core/kv_service/watch_protocol.h"
 #include "core/node/test_hostile.h"
-#include "core/node/watch_protocol.h"
 
 namespace aspen::node {
 namespace {

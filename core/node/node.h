@@ -15,19 +15,19 @@
 #include <string>
 #include <thread>
 
+#include "core/backup/backups.h"
+#include "core/group/groups.h"
+#include "core/group/program_machine.h"
+#include "core/group/protocol.h"
 #include "core/kv/command.h"
 #include "core/kv/compaction_policy.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
-#include "core/node/backups.h"
-#include "core/node/directories.h"
-#include "core/node/groups.h"
-#include "core/node/lease_protocol.h"
-#include "core/node/open_watches.h"
-#include "core/node/program_machine.h"
-#include "core/node/protocol.h"
-#include "core/node/range_eraser.h"
-#include "core/node/shared_draft.h"
+#include "core/kv_service/directories.h"
+#include "core/kv_service/lease_protocol.h"
+#include "core/kv_service/open_watches.h"
+#include "core/kv_service/range_eraser.h"
+#include "core/kv_service/shared_draft.h"
 #include "core/rt/loop.h"
 #include "core/rt/region.h"
 

@@ -1,4 +1,4 @@
-#include "core/node/open_watches.h"
+#include "core/kv_service/open_watches.h"
 
 #include "core/node/test_cluster.h"
 

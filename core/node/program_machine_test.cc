@@ -1,6 +1,6 @@
 // A state machine that the program carries out: what it is given, and in which order, what a crash at any
 // moment leaves, and the same on real nodes.
-#include "core/node/program_machine.h"
+#include "core/group/program_machine.h"
 
 #include <charconv>
 

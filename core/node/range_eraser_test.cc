@@ -1,5 +1,5 @@
 // Ranges that are too much for one command go in several, and nothing beside them does.
-#include "core/node/range_eraser.h"
+#include "core/kv_service/range_eraser.h"
 
 #include "core/node/test_cluster.h"
 

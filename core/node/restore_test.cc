@@ -1,7 +1,7 @@
 // Backups of running nodes, what begins with them, and the check of directories.
 #include <unistd.h>
 
-#include "core/node/backups.h"
+#include "core/backup/backups.h"
 #include "core/node/test_cluster.h"
 #include "core/node/verify.h"
 

@@ -1,7 +1,7 @@
 // The operating system's disk, network and threads, for a node on an event loop.
 #pragma once
 
-#include "core/node/platform.h"
+#include "core/group/platform.h"
 #include "core/rt/loop.h"
 
 namespace aspen::node {

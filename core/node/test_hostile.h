@@ -4,8 +4,8 @@
 
 #include <condition_variable>
 
+#include "core/group/protocol.h"
 #include "core/net/endpoint.h"
-#include "core/node/protocol.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::node {

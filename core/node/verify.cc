@@ -3,14 +3,14 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "core/backup/backup_reader.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/group/program_machine.h"
+#include "core/group/protocol.h"
 #include "core/journal/overlay_directory.h"
 #include "core/journal/posix_directory.h"
-#include "core/node/backup_reader.h"
 #include "core/node/data_dir.h"
-#include "core/node/program_machine.h"
-#include "core/node/protocol.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
 

@@ -1,0 +1,1 @@
+aspen_module(backup aspen_kv_service)

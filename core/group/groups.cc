@@ -1,0 +1,419 @@
+#include "core/group/groups.h"
+
+#include <algorithm>
+
+#include "core/base/log.h"
+#include "core/base/mutant.h"
+#include "core/group/protocol.h"
+#include "core/kv_service/router.h"
+#include "core/rt/oneshot.h"
+
+namespace aspen::node {
+namespace {
+
+// Three times the store's: of many groups most are idle, and what they cost then is their heartbeats.
+constexpr DurationNs kHeartbeat = 150 * kMillisecond;
+constexpr DurationNs kElection = 900 * kMillisecond;
+constexpr DurationNs kAskAgainMin = 5 * kMillisecond;
+constexpr DurationNs kAskAgainMax = 200 * kMillisecond;
+constexpr DurationNs kBusyFor = kSecond;
+constexpr DurationNs kHandOverTimeout = 2 * kSecond;
+constexpr DurationNs kKeepPeriod = 2 * kHousekeepingPeriod;
+constexpr int kConnectRounds = 16;  // of housekeeping
+
+template <typename T>
+using Answer = std::shared_ptr<rt::Oneshot<Result<T>>>;
+
+// What a driver answers, for a task that may be gone by then.
+template <typename T>
+Answer<T> awaited() {
+  return std::make_shared<rt::Oneshot<Result<T>>>();
+}
+
+}  // namespace
+
+Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, Router& router, GroupOptions defaults)
+    : platform_(platform),
+      links_(links),
+      logs_(logs),
+      router_(router),
+      ending_(platform.executor()),
+      defaults_(std::move(defaults)),
+      background_(platform.open_lane(LaneUse::background)) {
+  if (defaults_.heartbeat == 0) defaults_.heartbeat = kHeartbeat;
+  if (defaults_.election == 0) defaults_.election = kElection;
+}
+
+Groups::~Groups() {
+  ASPEN_ASSERT(parts_.empty());
+}
+
+Group* Groups::find(raft::GroupId id) {
+  auto it = parts_.find(id);
+  return it == parts_.end() || it->second->closing ? nullptr : it->second->group.get();
+}
+
+std::vector<const Group*> Groups::all() const {
+  std::vector<const Group*> groups;
+  for (const auto& [id, part] : parts_) {
+    if (!part->closing) groups.push_back(part->group.get());
+  }
+  return groups;
+}
+
+Result<Group*> Groups::need(raft::GroupId id) {
+  if (Group* group = find(id)) return group;
+  return std::unexpected(Error(Code::NOT_FOUND, Applied::NO,
+                               fmt::format("this node has no part in group {}; open it first", id)));
+}
+
+// --- opening and closing ---
+
+Result<> Groups::check_new(const GroupSpec& spec) const {
+  const bool has_machine = spec.machine != nullptr || spec.make != nullptr;
+  if (spec.id <= kStoreGroup || spec.id > raft::kNumberMax || !has_machine) {
+    return fail(Code::INVALID_ARGUMENT,
+                "group {}: a group has a state machine and a number from {} to 2^62 - 1; {} is the store's",
+                spec.id, kStoreGroup + 1, kStoreGroup);
+  }
+  if (parts_.contains(spec.id)) return fail(Code::ALREADY_EXISTS, "group {} is open on this node", spec.id);
+  if (logs_changing_.contains(spec.id)) {
+    return fail(Code::UNAVAILABLE, "group {} is being opened, or left", spec.id);
+  }
+  if (const size_t open = parts_.size() + logs_changing_.size(); open >= limits::kGroupsMax) {
+    return fail(Code::LIMIT_EXCEEDED, "{} groups are open; at most {}", open, limits::kGroupsMax);
+  }
+  return {};
+}
+
+// One after the other: who waits for the lane otherwise must not find it full.
+rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
+  ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
+  auto open = [&, fresh = fresh_peer(cx.env())]() -> Result<Opened> {
+    raft::LogWriter& writer = logs_.writer();
+    std::unique_ptr<raft::StateMachine> machine = std::move(spec.machine);
+    if (spec.make) {
+      ASPEN_TRY(machine, spec.make(!writer.logs().peer(spec.id)));
+    }
+    ASPEN_TRY(Group::Log log, Group::open_log(writer, spec.id, fresh, *machine));
+    return Opened{std::move(machine), std::move(log)};
+  };
+  co_return co_await background_->run(cx, std::move(open));
+}
+
+Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
+  auto part = std::make_unique<Part>(platform_.executor());
+  part->machine = std::move(opened.machine);
+  GroupOptions options = defaults_;
+  options.id = spec.id;
+  options.log_entries_max = spec.log_entries_max;
+  options.on_failure = [id = spec.id](const Error& error) {
+    log(LogLevel::error, "group {} has stopped on this node: {}", id, error.to_string());
+  };
+  const Group::Ground ground{platform_.executor(), part->region, *background_, links_};
+  part->group = std::make_unique<Group>(ground, *part->machine, std::move(options), std::move(opened.log));
+  Group* group = part->group.get();
+  parts_.emplace(spec.id, std::move(part));
+  return group;
+}
+
+rt::Task<Result<>> Groups::open(rt::Cx& cx, GroupSpec spec) {
+  const raft::GroupId id = spec.id;
+  ASPEN_CO_CHECK(check_new(spec));
+  logs_changing_.insert(id);
+  Result<Opened> opened = co_await open_log(cx, spec);
+  logs_changing_.erase(id);
+  if (!opened) co_return std::unexpected(opened.error());
+  Group* group = add_part(spec, *std::move(opened));
+  Result<> entered;
+  if (spec.found && group->empty()) {
+    Result<bool> elsewhere = co_await is_elsewhere(cx, id);
+    if (!elsewhere) entered = std::unexpected(elsewhere.error());
+    if (elsewhere && !*elsewhere) group->bootstrap();
+  }
+  if (entered) {
+    entered = co_await group->enter(
+        cx, parts_.at(id)->region, [this, id](rt::Cx& task, bool again) { return join(task, id, again); },
+        group->driver().core().was_admitted());
+  }
+  parts_.at(id)->opening = false;
+  if (!entered) (void)co_await begin_to_end(cx, id);
+  co_return entered;
+}
+
+// The program of a machine that was replaced founds again what the others have.
+rt::Task<Result<bool>> Groups::is_elsewhere(rt::Cx& cx, raft::GroupId id) {
+  const Group& group = *parts_.at(id)->group;
+  const Request request{.kind = RequestKind::join,
+                        .body = encode(JoinRequest{id, group.peer(), defaults_.address, false})};
+  if (defaults_.address.empty() || ASPEN_MUTANT("node-group-founded-twice")) co_return false;
+  for (const NodeId& node : router_.reachable()) {
+    // One that has no time, or changes other members, is asked again.
+    for (const TimeNs latest = cx.now() + kBusyFor;;) {
+      bool reached = false;
+      const Response response = co_await router_.ask(cx, node, request, &reached);
+      ASPEN_CO_CHECK(cx.checkpoint());
+      const Code code = response.body ? Code::OK : response.body.error().code;
+      if (code == Code::OK || code == Code::NOT_LEADER || code == Code::NOT_A_MEMBER) co_return true;
+      const bool busy = code == Code::UNAVAILABLE || code == Code::OVERLOADED;
+      if (!reached || !busy || cx.now() >= latest) break;
+      ASPEN_CO_CHECK(co_await cx.sleep(kAskAgainMax));
+    }
+  }
+  co_return false;
+}
+
+rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
+  DurationNs pause = kAskAgainMin;
+  for (;;) {
+    Group* group = find(id);
+    if (group == nullptr) co_return fail(Code::SHUTDOWN, "group {} is closing", id);
+    const JoinRequest join{id, group->peer(), defaults_.address, again};
+    Result<> joined;
+    if (group->leads()) {  // it is alone, and has moved
+      auto moved = awaited<void>();
+      group->join(defaults_.node, join, [moved](Result<> result) { moved->set(std::move(result)); });
+      ASPEN_CO_TRY(joined, co_await moved->recv(cx));
+    } else {
+      joined = co_await ask_to_join(cx, {.kind = RequestKind::join, .body = encode(join)});
+    }
+    if (joined || joined.error().code == Code::NOT_A_MEMBER) co_return joined;
+    if (auto slept = co_await cx.sleep(pause); !slept) {
+      co_return fail(slept.error().code, "{}, joining group {}; last: {}", slept.error().message, id,
+                     joined.error().to_string());
+    }
+    pause = std::min(2 * pause, kAskAgainMax);
+  }
+}
+
+// All nodes in turn, and whom they name. Errors: what the last of them said.
+rt::Task<Result<>> Groups::ask_to_join(rt::Cx& cx, Request request) {
+  Error last(Code::UNAVAILABLE, "no other node of the network is known");
+  const std::vector<NodeId> nodes = router_.reachable();
+  for (const NodeId& node : nodes) {
+    Response response = co_await router_.ask(cx, node, request);
+    if (!response.body && response.leader && response.leader->node != node &&
+        response.body.error().code != Code::NOT_A_MEMBER) {
+      router_.learn(response.leader->node, response.leader->address);
+      response = co_await router_.ask(cx, response.leader->node, request);
+    }
+    if (response.body) co_return Result<>();
+    last = response.body.error();
+    if (last.code == Code::NOT_A_MEMBER) break;
+  }
+  co_return std::unexpected(last);
+}
+
+// Who asked may be cancelled; what was begun goes on.
+rt::Task<Result<>> Groups::begin_to_end(rt::Cx& cx, raft::GroupId id) {
+  parts_.at(id)->closing = true;
+  auto ended = awaited<void>();
+  ending_.spawn("close group", [this, id](rt::Cx& task) { return end(task, id); })
+      .then([ended](rt::Outcome<> outcome) { ended->set(std::move(outcome).result()); });
+  rt::Cx::Mask mask(cx);
+  ASPEN_CO_TRY(Result<> result, co_await ended->recv(cx));
+  co_return result;
+}
+
+rt::Task<Result<>> Groups::end(rt::Cx& cx, raft::GroupId id) {
+  Part& part = *parts_.at(id);
+  part.closing = true;
+  part.region.cancel({rt::CancelKind::shutdown, "the group is closing"});
+  co_await part.region.close();
+  part.group->detach();
+  rt::Oneshot<bool> closed;
+  part.group->close([&closed] { closed.set(true); });
+  Result<bool> done = co_await closed.recv(cx);
+  parts_.erase(id);
+  if (!done) co_return std::unexpected(done.error());
+  co_return Result<>();
+}
+
+Result<> Groups::check_open(raft::GroupId id) {
+  ASPEN_CHECK(need(id));
+  if (parts_.at(id)->opening) return fail(Code::UNAVAILABLE, "group {} is being opened", id);
+  return {};
+}
+
+rt::Task<Result<>> Groups::close(rt::Cx& cx, raft::GroupId id) {
+  ASPEN_CO_CHECK(check_open(id));
+  co_return co_await begin_to_end(cx, id);
+}
+
+rt::Task<Result<>> Groups::leave(rt::Cx& cx, raft::GroupId id, Erase erase) {
+  if (Group* group = find(id)) {
+    ASPEN_CO_CHECK(check_open(id));
+    const raft::Driver& driver = group->driver();
+    if (!driver.failure() && driver.core().config().members.size() > 1) {
+      const MemberRequest self{id, defaults_.node};
+      ASPEN_CO_CHECK(co_await change(cx, id, {.kind = RequestKind::remove_member, .body = encode(self)}));
+    }
+    ASPEN_CO_CHECK(co_await close(cx, id));
+  }
+  if (parts_.contains(id) || logs_changing_.contains(id)) {
+    co_return fail(Code::UNAVAILABLE, "group {} is being opened, closed or left", id);
+  }
+  logs_changing_.insert(id);
+  Result<> erased = co_await erase_log(cx, id, std::move(erase));
+  logs_changing_.erase(id);
+  co_return erased;
+}
+
+rt::Task<Result<>> Groups::erase_log(rt::Cx& cx, raft::GroupId id, Erase erase) {
+  ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
+  auto run = [&]() -> Result<> {
+    raft::LogJournal& logs = logs_.writer().logs();
+    if (id <= kStoreGroup || !logs.peer(id)) {
+      return fail(Code::NOT_FOUND, "this node has no part in group {} that it could leave", id);
+    }
+    ASPEN_CHECK(logs.erase(id));
+    return erase ? erase() : Result<>();
+  };
+  co_return co_await background_->run(cx, run);
+}
+
+rt::Task<Result<>> Groups::close_all(rt::Cx& cx) {
+  co_await ending_.close();
+  while (!parts_.empty()) (void)co_await end(cx, parts_.begin()->first);
+  co_return Result<>();
+}
+
+// --- use ---
+
+rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes command) {
+  DurationNs pause = kAskAgainMin;
+  for (;;) {
+    ASPEN_CO_TRY(Group * group, need(id));
+    if (const auto& stopped = group->driver().failure())
+      co_return std::unexpected(Error(stopped->code, Applied::NO, stopped->message));
+    Result<Bytes> reply = std::unexpected(Error(Code::NOT_LEADER, Applied::NO, "nobody leads the group"));
+    const raft::Member* leader = group->leader();
+    if (group->leads()) {
+      auto answer = awaited<Bytes>();
+      group->driver().propose(command, [answer](Result<Bytes> result) { answer->set(std::move(result)); });
+      ASPEN_CO_TRY(reply, co_await answer->recv(cx));
+    } else if (leader != nullptr) {
+      router_.learn(leader->node, leader->address);
+      const Request request{.kind = RequestKind::group_command, .body = encode(GroupCommand{id, command})};
+      reply = (co_await router_.ask(cx, leader->node, request)).body;
+    }
+    const bool twice = ASPEN_MUTANT("node-group-command-sent-again");
+    bool again = !reply && (reply.error().applied == Applied::NO || twice) &&
+                 (reply.error().code == Code::NOT_LEADER || reply.error().code == Code::UNAVAILABLE ||
+                  reply.error().code == Code::NOT_FOUND || reply.error().code == Code::CONNECTION_LOST);
+    if (!again) co_return reply;
+    if (auto slept = co_await cx.sleep(pause); !slept) {
+      co_return std::unexpected(
+          Error(slept.error().code, Applied::NO,
+                fmt::format("{}; last: {}", slept.error().message, reply.error().to_string())));
+    }
+    pause = std::min(2 * pause, kAskAgainMax);
+  }
+}
+
+Result<raft::Status> Groups::status(raft::GroupId id) {
+  ASPEN_TRY(Group * group, need(id));
+  return group->driver().status();
+}
+
+rt::Task<Result<raft::StateMachine*>> Groups::readable(rt::Cx& cx, raft::GroupId id) {
+  DurationNs pause = kAskAgainMin;
+  for (;;) {
+    ASPEN_CO_TRY(Group * group, need(id));
+    if (const auto& stopped = group->driver().failure()) co_return std::unexpected(*stopped);
+    auto answer = awaited<void>();
+    auto kind = group->leads() ? raft::ReadKind::index : raft::ReadKind::member;
+    if (ASPEN_MUTANT("node-group-query-unconfirmed")) answer->set({});
+    group->driver().read(kind, [answer](Result<> result) { answer->set(std::move(result)); });
+    ASPEN_CO_TRY(Result<> ready, co_await answer->recv(cx));
+    ASPEN_CO_TRY(group, need(id));
+    if (ready && !group->driver().replacing()) co_return parts_.at(id)->machine.get();
+    if (ready) ready = fail(Code::UNAVAILABLE, "the state is being replaced by a snapshot");
+    const Code code = ready.error().code;
+    if (code != Code::NOT_LEADER && code != Code::UNAVAILABLE) co_return std::unexpected(ready.error());
+    if (auto slept = co_await cx.sleep(pause); !slept) {
+      co_return fail(slept.error().code, "{}; last: {}", slept.error().message, ready.error().to_string());
+    }
+    pause = std::min(2 * pause, kAskAgainMax);
+  }
+}
+
+rt::Task<Result<Bytes>> Groups::query(rt::Cx& cx, raft::GroupId id, Query ask) {
+  ASPEN_CO_TRY(raft::StateMachine * machine, co_await readable(cx, id));
+  co_return ask(*machine);
+}
+
+rt::Task<Result<Bytes>> Groups::ask(rt::Cx& cx, raft::GroupId id, Bytes question) {
+  ASPEN_CO_TRY(raft::StateMachine * machine, co_await readable(cx, id));
+  auto answer = awaited<Bytes>();
+  machine->query(std::move(question), [answer](Result<Bytes> reply) { answer->set(std::move(reply)); });
+  ASPEN_CO_TRY(Result<Bytes> reply, co_await answer->recv(cx));
+  co_return reply;
+}
+
+rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request request) {
+  Applied applied = Applied::NO;
+  DurationNs pause = kAskAgainMin;
+  for (;;) {
+    ASPEN_CO_TRY(Group * group, need(id));
+    Error last(Code::NOT_LEADER, Applied::NO, "nobody leads the group");
+    if (const raft::Member* leader = group->leader()) {
+      router_.learn(leader->node, leader->address);
+      Response response = co_await router_.ask(cx, leader->node, request);
+      if (response.body) co_return std::move(response.body);
+      last = response.body.error();
+      if (last.applied == Applied::MAYBE) applied = Applied::MAYBE;
+      if (!worth_retrying(last.code)) co_return std::unexpected(last);
+    }
+    if (auto slept = co_await cx.sleep(pause); !slept) {
+      co_return std::unexpected(Error(slept.error().code, applied,
+                                      fmt::format("{}; last: {}", slept.error().message, last.to_string())));
+    }
+    pause = std::min(2 * pause, kAskAgainMax);
+  }
+}
+
+// --- housekeeping ---
+
+rt::Task<Result<>> Groups::keep(rt::Cx& cx, Store store) {
+  for (int round = 0;; ++round) {
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kKeepPeriod)));
+    for (auto& [id, part] : parts_) {
+      if (part->closing) continue;
+      part->group->keep(cx.now());
+      if (round % kConnectRounds != 0) continue;
+      part->group->transport().connect_members();
+      if (!part->group->leads()) continue;
+      // Without the store this node does not know who is a member of the network.
+      if (store.has_stopped() && !ASPEN_MUTANT("node-stopped-store-leads-on")) {
+        (void)part->group->driver().transfer_leadership(raft::kNobody);
+        continue;
+      }
+      const std::vector<raft::Member> members = part->group->driver().core().config().members;
+      auto gone = std::ranges::find_if(members, store.has_removed, &raft::Member::node);
+      // One at a time; what is refused now is tried again.
+      if (gone != members.end()) part->group->remove(gone->node, [](const Result<MemberRemoved>&) {});
+    }
+  }
+}
+
+rt::Task<Result<>> Groups::hand_over(rt::Cx& cx) {
+  for (auto& [id, part] : parts_) {
+    if (part->group->leads()) (void)part->group->driver().transfer_leadership(raft::kNobody);
+  }
+  const TimeNs deadline = cx.now() + kHandOverTimeout;
+  auto hands_over = [](const auto& item) {
+    const raft::Core& core = item.second->group->driver().core();
+    return core.role() == raft::Role::leader && core.config().members.size() > 1;
+  };
+  while (std::ranges::any_of(parts_, hands_over) && cx.now() < deadline) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
+  }
+  co_return Result<>();
+}
+
+void Groups::storage_failed(const Error& error) {
+  for (auto& [id, part] : parts_) part->group->driver().storage_failed(error);
+}
+
+}  // namespace aspen::node

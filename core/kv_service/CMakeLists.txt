@@ -1,0 +1,2 @@
+# A replica that is restored reads a backup.
+aspen_module(kv_service aspen_group aspen_backup)

@@ -1,0 +1,49 @@
+#include "core/kv_service/range_eraser.h"
+
+#include <algorithm>
+
+#include "core/base/mutant.h"
+
+namespace aspen::node {
+namespace {
+
+constexpr uint32_t kStepKeys = 500;
+
+Error interrupted(const RangeErased& erased, const Error& error) {
+  const Applied applied = erased.keys > 0 ? Applied::MAYBE : error.applied;
+  return Error(error.code, applied, fmt::format("{}; {} keys are deleted", error.message, erased.keys));
+}
+
+}  // namespace
+
+rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range) {
+  RangeErased erased;
+  uint32_t step = kStepKeys;
+  for (bool more = true; more;) {
+    auto page = co_await router.range(
+        cx, {.start = range.start, .end = range.end, .limit = step, .keys_only = true}, {});
+    if (!page) co_return std::unexpected(interrupted(erased, page.error()));
+    erased.revision = std::max(erased.revision, page->revision);
+    if (page->entries.empty()) break;
+    more = page->more;
+    const Bytes end = page->entries.back().key + '\0';
+    kv::Command command;
+    command.transaction.then = {
+        {.kind = kv::Op::Kind::erase_range, .range = {.start = range.start, .end = end}}};
+    auto reply = co_await router.write(cx, std::move(command));
+    // Of large values there may be too many.
+    if (!reply && reply.error().code == Code::LIMIT_EXCEEDED && step > 1) {
+      step = std::max<uint32_t>(1, step / 4);
+      more = true;
+      continue;
+    }
+    if (!reply) co_return std::unexpected(interrupted(erased, reply.error()));
+    erased.keys += reply->results.at(0).count;
+    erased.revision = reply->revision;
+    if (ASPEN_MUTANT("node-erases-one-step")) break;
+    range.start = end;
+  }
+  co_return erased;
+}
+
+}  // namespace aspen::node

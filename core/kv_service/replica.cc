@@ -1,0 +1,140 @@
+#include "core/kv_service/replica.h"
+
+#include "core/base/buggify.h"
+#include "core/base/log.h"
+#include "core/base/mutant.h"
+#include "core/group/protocol.h"
+
+namespace aspen::node {
+
+Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& region, Home& home,
+                                               GroupLinks& links, LogHost& logs, ReplicaOptions options) {
+  std::unique_ptr<Replica> replica(new Replica(platform, std::move(options)));
+  ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
+  ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db)));
+  replica->options_.group.id = kStoreGroup;
+  const raft::PeerId fresh = fresh_peer(platform.executor().env());
+  ASPEN_TRY(Group::Log log, Group::open_log(logs.writer(), kStoreGroup, fresh, *replica->machine_));
+  const Group::Ground ground{platform.executor(), region, *replica->background_, links};
+  replica->group_ =
+      std::make_unique<Group>(ground, *replica->machine_, replica->options_.group, std::move(log));
+  replica->leases_.emplace(platform.executor(), replica->driver(), *replica->machine_,
+                           [&of = *replica](const kv::Command& command) { return of.forgets(command); });
+  return replica;
+}
+
+rt::Task<Result<>> Replica::begin_with(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
+                                       BackupReader& backup, NodeId node, std::string address) {
+  const BackupManifest& manifest = backup.manifest();
+  if (manifest.revision() > raft::kNumberMax - kRestoreLeap) {
+    co_return fail(Code::LIMIT_EXCEEDED, "the backup is of revision {}; at most {}", manifest.revision(),
+                   raft::kNumberMax - kRestoreLeap);
+  }
+  ASPEN_CO_TRY(auto log, raft::LogStore::open(logs.writer(), kStoreGroup, fresh_peer(cx.env())));
+  raft::SnapshotMeta meta{.index = manifest.revision() + kRestoreLeap,
+                          .term = manifest.origin.term,
+                          .config = {},
+                          .time = manifest.contents.time};
+  if (ASPEN_MUTANT("node-restore-repeats-revisions")) meta.index = manifest.revision();
+  meta.config.members = {
+      {.peer = log.peer(), .node = node, .address = address, .role = raft::MemberRole::voter}};
+  ASPEN_CO_TRY(auto state, home.open_state(0));
+  ASPEN_CO_TRY(auto machine, kv::StateMachine::open(std::move(state)));
+  // Shared with the lane, and gone before the machine.
+  ASPEN_CO_TRY(std::shared_ptr<raft::SnapshotSink> sink, machine->begin_with(meta));
+  for (bool more = true; more;) {
+    auto step = [&backup, sink]() -> Result<bool> {
+      ASPEN_TRY(Bytes chunk, backup.next());
+      ASPEN_CHECK(chunk.empty() ? sink->finish() : sink->write(chunk));
+      return !chunk.empty();
+    };
+    ASPEN_CO_TRY(more, co_await lane.run(cx, step));
+  }
+  // The log, which is not there yet, begins after what the state says: Driver::open.
+  co_return Result<>();
+}
+
+void Replica::read(ReadOptions options, raft::Driver::ReadReady ready) {
+  raft::ReadKind kind = options.lease ? raft::ReadKind::lease : raft::ReadKind::index;
+  bool leads = group_->leads();
+  if (!leads && (options.here || options_.member_reads)) kind = raft::ReadKind::member;
+  driver().read(kind, std::move(ready));
+}
+
+bool Replica::forgets(const kv::Command& command) const {
+  if (!kv::may_forget(command)) return false;
+  if (ASPEN_BUGGIFY("node-erasing-forgets")) return true;
+  // Who wants to keep all can until nothing else helps.
+  const std::optional<uint64_t> room = group_->driver().little_room();
+  return room && (*room == 0 || !options_.history.keeps_all());
+}
+
+// The leader lets go of what is older than the options say, and with little room on the disks of all but the
+// last seconds, which reads and transactions under way need.
+void Replica::keep_history(TimeNs now) {
+  constexpr kv::CompactionPolicy::Options kWithLittleRoom = {.keep_time = 10 * kSecond, .revisions_min = 2};
+  if (!group_->leads() || driver().replacing()) return history_.reset();
+  if (!history_) {
+    const bool little = ASPEN_BUGGIFY("node-history-short");
+    const kv::CompactionPolicy::Options usual =
+        little ? kv::CompactionPolicy::Options{.keep_revisions = 1} : options_.history;
+    history_.emplace(kv::CompactionPolicy(usual),
+                     kv::CompactionPolicy(usual.keeps_all() ? usual : kWithLittleRoom));
+  }
+  std::optional<uint64_t> to;
+  for (kv::CompactionPolicy* policy : {&history_->usual, &history_->with_little_room}) {
+    policy->sample(machine_->applied(), now);
+    if (to || (policy == &history_->with_little_room && !driver().little_room())) continue;
+    to = policy->due(machine_->applied(), machine_->compacted(), now);
+  }
+  if (!to || compacting_) return;
+  compacting_ = true;
+  kv::Command command{.kind = kv::Command::Kind::compact, .revision = *to};
+  driver().propose(
+      kv::encode(command), [this](const Result<Bytes>&) { compacting_ = false; },
+      raft::Driver::Adds::nothing);
+}
+
+// The leader has quotas counted, indexes built, and dropped ones erased, a step after the other: as soon as
+// one is done the next is proposed, so that the rest of the log gets its turn in between.
+void Replica::take_steps() {
+  if (stepping_ || !group_->leads() || driver().replacing()) return;
+  kv::Command step{.kind = kv::Command::Kind::quota_step,
+                   .rows_max = ASPEN_BUGGIFY("node-step-small") ? 1u : 0u};
+  if (!machine_->counting_quotas()) {
+    if (machine_->indexes().working() == nullptr) return;
+    step.kind = kv::Command::Kind::index_step;
+  }
+  stepping_ = true;
+  driver().propose(kv::encode(step), [this](const Result<Bytes>& reply) {
+    stepping_ = false;
+    if (reply) take_steps();
+  });
+}
+
+// What was compacted gives its room back when that is saved. With little room it does not wait for others.
+rt::Task<Result<>> Replica::save_compaction(rt::Cx& cx) {
+  const uint64_t compacted = machine_->compacted();
+  const bool due = compacted != saved_compaction_ && machine_->little_room(0);
+  if (!due || driver().replacing()) co_return Result<>();
+  auto saved = co_await background().run(cx, [machine = machine_.get()] { return machine->flush(); });
+  if (saved) saved_compaction_ = compacted;
+  co_return cx.checkpoint();
+}
+
+rt::Task<Result<>> Replica::keep(rt::Cx& cx) {
+  for (int round = 0;; ++round) {
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kHousekeepingPeriod)));
+    group_->keep(cx.now());
+    take_steps();
+    if (round % 8 != 0) continue;
+    keep_history(cx.now());
+    ASPEN_CO_CHECK(co_await save_compaction(cx));
+    group_->transport().connect_members();
+    if (group_->leads() && ASPEN_BUGGIFY("node-leader-hands-over")) {
+      (void)driver().transfer_leadership(raft::kNobody);
+    }
+  }
+}
+
+}  // namespace aspen::node

@@ -1,0 +1,81 @@
+// A member's copy of the store: the group that carries it (group.h) and the applied state. On the leader it
+// also keeps the history short, the indexes growing and the quotas counted.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <memory>
+
+#include "core/backup/backup_reader.h"
+#include "core/group/group.h"
+#include "core/group/log_host.h"
+#include "core/group/platform.h"
+#include "core/kv/compaction_policy.h"
+#include "core/kv/state_machine.h"
+#include "core/kv_service/replica_leases.h"
+
+namespace aspen::node {
+
+struct ReplicaOptions {
+  GroupOptions group;      // its id is the store's
+  size_t cache_bytes = 0;  // as NodeOptions::cache_bytes
+  bool member_reads = false;
+  kv::CompactionPolicy::Options history = {};
+};
+
+class Replica {
+ public:
+  // Opens or creates its log, and the state in `home`. What it is given outlives it, and `region` is closed
+  // before it goes. Blocks on the disk.
+  static Result<std::unique_ptr<Replica>> open(Platform& platform, rt::Region& region, Home& home,
+                                               GroupLinks& links, LogHost& logs, ReplicaOptions options);
+
+  // Before it is opened for the first time: its state is that of a backup, which was checked, at the backup's
+  // revision and kRestoreLeap, and it is the first member of a new group. May be done again. Errors: those of
+  // the backup, IO; LIMIT_EXCEEDED.
+  static rt::Task<Result<>> begin_with(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
+                                       BackupReader& backup, NodeId node, std::string address);
+
+  // The leader's housekeeping; runs until cancelled.
+  rt::Task<Result<>> keep(rt::Cx& cx);
+
+  struct ReadOptions {
+    bool lease = false;  // the leader's lease will do
+    bool here = false;   // at this member, whoever leads; as ReplicaOptions::member_reads
+  };
+  // Calls back when the state may be read, linearizably. Errors: as raft::Driver::read.
+  void read(ReadOptions options, raft::Driver::ReadReady ready);
+  // Whether the command, if it is proposed now, should say that it forgets.
+  bool forgets(const kv::Command& command) const;
+
+  Group& group() { return *group_; }
+  raft::Driver& driver() { return group_->driver(); }
+  kv::StateMachine& machine() { return *machine_; }
+  ReplicaLeases& leases() { return *leases_; }
+  rt::Lane& background() { return *background_; }
+
+ private:
+  Replica(Platform& platform, ReplicaOptions options)
+      : options_(std::move(options)), background_(platform.open_lane(LaneUse::background)) {}
+  void keep_history(TimeNs now);
+  rt::Task<Result<>> save_compaction(rt::Cx& cx);
+  void take_steps();
+
+  ReplicaOptions options_;
+  // Destroyed in reverse: the lane finishes what it runs while everything it uses is still there.
+  std::unique_ptr<kv::StateMachine> machine_;
+  std::unique_ptr<rt::Lane> background_;
+  // While this member leads.
+  struct History {
+    kv::CompactionPolicy usual;
+    kv::CompactionPolicy with_little_room;
+  };
+  std::optional<History> history_;
+  bool compacting_ = false;        // one was proposed and is not answered yet
+  uint64_t saved_compaction_ = 0;  // while there was little room on the disk
+  bool stepping_ = false;          // likewise a step of an index or a quota
+  std::unique_ptr<Group> group_;
+  std::optional<ReplicaLeases> leases_;
+};
+
+}  // namespace aspen::node
