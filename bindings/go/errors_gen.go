@@ -37,4 +37,5 @@ var errorTable = []errorInfo{
 	{"INTERNAL", 24, true, false, "an invariant of the engine was broken; please report it"},
 	{"COMPACTED", 25, false, false, "the revision is older than what the store keeps"},
 	{"QUOTA_EXCEEDED", 26, false, false, "the change would take more than the quota of its prefix"},
+	{"REMOTE_ERROR", 27, true, false, "the handler or daemon that was called reported an error"},
 }

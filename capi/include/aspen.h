@@ -99,7 +99,8 @@ enum {
   ASPEN_IO = 23,
   ASPEN_INTERNAL = 24,
   ASPEN_COMPACTED = 25,
-  ASPEN_QUOTA_EXCEEDED = 26
+  ASPEN_QUOTA_EXCEEDED = 26,
+  ASPEN_REMOTE_ERROR = 27
 };
 
 /* What a failed mutation may have done. */

@@ -5,10 +5,22 @@ namespace {
 
 constexpr ErrorInfo kErrors[] = {
 #define ASPEN_ERROR(name, number, applied, retryable, text) \
-  {Code::name, #name, Applied::applied, retryable != 0, text},
+  {Code{number}, #name, Applied::applied, retryable != 0, text},
 #include "capi/errors.def"
 #undef ASPEN_ERROR
 };
+
+// A code that the enum names has the table's number.
+template <typename C>
+constexpr bool matches_table() {
+  bool same = true;
+#define ASPEN_ERROR(name, number, applied, retryable, text) \
+  if constexpr (requires { C::name; }) same = same && C::name == C{number};
+#include "capi/errors.def"
+#undef ASPEN_ERROR
+  return same;
+}
+static_assert(matches_table<Code>());
 
 }  // namespace
 

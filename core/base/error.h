@@ -17,11 +17,35 @@
 
 namespace aspen {
 
+// The general codes of capi/errors.def. Those of modules are in codes.h.
 enum class Code : int32_t {
   OK = 0,
-#define ASPEN_ERROR(name, number, applied, retryable, text) name = number,
-#include "capi/errors.def"
-#undef ASPEN_ERROR
+  INVALID_ARGUMENT = 1,
+  LIMIT_EXCEEDED = 2,
+  NOT_FOUND = 3,
+  ALREADY_EXISTS = 4,
+  PERMISSION_DENIED = 5,
+  NOT_A_MEMBER = 6,
+  GRANT_EXPIRED = 7,
+  TICKET_INVALID = 8,
+  WRONG_PEER = 9,
+  PROTOCOL = 10,
+  UNSUPPORTED = 11,
+  CANCELLED = 12,
+  DEADLINE_EXCEEDED = 13,
+  SHUTDOWN = 14,
+  UNAVAILABLE = 15,
+  NOT_LEADER = 16,
+  CONNECTION_LOST = 17,
+  OVERLOADED = 18,
+  SESSION_EXPIRED = 19,
+  IN_USE = 20,
+  WRONG_NODE = 21,
+  CORRUPT = 22,
+  IO = 23,
+  INTERNAL = 24,
+  COMPACTED = 25,
+  QUOTA_EXCEEDED = 26,
 };
 
 enum class Applied : uint8_t { NO = 0, MAYBE = 1 };

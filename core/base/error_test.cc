@@ -50,6 +50,7 @@ const std::vector<Row>& golden() {
       {24, "INTERNAL", MAYBE, false},
       {25, "COMPACTED", NO, false},
       {26, "QUOTA_EXCEEDED", NO, false},
+      {27, "REMOTE_ERROR", MAYBE, false},
   };
   return rows;
 }

@@ -27,7 +27,8 @@ declare namespace errors {
     | 'IO'
     | 'INTERNAL'
     | 'COMPACTED'
-    | 'QUOTA_EXCEEDED';
+    | 'QUOTA_EXCEEDED'
+    | 'REMOTE_ERROR';
 
   interface ErrorInfo {
     readonly name: ErrorName;

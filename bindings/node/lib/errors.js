@@ -28,4 +28,5 @@ module.exports = Object.freeze([
   Object.freeze({ name: "INTERNAL", number: 24, applied: "maybe", retryable: false, text: "an invariant of the engine was broken; please report it" }),
   Object.freeze({ name: "COMPACTED", number: 25, applied: "no", retryable: false, text: "the revision is older than what the store keeps" }),
   Object.freeze({ name: "QUOTA_EXCEEDED", number: 26, applied: "no", retryable: false, text: "the change would take more than the quota of its prefix" }),
+  Object.freeze({ name: "REMOTE_ERROR", number: 27, applied: "maybe", retryable: false, text: "the handler or daemon that was called reported an error" }),
 ]);

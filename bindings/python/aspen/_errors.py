@@ -38,4 +38,5 @@ ERRORS: Tuple[ErrorInfo, ...] = (
     ErrorInfo("INTERNAL", 24, True, False, "an invariant of the engine was broken; please report it"),
     ErrorInfo("COMPACTED", 25, False, False, "the revision is older than what the store keeps"),
     ErrorInfo("QUOTA_EXCEEDED", 26, False, False, "the change would take more than the quota of its prefix"),
+    ErrorInfo("REMOTE_ERROR", 27, True, False, "the handler or daemon that was called reported an error"),
 )
