@@ -34,8 +34,8 @@ endif()
 
 include(cmake/aspen.cmake)
 
-foreach(module base rt actor crypto net store journal raft kv group kv_service backup node lab)
-  add_subdirectory(core/${module})
+foreach(folder base rt actor crypto net store journal raft kv module group kv_service backup node lab)
+  add_subdirectory(core/${folder})
 endforeach()
 add_subdirectory(capi)
 if(ASPEN_TESTS)

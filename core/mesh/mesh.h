@@ -1,0 +1,70 @@
+// The mesh: which nodes exist, where they are, what they offer and whether they are alive.
+//
+// Every node keeps a catalog of signed records, its own included. Records spread by gossip; nothing here
+// needs the store's quorum. A member enters the mesh when it opens, a storeless node at its first use.
+//
+//   ASPEN_CO_CHECK(mesh.offer({OfferKind::service, "math"}));
+//   ASPEN_CO_CHECK(co_await mesh.sync(cx));     // any node that syncs from now on finds the service
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/mesh/types.h"
+#include "core/module/module.h"
+
+namespace aspen::mesh {
+
+struct Options {
+  std::vector<std::string> tags;
+  bool enter_at_start = false;
+};
+
+// What changed about one node. A node that is not live offers nothing: its offers are `removed` when it
+// fails or leaves, and `added` when it returns. After a restart all old ones are removed and all new added.
+struct Change {
+  const Peer& peer;
+  std::vector<Offer> removed;
+  std::vector<Offer> added;
+};
+
+class Mesh : public module::Module {
+ public:
+  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (tags).
+  static Result<std::unique_ptr<Mesh>> make(const module::Context& context, Options options);
+
+  // For programs. All three include this node.
+  virtual rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) = 0;
+  // The live peers that have all of `tags`.
+  virtual rt::Task<Result<std::vector<PeerInfo>>> find(rt::Cx& cx, std::vector<std::string> tags) = 0;
+  // A watch delivers a peer whenever its state, addresses or tags change. A reader that is behind gets only
+  // the latest state of each peer.
+  virtual rt::Task<Result<uint64_t>> watch(rt::Cx& cx) = 0;
+  // Waits for a change; empty once the watch is closed.
+  virtual rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t watch) = 0;
+  virtual void close(uint64_t watch) = 0;
+
+  // For modules. Adds to this node's record; the local catalog shows it at once. Offers are counted: one that
+  // was made twice is withdrawn twice. Errors: LIMIT_EXCEEDED.
+  virtual Result<> offer(Offer offer) = 0;
+  virtual void withdraw(const Offer& offer) = 0;
+  // Exchanges records with the members in reach (if none is, with other peers): they get this node's current
+  // record, and this node gets what they know. Of two nodes that sync, the later one sees the earlier.
+  // Concurrent calls share a round. An unreachable node delays it for a bounded time and does not fail it.
+  virtual rt::Task<Result<>> sync(rt::Cx& cx) = 0;
+  // sync(), unless one has completed before.
+  virtual rt::Task<Result<>> enter(rt::Cx& cx) = 0;
+  // Returns when each of `nodes` has this node's current record and has run its listeners, or is not alive.
+  virtual rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) = 0;
+
+  // Pointers are valid until the caller suspends. Null: unknown.
+  virtual const Peer* peer(const NodeId& node) const = 0;
+  // In every state, by id.
+  virtual std::vector<const Peer*> catalog() const = 0;
+  // The live nodes with such an offer, by id.
+  virtual std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const = 0;
+  // `listener` runs after every change of the catalog, for this node's own inside offer() and withdraw(). It
+  // must not call those two. Requires: called before start().
+  virtual void listen(std::function<void(const Change&)> listener) = 0;
+};
+
+}  // namespace aspen::mesh

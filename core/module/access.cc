@@ -1,0 +1,66 @@
+#include "core/module/access.h"
+
+#include <algorithm>
+
+#include "core/base/utf8.h"
+
+namespace aspen::module {
+namespace {
+
+constexpr size_t kShownBytes = 64;
+
+struct Rule {
+  Action action;
+  crypto::Roles roles;
+  const char* verb;
+};
+
+constexpr Rule kRules[] = {
+    {Action::publish, crypto::kRoleClient, "publish on"},
+    {Action::subscribe, crypto::kRoleClient, "subscribe to"},
+    {Action::call, crypto::kRoleClient, "call"},
+    {Action::serve, crypto::kRoleClient, "serve"},
+    {Action::daemon, crypto::kRoleClient, "use the daemon"},
+};
+
+// Requires: valid UTF-8, in which the C1 controls and the no-break space are C2 80 to C2 A0.
+bool has_space_or_control(std::string_view text) {
+  uint8_t before = 0;
+  for (const char character : text) {
+    const auto byte = static_cast<uint8_t>(character);
+    if (byte <= ' ' || byte == 0x7f || (before == 0xc2 && byte <= 0xa0)) return true;
+    before = byte;
+  }
+  return false;
+}
+
+}  // namespace
+
+Result<> check_name(const char* what, std::string_view name) {
+  if (name.empty())
+    return fail(Code::INVALID_ARGUMENT, "{} is empty; use 1 to {} bytes", what, kNameBytesMax);
+  if (name.size() > kNameBytesMax) {
+    return fail(Code::LIMIT_EXCEEDED, "{} {} is {} bytes; at most {}", what, quoted(name, kShownBytes),
+                name.size(), kNameBytesMax);
+  }
+  if (is_utf8(name) && !has_space_or_control(name)) return {};
+  return fail(Code::INVALID_ARGUMENT,
+              "{} {} is not valid; use UTF-8 text without spaces or control characters", what,
+              quoted(name, kShownBytes));
+}
+
+Result<> authorize(const crypto::Membership& who, Action action, std::string_view name) {
+  const Rule* rule = std::ranges::find(kRules, action, &Rule::action);
+  if (rule == std::end(kRules)) {
+    return fail(Code::PERMISSION_DENIED, "no ticket allows action {}", static_cast<int>(action));
+  }
+  if ((rule->roles & ~who.roles) != 0) {
+    return fail(Code::PERMISSION_DENIED, "cannot {} {}: it needs a ticket with the role {}", rule->verb,
+                quoted(name, kShownBytes), crypto::role_names(rule->roles));
+  }
+  if (name.starts_with(who.scope)) return {};
+  return fail(Code::PERMISSION_DENIED, "cannot {} {}: the ticket allows only names that begin with {}",
+              rule->verb, quoted(name, kShownBytes), quoted(who.scope, kShownBytes));
+}
+
+}  // namespace aspen::module

@@ -1,0 +1,46 @@
+// The modules of one node: starts and stops them in order and passes network events on.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/module.h"
+
+namespace aspen::module {
+
+class ModuleSet {
+ public:
+  static constexpr DurationNs kStopTime = 2 * kSecond;  // for each module
+
+  ModuleSet() = default;
+  // Destroys the modules, last first.
+  ~ModuleSet();
+  ModuleSet(const ModuleSet&) = delete;
+  ModuleSet& operator=(const ModuleSet&) = delete;
+
+  template <typename M>
+  M& add(std::unique_ptr<M> module) {
+    return static_cast<M&>(*modules_.emplace_back(std::move(module)));
+  }
+  // Requires: a module of that type was added.
+  template <typename M>
+  M& get() {
+    M* found = nullptr;
+    for (size_t i = 0; found == nullptr; ++i) found = dynamic_cast<M*>(modules_.at(i).get());
+    return *found;
+  }
+
+  // Of all modules. Streams for a module that is not running are reset with UNAVAILABLE.
+  std::vector<net::Subprotocol> subprotocols();
+  rt::Task<Result<>> start(rt::Cx& cx);
+  rt::Task<void> stop(rt::Cx& cx);
+  std::map<std::string, Counters> status() const;
+
+  void on_connected(net::Connection& connection);
+  void on_disconnected(net::Connection& connection, const Error& why);
+
+ private:
+  std::vector<std::unique_ptr<Module>> modules_;
+  size_t running_ = 0;  // the first so many
+};
+
+}  // namespace aspen::module

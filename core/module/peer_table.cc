@@ -1,0 +1,90 @@
+#include "core/module/peer_table.h"
+
+#include <algorithm>
+
+#include "core/module/loopback.h"
+
+namespace aspen::module {
+
+PeerTable::PeerTable(rt::Executor& executor, const Identity& identity, Members members)
+    : executor_(executor), identity_(identity), members_(std::move(members)) {}
+
+PeerTable::~PeerTable() = default;
+
+void PeerTable::attach(net::Endpoint* endpoint, std::string own_address,
+                       std::vector<net::Subprotocol> subprotocols) {
+  endpoint_ = endpoint;
+  own_address_ = std::move(own_address);
+  loopback_ = std::make_unique<Loopback>(executor_, identity_, std::move(subprotocols));
+}
+
+void PeerTable::close() {
+  endpoint_ = nullptr;
+  if (!loopback_) return;
+  loopback_->shut_down();
+  loopback_.reset();
+}
+
+net::Connection* PeerTable::find(const NodeId& node) {
+  if (node == identity_.id()) return loopback_.get();
+  return endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
+}
+
+std::vector<crypto::TicketPeer> PeerTable::members() const {
+  std::vector<crypto::TicketPeer> others = members_();
+  std::erase_if(others, [this](const crypto::TicketPeer& one) { return one.node == identity_.id(); });
+  return others;
+}
+
+void PeerTable::set_addresses(const NodeId& node, std::vector<std::string> addresses) {
+  if (addresses.empty()) return void(addresses_.erase(node));
+  std::vector<std::string>& known = addresses_[node];
+  if (!std::ranges::is_permutation(known, addresses)) known = std::move(addresses);
+}
+
+Result<> PeerTable::dial(const NodeId& node) {
+  if (endpoint_ == nullptr) return fail(Code::UNAVAILABLE, "this node has no network");
+  auto dial_at = [&](const std::string& address) -> Result<> {
+    ASPEN_CHECK(endpoint_->connect(node, address));
+    return {};
+  };
+  // There is one dial per peer at a time, so an old record must not keep the store from reaching a member.
+  for (const crypto::TicketPeer& member : members_()) {
+    if (member.node == node) return dial_at(member.address);
+  }
+  Result<> dialed = fail(Code::UNAVAILABLE, "no address of node {} is known", node.short_string());
+  if (auto known = addresses_.find(node); known != addresses_.end()) {
+    for (size_t i = 0; !dialed && i < known->second.size(); ++i) dialed = dial_at(known->second[i]);
+  }
+  return dialed;
+}
+
+rt::Task<Result<net::Connection*>> PeerTable::connect(rt::Cx& cx, NodeId node) {
+  if (net::Connection* connection = find(node)) co_return connection;
+  ASPEN_CO_CHECK(dial(node));
+  rt::Oneshot<Result<>> dialed;
+  auto place = waiting_.emplace(node, &dialed);
+  auto outcome = co_await dialed.recv(cx);
+  waiting_.erase(place);
+  ASPEN_CO_CHECK(outcome);
+  if (net::Connection* connection = find(node)) co_return connection;
+  ASPEN_CO_CHECK(*outcome);
+  co_return fail(Code::UNAVAILABLE, "the connection to node {} ended", node.short_string());
+}
+
+void PeerTable::wake(const NodeId& node, const Result<>& outcome) {
+  for (auto [it, end] = waiting_.equal_range(node); it != end; ++it) it->second->set(outcome);
+}
+
+void PeerTable::on_connected(net::Connection& connection) {
+  wake(connection.peer(), {});
+}
+
+void PeerTable::on_disconnected(net::Connection& connection, const Error& why) {
+  if (auto known = addresses_.find(connection.peer()); known != addresses_.end()) {
+    std::ranges::rotate(known->second, known->second.begin() + 1);
+  }
+  wake(connection.peer(), std::unexpected(why));
+}
+
+}  // namespace aspen::module

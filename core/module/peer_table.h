@@ -1,0 +1,63 @@
+// Where other nodes are reached, and the connections to them, shared by all modules.
+//
+// The node's own id gives an in-process connection with the same interface, so a module needs no second code
+// path for local delivery or for an embedded node.
+//
+//   ASPEN_CO_TRY(net::Connection * connection, co_await peers.connect(cx, node));
+//   ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(module::kRpc));
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/crypto/ticket.h"
+#include "core/module/module.h"
+#include "core/rt/oneshot.h"
+
+namespace aspen::module {
+
+class Loopback;
+
+class PeerTable {
+ public:
+  using Members = std::function<std::vector<crypto::TicketPeer>()>;
+
+  PeerTable(rt::Executor& executor, const Identity& identity, Members members);
+  ~PeerTable();
+
+  // Null unless connected. Do not keep the pointer across a suspension.
+  net::Connection* find(const NodeId& node);
+  // Starts to connect; Module::on_connected or on_disconnected follows. After a failure the next dial uses
+  // the node's next address. Requires: find(node) is null. Errors: UNAVAILABLE (no address is known), and
+  // those of Endpoint::connect.
+  Result<> dial(const NodeId& node);
+  // find(), or one dial and its outcome, which takes at most limits::kHandshakeTimeout.
+  rt::Task<Result<net::Connection*>> connect(rt::Cx& cx, NodeId node);
+
+  // The members of the store, as far as this node knows them, without itself.
+  std::vector<crypto::TicketPeer> members() const;
+  // The address that this node was configured to advertise; empty when peers have to observe it.
+  const std::string& own_address() const { return own_address_; }
+  // For the mesh, which bounds their number. No addresses: forgets the node.
+  void set_addresses(const NodeId& node, std::vector<std::string> addresses);
+
+  // For the node. `endpoint` is null when there is no network.
+  void attach(net::Endpoint* endpoint, std::string own_address, std::vector<net::Subprotocol> subprotocols);
+  void on_connected(net::Connection& connection);
+  void on_disconnected(net::Connection& connection, const Error& why);
+  // Closes the in-process streams, with their callbacks, and lets go of the endpoint.
+  void close();
+
+ private:
+  void wake(const NodeId& node, const Result<>& outcome);
+
+  rt::Executor& executor_;
+  const Identity& identity_;
+  Members members_;
+  net::Endpoint* endpoint_ = nullptr;
+  std::string own_address_;
+  std::unique_ptr<Loopback> loopback_;
+  std::map<NodeId, std::vector<std::string>> addresses_;  // the next one to dial first
+  std::multimap<NodeId, rt::Oneshot<Result<>>*> waiting_;
+};
+
+}  // namespace aspen::module

@@ -1,0 +1,58 @@
+// The system keyspace: replicated state of the engine's modules, apart from users' keys.
+//
+// It has the store's transactions, leases, watches, revisions and limits, works from any node, and is part of
+// snapshots and backups. Users' reads, watches, quotas and indexes never see it.
+//
+// A key is system_key(area, rest), where `rest` starts with the user's name for the thing. A node whose
+// ticket has a prefix may use only keys whose `rest` starts with it. A range stays within one area.
+//
+// Calls retry until the task's deadline. Errors: those of the store; UNSUPPORTED, naming the member to
+// upgrade, while the cluster version is too low.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <memory>
+
+#include "core/kv/change.h"
+#include "core/kv/reply.h"
+#include "core/kv/transaction.h"
+#include "core/rt/cx.h"
+
+namespace aspen::module {
+
+// Stored on disk: values never change.
+enum class Area : uint8_t { daemon_record = 1, daemon_owner = 2, daemon_input = 3, daemon_checkpoint = 4 };
+
+inline Bytes system_key(Area area, BytesView rest) {
+  return Bytes(1, static_cast<char>(area)).append(rest);
+}
+
+class SystemWatch {
+ public:
+  virtual ~SystemWatch() = default;
+  // The next revision that changed the range. Cancelling loses nothing. After COMPACTED, read the range and
+  // watch again.
+  virtual rt::Task<Result<kv::ChangeSet>> next(rt::Cx& cx) = 0;
+};
+
+class SystemStore {
+ public:
+  virtual ~SystemStore() = default;
+
+  // Applied at most once; an error says whether it may have been.
+  virtual rt::Task<Result<kv::WriteReply>> write(rt::Cx& cx, kv::Transaction transaction) = 0;
+  // Linearizable.
+  virtual rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, kv::GetRequest request) = 0;
+  virtual rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, kv::RangeRequest request) = 0;
+  // Changes in [start, end) from `first_revision` on.
+  virtual rt::Task<Result<std::unique_ptr<SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
+                                                               uint64_t first_revision) = 0;
+
+  // A lease for system keys.
+  virtual rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, DurationNs ttl) = 0;
+  // Renews it once and returns how long it lasts from the call on. Errors: NOT_FOUND once it has expired.
+  virtual rt::Task<Result<DurationNs>> renew(rt::Cx& cx, kv::LeaseId lease) = 0;
+  virtual rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease) = 0;
+};
+
+}  // namespace aspen::module
