@@ -35,6 +35,12 @@ class Home {
   virtual uint64_t disk_bytes() const { return 0; }
 };
 
+// The key of a node without a directory. Held by one engine at a time.
+struct KeyFile {
+  virtual ~KeyFile() = default;
+  crypto::Seed seed{};
+};
+
 // What a lane is for: short writes that somebody waits for, or what may take long.
 enum class LaneUse : uint8_t { log, background };
 
@@ -47,6 +53,8 @@ class Platform {
   // A directory that the user names, for a backup; with `create` made when absent (not its parent). Errors:
   // NOT_FOUND, IO.
   virtual Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& path, bool create) = 0;
+  // Creates it when absent. Errors: IN_USE, INVALID_ARGUMENT, IO.
+  virtual Result<std::unique_ptr<KeyFile>> open_key_file(const std::string& path) = 0;
   // Errors: as net::Endpoint::open.
   virtual Result<std::unique_ptr<net::Endpoint>> open_endpoint(net::EndpointOptions options) = 0;
   virtual std::unique_ptr<rt::Lane> open_lane(LaneUse use) = 0;

@@ -90,6 +90,12 @@ void Router::learn(const NodeId& node, const std::string& address) {
   known->second.address = address;
 }
 
+std::vector<crypto::TicketPeer> Router::members() const {
+  std::vector<crypto::TicketPeer> all;
+  for (const NodeId& node : order_) all.push_back({node, peers_.at(node).address});
+  return all;
+}
+
 bool Router::is_idle(const NodeId& node) const {
   const Peer& peer = peers_.at(node);
   return peer.stream == nullptr && peer.pending.empty() && peer.connecting.empty() && leader_ != node;

@@ -47,6 +47,7 @@ class Router {
   // The leader, as the local replica knows it, if it is a member that was learnt; requests that wait at
   // another member move.
   void set_leader(const NodeId& leader);
+  std::vector<crypto::TicketPeer> members() const;
   size_t known() const { return order_.size(); }
 
   // A read, or a request that may be repeated. Errors: any of the table but NOT_LEADER.

@@ -4,7 +4,10 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/module/peer_table.h"
+#include "core/module/system_store.h"
 #include "core/net/address.h"
+#include "core/node/modules.h"
 
 namespace aspen::node {
 namespace {
@@ -45,7 +48,10 @@ Result<> Engine::join_by_ticket(crypto::Ticket ticket, crypto::Roles roles) {
 
 // In memory: it is saved when nothing stands in the node's way any more.
 Result<> Engine::create_identity() {
-  key_ = crypto::KeyPair::generate();
+  if (!options_.key_file.empty()) {
+    ASPEN_TRY(key_file_, platform_.open_key_file(options_.key_file));
+  }
+  key_ = key_file_ ? crypto::KeyPair::from_seed(key_file_->seed) : crypto::KeyPair::generate();
   identity_.emplace();
   identity_->node_seed = key_->seed();
   if (options_.mode == Mode::join || options_.mode == Mode::client) {
@@ -116,6 +122,8 @@ Result<> Engine::identify() {
     return fail(Code::PERMISSION_DENIED,
                 "the ticket allows only keys that start with its scope; a member holds all keys");
   }
+  module_identity_.emplace(*key_, identity_->network, identity_->membership, std::move(membership),
+                           env_.random_u64());
   return {};
 }
 
@@ -158,6 +166,24 @@ std::function<void(net::Stream&)> Engine::when_up(std::function<void(net::Stream
   };
 }
 
+std::vector<crypto::TicketPeer> Engine::members() const {
+  if (!replica_ || replica_->driver().failure()) return router_->members();
+  std::vector<crypto::TicketPeer> all;
+  for (const raft::Member& member : replica_->driver().core().config().members) {
+    all.push_back({member.node, member.address});
+  }
+  return all;
+}
+
+Result<> Engine::make_modules() {
+  peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
+                                               [this] { return members(); });
+  modules_ = std::make_unique<module::ModuleSet>();
+  return add_modules(*modules_,
+                     {platform_.executor(), background_, *module_identity_, *peers_, system_store_.get()},
+                     options_);
+}
+
 Result<> Engine::open_endpoint() {
   if (options_.mode == Mode::embedded) return {};
   if (!options_.advertise.empty()) ASPEN_CHECK(net::split_host_port(options_.advertise));
@@ -165,7 +191,7 @@ Result<> Engine::open_endpoint() {
   options.key = &*key_;
   options.network = identity_->network;
   options.membership = identity_->membership;
-  options.listen = options_.mode == Mode::client ? "" : options_.listen;
+  options.listen = options_.listen;
   options.idle_timeout = has_replica() ? kPeerIdleTimeout : kMemberIdleTimeout;
   options.keep_alive = has_replica() ? kPeerKeepAlive : kMemberKeepAlive;
   net::Subprotocol raft{.id = kRaft};
@@ -185,16 +211,25 @@ Result<> Engine::open_endpoint() {
   } else {
     options.subprotocols = {store, watch, backup};
   }
-  options.on_connected = [this](net::Connection& connection) { router_->on_connected(connection); };
+  std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
+  options.on_connected = [this](net::Connection& connection) {
+    router_->on_connected(connection);
+    peers_->on_connected(connection);
+    modules_->on_connected(connection);
+  };
   options.on_disconnected = [this](net::Connection& connection, const Error& why) {
     log(LogLevel::info, "connection to {} ended: {}", connection.peer().short_string(), why.to_string());
     router_->on_disconnected(connection, why);
+    peers_->on_disconnected(connection, why);
+    modules_->on_disconnected(connection, why);
   };
   options.on_refused = [](const std::string& from, const Error& why) {
     log(LogLevel::info, "refused a connection from {}: {}", from, why.to_string());
   };
   ASPEN_TRY(endpoint_, platform_.open_endpoint(std::move(options)));
-  if (has_replica()) {
+  // Without an address of its own, a client advertises the one that members see it at.
+  const bool bound = !options_.listen.empty() && !any_address(endpoint_->local_address());
+  if (has_replica() || bound || !options_.advertise.empty()) {
     address_ = options_.advertise.empty() ? endpoint_->local_address() : options_.advertise;
     ASPEN_TRY(auto host_port, net::split_host_port(address_));
     if (host_port.second == "0")
@@ -267,6 +302,8 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   const bool restores = !options_.restore_from.empty();
   if (restores) ASPEN_CO_CHECK(co_await check_backup(cx));
   router_ = std::make_unique<Router>(platform_.executor(), key_->id());
+  watch_client_ = std::make_unique<WatchClient>(*router_, key_->id(), [this] { return check_grant(); });
+  ASPEN_CO_CHECK(make_modules());
   ASPEN_CO_CHECK(open_endpoint());
   identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
@@ -276,7 +313,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
   router_->attach(endpoint_.get(), service_.get());
-  watch_client_ = std::make_unique<WatchClient>(*router_, key_->id(), [this] { return check_grant(); });
+  peers_->attach(endpoint_.get(), address_, modules_->subprotocols());
   watch_client_->attach(watch_service_.get());
   open_watches_ = std::make_unique<OpenWatches>(*watch_client_);
   if (replica_) {
@@ -310,6 +347,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
       router_->learn(peer.node, peer.address);
   }
   ASPEN_CO_CHECK(co_await serve(cx));
+  ASPEN_CO_CHECK(co_await modules_->start(cx));
   serving_ = true;
   co_return NodeFacts{key_->id().to_string(), address_};
 }
@@ -390,6 +428,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   operations_.cancel(reason);
   co_await operations_.close();
   open_watches_.reset();
+  if (modules_) co_await modules_->stop(cx);
   if (groups_) co_await groups_->close_all(cx);
   background_.cancel(reason);
   co_await background_.close();
@@ -398,6 +437,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
     endpoint_->close(Code::SHUTDOWN, "the node is closing", [&closed] { closed.set(true); });
     (void)co_await closed.recv(cx);
   }
+  if (peers_) peers_->close();
   if (links_) links_->attach(nullptr);
   if (replica_) {
     replica_->group().detach();
@@ -406,6 +446,9 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
     (void)co_await closed.recv(cx);
   }
   endpoint_.reset();
+  modules_.reset();
+  system_store_.reset();
+  peers_.reset();
   watch_client_.reset();
   watch_service_.reset();
   service_.reset();
@@ -419,6 +462,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   renewer_.reset();
   router_.reset();
   home_.reset();
+  key_file_.reset();
   co_return Result<>();
 }
 

@@ -1,8 +1,9 @@
 // What lives on a node's engine thread, and the order in which it comes up and goes down.
 //
-//   up:    directory -> key and membership -> endpoint -> journal -> replica -> service and router -> serving
+//   up:    directory -> key and membership -> endpoint -> journal -> replica -> service and router -> modules
 //   (a node that restores checks the backup before anything else, and takes it over before the replica opens)
-//   down:  leadership handed on -> operations ended -> background work ended -> peers told -> state flushed
+//   down:  leadership handed on -> operations ended -> modules stopped -> background work ended -> peers told
+//          -> state flushed
 //
 // Modes differ only in what comes up: embedded has no endpoint, a client no directory and no replica. A
 // directory that already holds a node decides who the node is; the options only say where it listens.
@@ -42,6 +43,8 @@ class Engine {
   WatchClient& watches() { return *watch_client_; }
   OpenWatches& open_watches() { return *open_watches_; }
   LeaseRenewer& renewer() { return *renewer_; }
+  module::ModuleSet& modules() { return *modules_; }
+  module::SystemStore& system_store() { return *system_store_; }
   Backups& backups() { return *backups_; }
   // Null on a client.
   Groups* groups() { return groups_.get(); }
@@ -75,6 +78,8 @@ class Engine {
   // What a new node that restores does before it has a name on the disk, and after.
   rt::Task<Result<>> check_backup(rt::Cx& cx);
   rt::Task<Result<>> restore(rt::Cx& cx);
+  Result<> make_modules();
+  std::vector<crypto::TicketPeer> members() const;
   Result<> open_endpoint();
   std::function<void(net::Stream&)> when_up(std::function<void(net::Stream&)> accept);
   Result<> open_replica();
@@ -102,6 +107,7 @@ class Engine {
   raft::Term led_in_ = 0;  // the last term in which a leader was seen
 
   std::unique_ptr<Home> home_;
+  std::unique_ptr<KeyFile> key_file_;
   std::optional<NodeFile> identity_;
   std::optional<crypto::KeyPair> key_;
   std::string address_;
@@ -118,6 +124,10 @@ class Engine {
   std::unique_ptr<WatchService> watch_service_;
   std::unique_ptr<WatchClient> watch_client_;
   std::unique_ptr<OpenWatches> open_watches_;
+  std::optional<module::Identity> module_identity_;
+  std::unique_ptr<module::PeerTable> peers_;
+  std::unique_ptr<module::SystemStore> system_store_;
+  std::unique_ptr<module::ModuleSet> modules_;
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

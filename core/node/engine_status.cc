@@ -100,7 +100,8 @@ std::string Engine::member_status() const {
                                  {"commit", status.commit},
                                  {"applied", status.applied},
                                  {"members", nlohmann::ordered_json::array()},
-                                 {"groups", nlohmann::ordered_json::array()}};
+                                 {"groups", nlohmann::ordered_json::array()},
+                                 {"modules", modules_->status()}};
   for (const Group* group : groups_->all()) json["groups"].push_back(describe(*group));
   for (const raft::Member& member : status.config.members) {
     json["members"].push_back(describe_member(member, status));
@@ -115,7 +116,8 @@ rt::Task<Result<std::string>> Engine::status(rt::Cx& cx) {
   if (!json.is_object()) co_return fail(Code::PROTOCOL, "a member answered with a status that is not JSON");
   json["node_id"] = key_->id().to_string();
   json["mode"] = json["role"] = "client";
-  json["address"] = "";
+  json["address"] = address_;
+  json["modules"] = modules_->status();
   co_return json.dump();
 }
 

@@ -115,44 +115,67 @@ void Node::closed() {
   loop_.stop();
 }
 
-template <typename T, typename F>
-Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body) {
+Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits,
+                                std::unique_ptr<Operation> operation) {
   OperationId id = next_operation_.fetch_add(1, std::memory_order_relaxed);
   std::unique_lock lock(mutex_);
   if (!accepting_) {
     lock.unlock();
-    done(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closed")));
+    operation->finish(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closed")));
     return id;
   }
-  constexpr size_t kCounts = kMayWaitForEver<F> ? 0 : 1;
-  size_t in_flight = in_flight_.fetch_add(kCounts, std::memory_order_relaxed);
-  if (in_flight >= limits::kOpsInFlightMax && kCounts > 0) {
-    loop_.post([this, in_flight, done = std::move(done)]() mutable {
+  const size_t counts = waits ? 0 : 1;
+  size_t in_flight = in_flight_.fetch_add(counts, std::memory_order_relaxed);
+  if (in_flight >= limits::kOpsInFlightMax && counts > 0) {
+    loop_.post([this, in_flight, operation = std::move(operation)] {
       in_flight_.fetch_sub(1, std::memory_order_relaxed);
-      done(fail(Code::OVERLOADED, "{} operations are in flight; at most {}", in_flight,
-                limits::kOpsInFlightMax));
+      operation->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}", in_flight,
+                             limits::kOpsInFlightMax));
     });
     return id;
   }
-  loop_.post([this, name, id, timeout, done = std::move(done), body = std::move(body)]() mutable {
+  loop_.post([this, name, id, timeout, counts, operation = std::move(operation)]() mutable {
     Engine& engine = *engine_;
-    if (!engine.serving()) {
-      in_flight_.fetch_sub(kCounts, std::memory_order_relaxed);
-      return done(fail(Code::UNAVAILABLE, "the node is not open"));
+    auto refuse = [&](Code code, std::string message) {
+      in_flight_.fetch_sub(counts, std::memory_order_relaxed);
+      operation->finish(std::unexpected(Error(code, std::move(message))));
+    };
+    if (!engine.serving()) return refuse(Code::UNAVAILABLE, "the node is not open");
+    try {
+      operation->prepare(engine, id);
+    } catch (...) {
+      return refuse(Code::INTERNAL, rt::current_panic_text());
     }
-    if constexpr (requires { body.prepare(engine, id); }) body.prepare(engine, id);
     TimeNs deadline = timeout > 0 ? after(loop_.executor().env().now(), timeout) : kNever;
     auto join = engine.operations().spawn(
-        name, [&engine, body = std::move(body)](rt::Cx& cx) mutable { return body(engine, cx); }, deadline);
+        name, [&engine, &running = *operation](rt::Cx& cx) { return running.run(engine, cx); }, deadline);
     engine.cancels.emplace(
         id, [join]() mutable { join.cancel({rt::CancelKind::user, "the caller cancelled the operation"}); });
-    join.then([this, &engine, id, done = std::move(done)](rt::Outcome<T> outcome) mutable {
+    join.then([this, &engine, id, counts, operation = std::move(operation)](rt::Outcome<> outcome) {
       engine.cancels.erase(id);
-      in_flight_.fetch_sub(kCounts, std::memory_order_relaxed);
-      done(std::move(outcome).result());
+      in_flight_.fetch_sub(counts, std::memory_order_relaxed);
+      operation->finish(std::move(outcome).result());
     });
   });
   return id;
+}
+
+template <typename T, typename F>
+Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body) {
+  return enqueue(name, timeout, kMayWaitForEver<F>,
+                 std::unique_ptr<Operation>(new TypedOperation<T, F>(std::move(body), std::move(done))));
+}
+
+module::ModuleSet& Node::modules_of(Engine& engine) {
+  return engine.modules();
+}
+
+void Node::post(std::move_only_function<void(module::ModuleSet&)> work) {
+  std::lock_guard lock(mutex_);
+  if (!accepting_) return;
+  loop_.post([this, work = std::move(work)]() mutable {
+    if (engine_->serving()) work(engine_->modules());
+  });
 }
 
 Node::OperationId Node::open_group(GroupSpec spec, DurationNs timeout, Done<void> done) {

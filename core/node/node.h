@@ -28,6 +28,8 @@
 #include "core/kv_service/open_watches.h"
 #include "core/kv_service/range_eraser.h"
 #include "core/kv_service/shared_draft.h"
+#include "core/module/module_set.h"
+#include "core/node/operation.h"
 #include "core/rt/loop.h"
 #include "core/rt/region.h"
 
@@ -63,6 +65,8 @@ struct NodeOptions {
   std::string restore_from;
   // Earlier revisions that stay readable, and watchable, whatever is more.
   kv::CompactionPolicy::Options history = {.keep_revisions = 10'000, .keep_time = 60 * kSecond};
+  std::vector<std::string> tags = {};  // in its mesh record
+  std::string key_file = {};           // of a client: keeps its identity across restarts; empty: a new one
 };
 
 // What a ticket lets its holders do: never more than the node that makes it may.
@@ -159,6 +163,19 @@ class Node {
   // Has the voter `node` lead a group, or any other one (NodeId()); says who leads then. Errors: NOT_FOUND.
   OperationId transfer_leadership(raft::GroupId id, NodeId node, DurationNs timeout, Done<NodeId> done);
   OperationId group_status(raft::GroupId id, DurationNs timeout, Done<raft::Status> done);
+  // An operation of a module. `begin` runs on the engine thread, in the order of submission; what it returns
+  // is the task. `timeout` 0: none. One that `waits` for incoming items does not count against
+  // limits::kOpsInFlightMax, because its module limits the handles that can be waited on.
+  template <typename T>
+  using Begin = std::move_only_function<module::Ordered<T>(module::ModuleSet&)>;
+  template <typename T>
+  OperationId call(const char* name, DurationNs timeout, bool waits, Begin<T> begin, Done<T> done) {
+    using Typed = TypedOperation<T, ModuleBody<T>>;
+    return enqueue(name, timeout, waits,
+                   std::make_unique<Typed>(ModuleBody<T>{std::move(begin)}, std::move(done)));
+  }
+  // Runs `work` on the engine thread, in order with operations, unless the node is closed. From any thread.
+  void post(std::move_only_function<void(module::ModuleSet&)> work);
   // Ends an operation early; one that has completed is not affected.
   void cancel(OperationId id);
   // Leaves in order: hands leadership on, ends all operations, tells the peers, flushes. Later requests
@@ -166,7 +183,17 @@ class Node {
   void close(Done<void> done);
 
  private:
+  template <typename T>
+  struct ModuleBody {
+    Begin<T> begin;
+    module::Ordered<T> task = {};
+    void prepare(Engine& engine, OperationId) { task = begin(modules_of(engine)); }
+    rt::Task<Result<T>> operator()(Engine&, rt::Cx& cx) { return task(cx); }
+  };
+
   explicit Node(NodeOptions options);
+  static module::ModuleSet& modules_of(Engine& engine);
+  OperationId enqueue(const char* name, DurationNs timeout, bool waits, std::unique_ptr<Operation> operation);
   void main(Done<NodeFacts> opened);
   void begin_close();
   void closed();

@@ -2,6 +2,7 @@
 
 #include "core/journal/posix_directory.h"
 #include "core/node/data_dir.h"
+#include "core/node/key_file.h"
 #include "core/rt/blocking.h"
 
 namespace aspen::node {
@@ -13,6 +14,10 @@ Result<std::unique_ptr<Home>> SystemPlatform::open_home(const std::string& dir) 
 Result<std::unique_ptr<journal::Directory>> SystemPlatform::open_folder(const std::string& path,
                                                                         bool create) {
   return create ? journal::PosixDirectory::at(path) : journal::PosixDirectory::existing(path);
+}
+
+Result<std::unique_ptr<KeyFile>> SystemPlatform::open_key_file(const std::string& path) {
+  return node::open_key_file(path);
 }
 
 Result<std::unique_ptr<net::Endpoint>> SystemPlatform::open_endpoint(net::EndpointOptions options) {

@@ -100,6 +100,14 @@ struct TestNode {
     return wait_for<std::string>(
         [&](auto done) { node->ticket(std::move(options), kCallTimeout, std::move(done)); });
   }
+  // An operation of module M: `task(module, cx)` returns its rt::Task<Result<T>>.
+  template <typename M, typename T = void, typename F>
+  Result<T> with(F task, DurationNs timeout = kCallTimeout) {
+    auto begin = [&](module::ModuleSet& modules) -> module::Ordered<T> {
+      return [&](rt::Cx& cx) { return task(modules.get<M>(), cx); };
+    };
+    return wait_for<T>([&](auto done) { node->call<T>("test", timeout, false, begin, std::move(done)); });
+  }
   void close() {
     if (!node) return;
     EXPECT_TRUE(wait_for<void>([&](auto done) { node->close(std::move(done)); }));

@@ -1,6 +1,7 @@
 #include "core/lab/world/machine.h"
 
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/lab/oracles/kernel_oracles.h"
 #include "core/lab/world/disk_lane.h"
 #include "core/net/datagram_socket.h"
@@ -84,6 +85,11 @@ class Machine::Incarnation final : public node::Platform {
   }
   Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& path, bool) override {
     return mount_->open_directory(path);
+  }
+  Result<std::unique_ptr<node::KeyFile>> open_key_file(const std::string& path) override {
+    auto file = std::make_unique<node::KeyFile>();
+    file->seed = hash("aspen/lab/key", {std::to_string(machine_.world_.seed()), path});
+    return file;
   }
   Result<std::unique_ptr<net::Endpoint>> open_endpoint(net::EndpointOptions options) override {
     Network& network = machine_.world_.network();

@@ -1,0 +1,13 @@
+// The list of a node's modules.
+#pragma once
+
+#include "core/module/module_set.h"
+
+namespace aspen::node {
+
+struct NodeOptions;
+
+// Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, naming the option.
+Result<> add_modules(module::ModuleSet& modules, const module::Context& context, const NodeOptions& options);
+
+}  // namespace aspen::node

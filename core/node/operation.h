@@ -1,0 +1,57 @@
+// One request to a node, with its result type erased, so that the code that runs it is compiled once.
+//
+// Thread safety: made on any thread, then used by the engine thread.
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "core/rt/cx.h"
+
+namespace aspen::node {
+
+class Engine;
+
+class Operation {
+ public:
+  virtual ~Operation() = default;
+  // Runs in the order of submission, before the task is spawned.
+  virtual void prepare(Engine& engine, uint64_t id) = 0;
+  virtual rt::Task<Result<>> run(Engine& engine, rt::Cx& cx) = 0;
+  // Exactly once, also when the two above never ran.
+  virtual void finish(Result<> outcome) = 0;
+};
+
+template <typename T>
+rt::Task<Result<>> store_value(rt::Task<Result<T>> task, std::optional<Result<T>>& value) {
+  value.emplace(co_await std::move(task));
+  if (*value) co_return Result<>();
+  co_return std::unexpected(std::move(value->error()));
+}
+
+// `body(engine, cx)` is the task; `body.prepare(engine, id)` is optional.
+template <typename T, typename F>
+class TypedOperation final : public Operation {
+ public:
+  TypedOperation(F body, std::move_only_function<void(Result<T>)> done)
+      : body_(std::move(body)), done_(std::move(done)) {}
+
+  void prepare(Engine& engine, uint64_t id) override {
+    if constexpr (requires { body_->prepare(engine, id); }) body_->prepare(engine, id);
+  }
+  rt::Task<Result<>> run(Engine& engine, rt::Cx& cx) override {
+    return store_value<T>((*body_)(engine, cx), value_);
+  }
+  void finish(Result<> outcome) override {
+    body_.reset();
+    if (!outcome) value_.emplace(forward_error(std::move(outcome)));
+    done_(std::move(*value_));
+  }
+
+ private:
+  std::optional<F> body_;
+  std::move_only_function<void(Result<T>)> done_;
+  std::optional<Result<T>> value_;
+};
+
+}  // namespace aspen::node
