@@ -49,5 +49,5 @@ if(ASPEN_TOOLS)
   add_subdirectory(torture)
   # What `make build` makes: everything but the tests.
   add_custom_target(product DEPENDS
-    aspen aspen_command bench_fdatasync bench_round_trip bench_leader_reads example_c example_cpp)
+    aspen aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads example_c example_cpp)
 endif()

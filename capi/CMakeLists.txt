@@ -1,8 +1,10 @@
 # libaspen.so: the engine behind aspen.h. Only aspen_* is exported.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
-add_library(aspen_capi OBJECT
-  backup.cc batch.cc cq.cc directory.cc housekeeping.cc index.cc info.cc kv.cc kv_call.cc lease.cc machine.cc members.cc node.cc op.cc
-  tuple.cc txn.cc watch.cc)
+file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cc)
+file(GLOB tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cc)
+list(FILTER sources EXCLUDE REGEX "^test_|_test[._]")
+add_library(aspen_capi OBJECT ${sources})
+aspen_engine_options(aspen_capi)
 target_link_libraries(aspen_capi PUBLIC aspen_options aspen_node nlohmann_json::nlohmann_json)
 target_compile_definitions(aspen_capi PRIVATE ASPEN_VERSION="${PROJECT_VERSION}")
 target_compile_options(aspen_capi PRIVATE -g)  # the ABI is read from the debug information
@@ -35,9 +37,7 @@ if(ASPEN_TESTS)
   endif()
   add_test(NAME capi_c COMMAND capi_c_test ${CMAKE_CURRENT_BINARY_DIR}/capi_c_test.data)
 
-  add_executable(capi_test
-    backup_test.cc capi_test.cc directory_test.cc housekeeping_test.cc index_test.cc lease_test.cc machine_test.cc members_test.cc transaction_test.cc
-    tuple_test.cc txn_test.cc watch_test.cc)
+  add_executable(capi_test ${tests})
   target_link_libraries(capi_test PRIVATE aspen aspen_options GTest::gtest_main Threads::Threads)
   aspen_test_options(capi_test)
   add_executable(capi_test_member test_member.cc)

@@ -1,4 +1,6 @@
-# What every folder of the engine needs: warnings, sanitizers, third-party libraries, and one function.
+# What every folder of the engine needs: warnings, sanitizers, third-party libraries, and target helpers.
+
+include(${CMAKE_CURRENT_LIST_DIR}/unity.cmake)
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
@@ -11,6 +13,8 @@ pkg_check_modules(quic REQUIRED IMPORTED_TARGET libngtcp2 libngtcp2_crypto_gnutl
 add_library(aspen_options INTERFACE)
 target_include_directories(aspen_options INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_options(aspen_options INTERFACE -Wall -Wextra -Werror)
+# Every user of a precompiled header needs the definitions it was compiled with.
+target_compile_definitions(aspen_options INTERFACE $<TARGET_PROPERTY:fmt::fmt,INTERFACE_COMPILE_DEFINITIONS>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # Designated initializers name what differs from a struct's defaults.
   target_compile_options(aspen_options INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wno-missing-designated-field-initializers>)
@@ -36,35 +40,74 @@ if(ASPEN_TESTS)
   endif()
 endif()
 
-# aspen_test_options(TARGET): half of a build is the tests, which run once; so their own code is not optimised, and what
-# all of them include is read once for a program. The libraries they test are built as they are shipped.
-function(aspen_test_options target)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
-  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-    target_precompile_headers(${target} PRIVATE
-      <gmock/gmock.h> <fmt/format.h> <chrono> <coroutine> <deque> <expected> <filesystem> <fstream> <random> <thread>)
-    # What ccache needs to keep objects made with precompiled headers.
-    target_compile_options(${target} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
+# aspen_pch(NAME HEADER...): a precompiled header that many targets share. It holds no header of this repository, so
+# edits never invalidate it.
+function(aspen_pch name)
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
+  target_link_libraries(${name} PRIVATE aspen_options)
+  target_precompile_headers(${name} PRIVATE <fmt/format.h> <algorithm> <chrono> <coroutine> <deque> <expected>
+    <functional> <map> <memory> <mutex> <optional> <set> <span> <thread> <variant> <vector> ${ARGN})
+  target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # lets ccache reuse it
+endfunction()
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  aspen_pch(aspen_engine_pch)
+  aspen_pch(aspen_test_pch <gmock/gmock.h> <filesystem> <fstream> <random>)
+  target_compile_options(aspen_test_pch PRIVATE $<$<CONFIG:Release>:-O0>)
+endif()
+
+function(aspen_use_pch target pch)
+  if(TARGET ${pch})
+    target_precompile_headers(${target} REUSE_FROM ${pch})
+    target_compile_options(${target} PRIVATE -fPIC)  # must match the header; programs default to -fPIE
   endif()
 endfunction()
 
-# aspen_module(NAME LINKS...): the folder's *.cc as library aspen_NAME, its *_test.cc as NAME_test, each
-# X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses.
+# aspen_engine_options(TARGET): batches and the precompiled header, for optimised C++ code.
+function(aspen_engine_options target)
+  aspen_unity(${target})
+  aspen_use_pch(${target} aspen_engine_pch)
+endfunction()
+
+# aspen_test_options(TARGET): the same for test code, which runs once and so is not optimised. The libraries under
+# test are built as they are shipped.
+function(aspen_test_options target)
+  aspen_unity(${target})
+  aspen_use_pch(${target} aspen_test_pch)
+  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
+endfunction()
+
+if(ASPEN_TESTS)
+  add_library(aspen_fuzz_replay OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/fuzz_replay.cc)
+  target_link_libraries(aspen_fuzz_replay PRIVATE aspen_options)
+  aspen_test_options(aspen_fuzz_replay)
+endif()
+
+# aspen_module(NAME LINKS... [TEST_LINKS LIBRARY...] [OPTIMIZE_TESTS]): the folder's *.cc as library aspen_NAME, its
+# *_test.cc as NAME_test, each X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it
+# uses. Only NAME_test links TEST_LINKS, such as aspen_node for tests that start whole nodes.
 #
 # Under the fuzz preset X_fuzz is a libFuzzer program (`make fuzz` runs it); otherwise it reads the committed
 # inputs of corpus/X once. Either way that reading is a test, so that no finding comes back.
 function(aspen_module name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg OPTIMIZE_TESTS "" TEST_LINKS)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
   file(GLOB_RECURSE benches CONFIGURE_DEPENDS *_bench.cc)
   file(GLOB_RECURSE fuzzers CONFIGURE_DEPENDS *_fuzz.cc)
   list(REMOVE_ITEM sources ${tests} ${benches} ${fuzzers})
   add_library(aspen_${name} STATIC ${sources})
-  target_link_libraries(aspen_${name} PUBLIC aspen_options ${ARGN})
+  target_link_libraries(aspen_${name} PUBLIC aspen_options ${arg_UNPARSED_ARGUMENTS})
+  aspen_engine_options(aspen_${name})
   if(ASPEN_TESTS AND tests)
     add_executable(${name}_test ${tests})
-    target_link_libraries(${name}_test PRIVATE aspen_${name} GTest::gtest GTest::gmock GTest::gtest_main)
-    aspen_test_options(${name}_test)
+    target_link_libraries(${name}_test PRIVATE aspen_${name} ${arg_TEST_LINKS} GTest::gtest GTest::gmock GTest::gtest_main)
+    if(arg_OPTIMIZE_TESTS)
+      aspen_engine_options(${name}_test)
+    else()
+      aspen_test_options(${name}_test)
+    endif()
     target_compile_definitions(${name}_test PRIVATE ASPEN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
     add_test(NAME ${name} COMMAND ${name}_test --gtest_brief=1)
     set_tests_properties(${name} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
@@ -75,10 +118,11 @@ function(aspen_module name)
       string(REGEX REPLACE "_fuzz$" "" decoder ${fuzzer})
       add_executable(${fuzzer} ${source})
       target_link_libraries(${fuzzer} PRIVATE aspen_${name})
+      aspen_test_options(${fuzzer})
       if(ASPEN_SANITIZE MATCHES "fuzzer")
         target_link_options(${fuzzer} PRIVATE -fsanitize=fuzzer)
       else()
-        target_sources(${fuzzer} PRIVATE ${CMAKE_SOURCE_DIR}/cmake/fuzz_replay.cc)
+        target_link_libraries(${fuzzer} PRIVATE aspen_fuzz_replay)
       endif()
       add_test(NAME ${fuzzer} COMMAND ${fuzzer} -runs=0 ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${decoder})
     endforeach()

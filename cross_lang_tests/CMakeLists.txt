@@ -1,6 +1,6 @@
 # The engine against the fixtures. The other languages read the same files from their own test suites.
-add_executable(fixtures_test fixture.cc protocol_forms.cc fixtures_test.cc protocol_fixtures_test.cc
-  tuple_fixtures_test.cc lease_forms.cc watch_forms.cc)
+file(GLOB sources CONFIGURE_DEPENDS *.cc)
+add_executable(fixtures_test ${sources})
 target_link_libraries(fixtures_test PRIVATE aspen_node nlohmann_json::nlohmann_json
   GTest::gtest GTest::gmock GTest::gtest_main)
 aspen_test_options(fixtures_test)

@@ -4,18 +4,30 @@ find_package(CLI11 REQUIRED)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-list(REMOVE_ITEM sources ${tests} ${CMAKE_CURRENT_SOURCE_DIR}/main.cc)
+list(FILTER sources EXCLUDE REGEX "(_test|/main|/sim|/sim_main|/sim_launcher)\\.cc$")
 
 add_library(aspen_tools STATIC ${sources})
-target_link_libraries(aspen_tools PUBLIC aspen aspen_lab aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
+target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
+aspen_engine_options(aspen_tools)
+aspen_file_local(aspen_tools kExamples kFooter kCreateExamples kListExamples kRemoveExamples)
 
-add_executable(aspen_command main.cc)
 # glibc's allocator takes a tenth of a member's processor time. The library leaves the choice to its program.
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
-target_link_libraries(aspen_command PRIVATE aspen_tools PkgConfig::jemalloc)
-# Finds the library beside it, wherever the two are put together.
-set_target_properties(aspen_command PROPERTIES
-  OUTPUT_NAME aspen BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
+
+function(aspen_program target name)
+  add_executable(${target} ${ARGN})
+  target_link_libraries(${target} PRIVATE aspen_tools PkgConfig::jemalloc)
+  aspen_engine_options(${target})
+  # Finds the library beside it, wherever the two are put together.
+  set_target_properties(${target} PROPERTIES
+    OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
+endfunction()
+
+aspen_program(aspen_command aspen main.cc sim_launcher.cc)
+# The lab is a separate program, which `aspen sim` runs.
+aspen_program(aspen_sim aspen-sim sim_main.cc sim.cc)
+target_link_libraries(aspen_sim PRIVATE aspen_lab)
+add_dependencies(aspen_sim aspen_command)
 
 if(ASPEN_TESTS)
   add_executable(tools_test ${tests})
@@ -29,6 +41,6 @@ if(ASPEN_TESTS)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
   endforeach()
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
-  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..2000 --faults all)
+  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..300 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
 endif()

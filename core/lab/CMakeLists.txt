@@ -1,4 +1,1 @@
-aspen_module(lab aspen_node aspen_journal)
-if(ASPEN_TESTS)
-  target_compile_options(lab_test PRIVATE $<$<CONFIG:Release>:-O2>)  # it simulates for minutes
-endif()
+aspen_module(lab aspen_node aspen_journal OPTIMIZE_TESTS)  # its tests run simulations

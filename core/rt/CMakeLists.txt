@@ -1,1 +1,4 @@
 aspen_module(rt aspen_base Threads::Threads)
+if(ASPEN_TESTS)
+  aspen_file_local(rt_test kHour sleeps)
+endif()

@@ -1,0 +1,7 @@
+// aspen-sim: the aspen command with the lab linked in. `aspen sim` passes it the whole command line.
+#include "tools/program.h"
+
+int main(int argc, char** argv) {
+  aspen::tools::Program program;
+  return program.run(argc, argv);
+}
