@@ -53,8 +53,11 @@ endfunction()
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   aspen_pch(aspen_engine_pch)
-  aspen_pch(aspen_test_pch <gmock/gmock.h> <filesystem> <fstream> <random>)
-  target_compile_options(aspen_test_pch PRIVATE $<$<CONFIG:Release>:-O0>)
+  if(ASPEN_TESTS)
+    aspen_pch(aspen_test_pch <gmock/gmock.h> <filesystem> <fstream> <random>)
+    target_link_libraries(aspen_test_pch PRIVATE GTest::gmock)
+    target_compile_options(aspen_test_pch PRIVATE $<$<CONFIG:Release>:-O0>)
+  endif()
 endif()
 
 function(aspen_use_pch target pch)
