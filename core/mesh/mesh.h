@@ -16,21 +16,14 @@ namespace aspen::mesh {
 
 struct Options {
   std::vector<std::string> tags;
-  bool enter_at_start = false;
-};
-
-// What changed about one node. A node that is not live offers nothing: its offers are `removed` when it
-// fails or leaves, and `added` when it returns. After a restart all old ones are removed and all new added.
-struct Change {
-  const Peer& peer;
-  std::vector<Offer> removed;
-  std::vector<Offer> added;
+  bool enter_at_start = false;  // of a storeless node
+  bool is_member = false;
 };
 
 class Mesh : public module::Module {
  public:
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (tags).
-  static Result<std::unique_ptr<Mesh>> make(const module::Context& context, Options options);
+  static Result<std::unique_ptr<Mesh>> make(const module::Context& context, const Options& options);
 
   // For programs. All three include this node.
   virtual rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) = 0;
@@ -53,7 +46,8 @@ class Mesh : public module::Module {
   virtual rt::Task<Result<>> sync(rt::Cx& cx) = 0;
   // sync(), unless one has completed before.
   virtual rt::Task<Result<>> enter(rt::Cx& cx) = 0;
-  // Returns when each of `nodes` has this node's current record and has run its listeners, or is not alive.
+  // Returns when each of `nodes` has this node's current record and has run its listeners, or is not alive;
+  // at the latest after kExchangeTime.
   virtual rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) = 0;
 
   // Pointers are valid until the caller suspends. Null: unknown.

@@ -5,7 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "core/crypto/grant.h"
+#include "core/mesh/limits.h"
+#include "core/module/access.h"
 
 namespace aspen::mesh {
 
@@ -15,14 +16,21 @@ enum class OfferKind : uint8_t { subscription = 1, publication = 2, service = 3,
 // checks a peer's offer against Peer::membership before it acts on it.
 struct Offer {
   OfferKind kind = OfferKind::subscription;
-  std::string name;   // text, at most 255 bytes; may be empty
+  std::string name;   // as module::check_name allows, or empty
   Bytes detail = {};  // at most 16 KiB
 
   auto operator<=>(const Offer&) const = default;
+  // Unknown kinds are kept, so that a node can pass on the records of newer releases.
+  static void fields(auto& self, auto& field) {
+    field("kind", self.kind, {.max = UINT8_MAX});
+    field("name", self.name, {.max = module::kNameBytesMax, .text = true});
+    field("detail", self.detail, {.max = kOfferDetailBytesMax});
+  }
 };
 
 // Signed by the node that it describes.
 struct Record {
+  static constexpr uint64_t kKind = 1;
   NodeId node;
   uint64_t version = 0;  // the higher one replaces the lower, also across restarts
   uint64_t session = 0;  // module::Identity::session
@@ -33,6 +41,16 @@ struct Record {
   std::set<Offer> offers = {};
 
   bool operator==(const Record&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("node", self.node);
+    field("version", self.version, {.min = 1});
+    field("session", self.session);
+    field("left", self.left);
+    field("chain", self.chain);
+    field("addresses", self.addresses, {.max = module::kNameBytesMax, .count = kAddressesMax, .text = true});
+    field("tags", self.tags, {.max = module::kNameBytesMax, .count = kTagsMax, .text = true});
+    field("offers", self.offers, {.count = kOffersMax});
+  }
 };
 
 enum class State : uint8_t { alive = 0, suspect = 1, failed = 2, left = 3 };
@@ -45,6 +63,14 @@ struct Peer {
 
   const NodeId& id() const { return record.node; }
   bool live() const { return state <= State::suspect; }
+};
+
+// What changed about one node. A node that is not live offers nothing: its offers are `removed` when it
+// fails or leaves, and `added` when it returns. After a restart all old ones are removed and all new added.
+struct Change {
+  const Peer& peer;
+  std::vector<Offer> removed;
+  std::vector<Offer> added;
 };
 
 // A peer as programs see it.

@@ -1,1 +1,1 @@
-aspen_module(node aspen_backup)
+aspen_module(node aspen_backup aspen_mesh)

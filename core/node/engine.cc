@@ -218,7 +218,11 @@ Result<> Engine::open_endpoint() {
     modules_->on_connected(connection);
   };
   options.on_disconnected = [this](net::Connection& connection, const Error& why) {
-    log(LogLevel::info, "connection to {} ended: {}", connection.peer().short_string(), why.to_string());
+    // The mesh keeps dialing failed storeless nodes, which would fill the log.
+    const bool notable = connection.membership().roles != 0 ||
+                         std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
+    log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
+        connection.peer().short_string(), why.to_string());
     router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);

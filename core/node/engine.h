@@ -43,6 +43,7 @@ class Engine {
   WatchClient& watches() { return *watch_client_; }
   OpenWatches& open_watches() { return *open_watches_; }
   LeaseRenewer& renewer() { return *renewer_; }
+  const NodeId& id() const { return key_->id(); }
   module::ModuleSet& modules() { return *modules_; }
   module::SystemStore& system_store() { return *system_store_; }
   Backups& backups() { return *backups_; }

@@ -1,8 +1,16 @@
 #include "core/node/modules.h"
 
+#include "core/mesh/mesh.h"
+#include "core/node/node.h"
+
 namespace aspen::node {
 
-Result<> add_modules(module::ModuleSet&, const module::Context&, const NodeOptions&) {
+Result<> add_modules(module::ModuleSet& modules, const module::Context& context, const NodeOptions& options) {
+  const bool wants_to_be_found =
+      !options.tags.empty() || !options.listen.empty() || !options.advertise.empty();
+  ASPEN_TRY(auto made,
+            mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
+  [[maybe_unused]] mesh::Mesh& mesh = modules.add(std::move(made));
   return {};
 }
 

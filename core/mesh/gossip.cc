@@ -1,0 +1,167 @@
+// The part of Gossip that moves records: flooding, sync and push.
+#include "core/mesh/gossip.h"
+
+namespace aspen::mesh {
+
+void Gossip::send(const NodeId& to, const Frame& frame) {
+  sends_.push_back({to, codec::encode(frame)});
+}
+
+Gossip::Contact& Gossip::contact(const NodeId& node) {
+  Contact& found = contacts_[node];
+  found.used_at = now_;
+  return found;
+}
+
+// This node's record stays here until it has an address.
+bool Gossip::shareable(const NodeId& node) const {
+  return node == self() ? !catalog_.self().record.addresses.empty() : catalog_.find(node) != nullptr;
+}
+
+Update Gossip::update(const std::set<NodeId>& nodes, size_t record_bytes_max) {
+  Update message;
+  size_t bytes = 0;
+  for (const NodeId& node : nodes) {
+    if (!shareable(node)) continue;
+    message.entries.push_back(catalog_.entry(node, bytes < kUpdateBytes ? record_bytes_max : 0, now_));
+    bytes += message.entries.back().record.size();
+  }
+  return message;
+}
+
+void Gossip::receive(const NodeId& from, const std::string& address, const Frame& frame) {
+  std::visit(
+      [&]<typename T>(const T& message) {
+        if constexpr (std::is_same_v<T, Sync>) {
+          answer_sync(from, address, message);
+        } else {
+          handle(from, message);
+        }
+      },
+      frame);
+}
+
+void Gossip::merge(const NodeId& from, const std::vector<Entry>& entries) {
+  Want want;
+  for (const Entry& entry : entries) {
+    const Catalog::Merge outcome = catalog_.merge(entry, now_, wall_);
+    if (outcome == Catalog::Merge::record_needed) want.nodes.insert(entry.status.node);
+    if (outcome == Catalog::Merge::refused) ++records_refused_;
+    if (outcome == Catalog::Merge::changed && entry.status.node == self()) ++corrections_;
+  }
+  if (!want.nodes.empty()) send(from, want);
+}
+
+void Gossip::handle(const NodeId& from, const Update& message) {
+  merge(from, message.entries);
+}
+
+void Gossip::handle(const NodeId& from, const Want& message) {
+  send(from, update(message.nodes, kRecordBytesMax));
+}
+
+void Gossip::spread() {
+  const Update news = update(catalog_.take_news(), kEagerRecordBytesMax);
+  if (news.entries.empty()) return;
+  const std::vector<NodeId> near = neighbours();
+  std::set<NodeId> targets(near.begin(), near.end());
+  for (const auto& [node, known] : contacts_) {
+    const Peer* peer = catalog_.find(node);
+    if (now_ < known.listens_until && peer != nullptr && peer->live()) targets.insert(node);
+  }
+  const Bytes frame = codec::encode(news);
+  for (const NodeId& node : targets) sends_.push_back({node, frame});
+}
+
+void Gossip::sync(const NodeId& node) {
+  Contact& other = contact(node);
+  other.exchange = Exchange::pending;
+  other.sync_id = ++last_id_;
+  other.corrections = corrections_;
+  Sync message{.id = other.sync_id};
+  for (const Peer* peer : catalog_.all()) {
+    if (!shareable(peer->id())) continue;
+    message.entries.push_back(catalog_.entry(peer->id(), peer->id() == self() ? kRecordBytesMax : 0, now_));
+  }
+  send(node, std::move(message));
+}
+
+Gossip::Exchange Gossip::exchange(const NodeId& node) const {
+  const auto found = contacts_.find(node);
+  return found == contacts_.end() ? Exchange::failed : found->second.exchange;
+}
+
+void Gossip::answer_sync(const NodeId& from, const std::string& address, const Sync& message) {
+  merge(from, message.entries);
+  std::map<NodeId, Status> theirs;
+  for (const Entry& entry : message.entries) theirs[entry.status.node] = entry.status;
+  SyncReply reply{.id = message.id, .observed = address};
+  size_t bytes = 0;
+  for (const Peer* peer : catalog_.all()) {
+    const Status& known = theirs[peer->id()];
+    const bool newer = peer->record.version > known.version;
+    const bool worse = peer->record.version == known.version && peer->state > known.state;
+    if (!shareable(peer->id()) || (!newer && !worse)) continue;
+    reply.more = bytes >= kUpdateBytes;
+    if (reply.more) break;
+    reply.entries.push_back(catalog_.entry(peer->id(), newer ? kRecordBytesMax : 0, now_));
+    bytes += reply.entries.back().record.size();
+  }
+  send(from, std::move(reply));
+}
+
+void Gossip::handle(const NodeId& from, const SyncReply& message) {
+  merge(from, message.entries);
+  observe(from, message.observed);
+  Contact& other = contact(from);
+  if (message.id != other.sync_id) return;
+  other.exchange = Exchange::done;
+  // Asking again after a page of which nothing was accepted would bring the same page.
+  const bool more =
+      message.more && std::ranges::any_of(message.entries, [this](const Entry& entry) {
+        return !entry.record.empty() && catalog_.status(entry.status.node).version >= entry.status.version;
+      });
+  if (more || other.corrections != corrections_) sync(from);
+}
+
+void Gossip::observe(const NodeId& member, const std::string& address) {
+  auto is_member = [this](const NodeId& node) { return std::ranges::count(members_, node) > 0; };
+  if (!observes_ || !is_member(member) || !module::check_name("address", address)) return;
+  observed_[member] = address;
+  std::erase_if(observed_, [&](const auto& one) { return !is_member(one.first); });
+  std::vector<std::string> addresses;
+  for (const auto& [node, seen] : observed_) {
+    if (addresses.size() < kAddressesMax && std::ranges::count(addresses, seen) == 0)
+      addresses.push_back(seen);
+  }
+  if (addresses == catalog_.self().record.addresses) return;
+  catalog_.set_addresses(std::move(addresses));
+  ++corrections_;
+}
+
+bool Gossip::push(const NodeId& node, uint64_t version) {
+  Contact& other = contact(node);
+  if (node == self() || other.confirmed >= version) return true;
+  if (other.pushed >= version && now_ - other.pushed_at < kProbePeriod) return false;
+  other.pushed = catalog_.self().record.version;
+  other.pushed_at = now_;
+  send(node, update({self()}, kRecordBytesMax));
+  ping(node);
+  return false;
+}
+
+// `belief` is what `from` believes about this node.
+void Gossip::correct(const NodeId& from, const Status& belief) {
+  if (belief.node != self()) return;
+  merge(from, {{belief}});
+  const uint64_t version = catalog_.self().record.version;
+  if (belief.version <= version) contact(from).confirmed = belief.version;
+  if (belief.version < version) send(from, update({self()}, kEagerRecordBytesMax));
+}
+
+void Gossip::lost(const NodeId& node, bool was_connected) {
+  if (exchange(node) == Exchange::pending) contact(node).exchange = Exchange::failed;
+  if (was_connected) disconnected_.insert(node);
+}
+
+}  // namespace aspen::mesh

@@ -1,0 +1,188 @@
+#include "core/mesh/gossip.h"
+
+#include <gtest/gtest.h>
+
+#include <deque>
+
+namespace aspen::mesh {
+namespace {
+
+// Cores joined by a network without delay. Node 0 is the only member.
+class GossipTest : public testing::Test {
+ protected:
+  struct Core {
+    Core(const crypto::KeyPair& key, const NetworkId& network, Record record)
+        : catalog(key, network, {.record = std::move(record)}, {}) {}
+    Catalog catalog;
+    Gossip gossip{catalog};
+    std::string address;
+  };
+
+  static crypto::KeyPair key_of(size_t i) {
+    crypto::initialize();
+    return crypto::KeyPair::from_seed({static_cast<uint8_t>(i)});
+  }
+  const NodeId& id(size_t i) { return keys_[i].id(); }
+  Catalog& catalog(size_t i) { return cores_[i]->catalog; }
+  Gossip& gossip(size_t i) { return cores_[i]->gossip; }
+
+  void boot(size_t i, uint64_t version, const std::string& address) {
+    auto grant = crypto::issue(root_.id(), {}, root_, {.subject = id(i), .roles = crypto::kRolesAll});
+    cores_[i] = std::make_unique<Core>(keys_[i], root_.id(),
+                                       Record{.node = id(i),
+                                              .version = version,
+                                              .session = std::hash<std::string>()(address),
+                                              .chain = {*grant}});
+    cores_[i]->address = address;
+    gossip(i).set_time(now_, 0);
+    if (i == 0) return gossip(i).advertise(address);
+    gossip(i).set_members({id(0)});
+    gossip(i).sync(id(0));
+    deliver();
+  }
+  void add(size_t count) {
+    for (size_t i = cores_.size(); count > 0; --count, ++i) {
+      places_[keys_.emplace_back(key_of(i)).id()] = i;
+      cores_.emplace_back();
+      boot(i, 1000, fmt::format("10.0.0.{}:1", i));
+    }
+  }
+  void form(size_t count) {
+    add(count);
+    run(3 * kSecond);
+  }
+  void deliver() {
+    for (bool busy = true; std::exchange(busy, false);) {
+      for (size_t from = 0; from < cores_.size(); ++from) {
+        for (const Gossip::Send& send : gossip(from).take_sends()) {
+          const size_t to = places_.at(send.to);
+          if (cut_(from, to) || cut_(to, from)) continue;
+          gossip(to).receive(id(from), cores_[from]->address,
+                             codec::decode<Frame>(send.frame, "test").value());
+          busy = true;
+        }
+      }
+    }
+  }
+  void run(DurationNs duration) {
+    for (const TimeNs end = now_ + duration; now_ < end; deliver()) {
+      now_ += kTickPeriod;
+      for (auto& core : cores_) {
+        core->gossip.set_time(now_, 0);
+        core->gossip.tick();
+        core->gossip.spread();
+      }
+    }
+  }
+  // How many nodes have node `i` in that state.
+  size_t seen(size_t i, State state) {
+    return std::ranges::count_if(cores_, [&](const auto& core) {
+      const Peer* peer = core->catalog.find(id(i));
+      return peer != nullptr && peer->state == state;
+    });
+  }
+
+  crypto::KeyPair root_ = key_of(255);
+  std::deque<crypto::KeyPair> keys_;
+  std::map<NodeId, size_t> places_;
+  std::vector<std::unique_ptr<Core>> cores_;
+  std::function<bool(size_t, size_t)> cut_ = [](size_t, size_t) { return false; };
+  TimeNs now_ = kSecond;
+};
+
+TEST_F(GossipTest, AChangeReachesEveryNodeThroughFewNeighboursWithoutTheMember) {
+  form(40);
+  cut_ = [](size_t a, size_t) { return a == 0; };
+  ASSERT_TRUE(catalog(7).offer({OfferKind::service, "math", Bytes(kEagerRecordBytesMax, 'x')}));
+  run(5 * kTickPeriod);
+  for (size_t i = 1; i < 40; ++i) {
+    EXPECT_EQ(catalog(i).providers(OfferKind::service, "math").size(), 1u);
+    EXPECT_LE(gossip(i).neighbours().size(), 10u);
+  }
+}
+
+TEST_F(GossipTest, ANewcomerGetsACatalogOfSeveralPagesInOneSync) {
+  add(6);
+  for (size_t i = 1; i < 6; ++i) {
+    Result<> offered;
+    for (int n = 0; offered; ++n) {
+      offered = catalog(i).offer({OfferKind::service, std::to_string(n), Bytes(kOfferDetailBytesMax, 'x')});
+    }
+    EXPECT_EQ(offered.error().code, Code::LIMIT_EXCEEDED);
+    gossip(i).sync(id(0));
+  }
+  deliver();
+  add(1);
+  EXPECT_EQ(gossip(6).exchange(id(0)), Gossip::Exchange::done);
+  EXPECT_EQ(catalog(6).providers(OfferKind::service, "0").size(), 5u);
+}
+
+TEST_F(GossipTest, ASilentNodeFailsAndItsOffersGo) {
+  form(6);
+  ASSERT_TRUE(catalog(3).offer({OfferKind::service, "math"}));
+  run(kSecond);
+  cut_ = [](size_t a, size_t) { return a == 3; };
+  run(3 * kSecond);
+  EXPECT_EQ(seen(3, State::suspect), 5u);
+  EXPECT_EQ(catalog(1).providers(OfferKind::service, "math").size(), 1u);
+  run(3 * kSecond);
+  EXPECT_EQ(seen(3, State::failed), 5u);
+  EXPECT_TRUE(catalog(1).providers(OfferKind::service, "math").empty());
+}
+
+TEST_F(GossipTest, NodesThatOnlyTheMemberReachesAreNeverSuspected) {
+  form(5);
+  const uint64_t checksum = catalog(0).checksum();
+  cut_ = [](size_t a, size_t b) { return a != 0 && b != 0; };
+  run(20 * kSecond);
+  for (size_t i = 0; i < 5; ++i) EXPECT_EQ(catalog(i).checksum(), checksum);
+}
+
+TEST_F(GossipTest, APartitionHealsAfterBothSidesForgotEachOther) {
+  form(4);
+  cut_ = [](size_t a, size_t b) { return a < 2 && b >= 2; };
+  run(kKeepFailed + 20 * kSecond);
+  for (size_t i = 0; i < 4; ++i) EXPECT_EQ(catalog(i).all().size(), 2u);
+  cut_ = [](size_t, size_t) { return false; };
+  run(3 * kSecond);
+  for (size_t i = 0; i < 4; ++i) EXPECT_EQ(seen(i, State::alive), 4u);
+}
+
+TEST_F(GossipTest, ANodeReturnsAtANewAddressWithAClockThatIsBehind) {
+  form(3);
+  boot(2, 1, "10.9.9.9:1");
+  EXPECT_EQ(catalog(0).find(id(2))->record, catalog(2).self().record);
+  run(kSecond);
+  EXPECT_EQ(catalog(1).find(id(2))->record.addresses, std::vector<std::string>{"10.9.9.9:1"});
+}
+
+TEST_F(GossipTest, OnlyANodeItselfCanLeaveAndAReplayDoesNotBringItBack) {
+  form(3);
+  const Entry old = catalog(2).entry(id(2), kRecordBytesMax, now_);
+  const Entry forged{{id(2), old.status.version + 1, State::left}, 0, old.record};
+  gossip(0).receive(id(1), "", Update{{forged, {{id(2), old.status.version, State::left}}}});
+  EXPECT_EQ(gossip(0).records_refused(), 1u);
+  run(10 * kSecond);
+  EXPECT_EQ(seen(2, State::alive), 3u);
+  catalog(2).leave();
+  run(kSecond);
+  gossip(0).receive(id(1), "", Update{{old}});
+  EXPECT_EQ(seen(2, State::left), 3u);
+}
+
+TEST_F(GossipTest, APushIsConfirmedAndOffersAreCounted) {
+  form(3);
+  const Offer offer{OfferKind::subscription, "a/>"};
+  ASSERT_TRUE(catalog(1).offer(offer) && catalog(1).offer(offer));
+  catalog(1).withdraw(offer);
+  const uint64_t version = catalog(1).self().record.version;
+  EXPECT_FALSE(gossip(1).push(id(2), version));
+  deliver();
+  EXPECT_TRUE(gossip(1).push(id(2), version));
+  EXPECT_EQ(catalog(2).providers(offer.kind, offer.name).size(), 1u);
+  catalog(1).withdraw(offer);
+  EXPECT_TRUE(catalog(1).providers(offer.kind, offer.name).empty());
+}
+
+}  // namespace
+}  // namespace aspen::mesh

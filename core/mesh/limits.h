@@ -1,0 +1,48 @@
+// Limits and timing of the mesh. docs/mesh.md explains them to users.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::mesh {
+
+// One record.
+inline constexpr size_t kAddressesMax = 4;
+inline constexpr size_t kTagsMax = 64;
+inline constexpr size_t kOffersMax = 32'768;
+inline constexpr size_t kOfferDetailBytesMax = 16u << 10;
+inline constexpr size_t kOffersBytesMax = 1u << 20;
+inline constexpr size_t kRecordBytesMax = kOffersBytesMax + (32u << 10);
+
+// The catalog. When it is full, failed and departed nodes are evicted; after that new records are refused.
+inline constexpr size_t kPeersMax = 8192;
+inline constexpr size_t kCatalogBytesMax = 64u << 20;
+inline constexpr DurationNs kKeepFailed = 600 * kSecond;
+inline constexpr DurationNs kKeepLeft = 60 * kSecond;
+inline constexpr size_t kWatchesMax = 256;
+
+// Gossip.
+inline constexpr DurationNs kTickPeriod = 100 * kMillisecond;
+inline constexpr DurationNs kGossipDelay = 10 * kMillisecond;  // changes within it share a message
+inline constexpr size_t kEagerRecordBytesMax = 2u << 10;       // a larger record is sent only on request
+inline constexpr size_t kUpdateBytes = 2u << 20;               // of records in a message, plus one record
+inline constexpr size_t kQueuedBytesMax = 8u << 20;            // for one peer; further messages are dropped
+inline constexpr DurationNs kRepairPeriod = kSecond;  // of anti-entropy, and of pings to failed nodes
+
+// Failure detection.
+inline constexpr DurationNs kProbePeriod = 500 * kMillisecond;
+inline constexpr DurationNs kDirectProbeTime = 400 * kMillisecond;
+inline constexpr DurationNs kProbeTime = 1200 * kMillisecond;
+inline constexpr DurationNs kSuspicionTime = 3 * kSecond;
+inline constexpr size_t kIndirectProbes = 3;
+inline constexpr size_t kRelayedProbesMax = 1024;
+
+// How long sync() and push() wait for a node that counts as alive.
+inline constexpr DurationNs kExchangeTime = 5 * kSecond;
+// How long sync() waits for a connection to a member when another member has answered.
+inline constexpr DurationNs kDialGrace = 250 * kMillisecond;
+inline constexpr size_t kFallbackPeers = 8;  // asked when no member answers
+inline constexpr DurationNs kDepartureTime = 250 * kMillisecond;
+
+}  // namespace aspen::mesh

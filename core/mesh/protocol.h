@@ -1,0 +1,114 @@
+// The messages of the mesh subprotocol (docs/wire.md, "The mesh").
+#pragma once
+
+#include "core/base/limits.h"
+#include "core/mesh/limits.h"
+#include "core/mesh/types.h"
+#include "core/module/codec.h"
+
+namespace aspen::mesh {
+
+// What the sender believes about a node. Version 0: it has no record of it.
+struct Status {
+  NodeId node;
+  uint64_t version = 0;
+  State state = State::alive;
+
+  static void fields(auto& self, auto& field) {
+    field("node", self.node);
+    field("version", self.version);
+    field("state", self.state, {.max = static_cast<uint64_t>(State::left)});
+  }
+};
+
+struct Entry {
+  Status status;
+  DurationNs age = 0;  // since the node failed or left, so that all catalogs forget it at the same time
+  Bytes record = {};   // signed; empty: ask for it with Want
+
+  static void fields(auto& self, auto& field) {
+    field("status", self.status);
+    field("age", self.age, {.max = kKeepFailed});
+    field("record", self.record, {.max = kRecordBytesMax});
+  }
+};
+
+struct Ping {
+  static constexpr uint64_t kKind = 1;
+  uint64_t id = 0;  // of a probe, or 0
+  Status receiver;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("receiver", self.receiver);
+  }
+};
+
+struct Ack {
+  static constexpr uint64_t kKind = 2;
+  uint64_t id = 0;
+  Status receiver;
+  uint64_t checksum = 0;  // Catalog::checksum
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("receiver", self.receiver);
+    field("checksum", self.checksum);
+  }
+};
+
+// Asks the receiver to ping `target`, and to send an Ack if it answers.
+struct PingRequest {
+  static constexpr uint64_t kKind = 3;
+  uint64_t id = 0;
+  NodeId target;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("target", self.target);
+  }
+};
+
+struct Update {
+  static constexpr uint64_t kKind = 4;
+  std::vector<Entry> entries;
+
+  static void fields(auto& self, auto& field) { field("entries", self.entries, {.count = kPeersMax}); }
+};
+
+struct Want {
+  static constexpr uint64_t kKind = 5;
+  std::set<NodeId> nodes;
+
+  static void fields(auto& self, auto& field) { field("nodes", self.nodes, {.count = kPeersMax}); }
+};
+
+struct Sync {
+  static constexpr uint64_t kKind = 6;
+  uint64_t id = 0;
+  std::vector<Entry> entries;  // the sender's whole catalog; only its own entry may carry a record
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("entries", self.entries, {.count = kPeersMax});
+  }
+};
+
+struct SyncReply {
+  static constexpr uint64_t kKind = 7;
+  uint64_t id = 0;
+  std::string observed;        // the address that the Sync came from
+  std::vector<Entry> entries;  // what the requester lacks
+  bool more = false;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("observed", self.observed, {.max = limits::kAddressBytesMax, .text = true});
+    field("entries", self.entries, {.count = kPeersMax});
+    field("more", self.more);
+  }
+};
+
+using Frame = std::variant<Ping, Ack, PingRequest, Update, Want, Sync, SyncReply>;
+
+}  // namespace aspen::mesh
