@@ -55,6 +55,12 @@ node::NodeOptions Cluster::member_options(size_t i) const {
           .history = options_.history};
 }
 
+void Cluster::start_client(Machine& machine) {
+  const bool keeps_key = options_.clients_fail && machine.index() % 2 == 0;
+  machine.start(
+      {.mode = node::Mode::client, .ticket = ticket_, .key_file = keeps_key ? machine.address() : ""});
+}
+
 bool Cluster::form() {
   for (size_t i = 0; i < size(); ++i) {
     restart(i);
@@ -70,7 +76,7 @@ bool Cluster::form() {
     ticket_ = *ticket;
   }
   for (auto& machine : client_machines_) {
-    machine->start({.mode = node::Mode::client, .ticket = ticket_});
+    start_client(*machine);
     world_.run_until([&] { return machine->engine() != nullptr || off(machine); }, kFormLimit);
     if (off(machine)) world_.violate("liveness", "a client does not open: " + describe());
   }
@@ -169,6 +175,10 @@ void Cluster::look_after() {
   if (!looking_) return;
   compare_now_and_then();
   for (size_t i = 0; i < size(); ++i) look_after(i);
+  for (auto& machine : client_machines_) {
+    const double chance = in_seconds(kLookPeriod) / in_seconds(repair_mean);
+    if (options_.clients_fail && off(machine) && random_.chance(chance)) start_client(*machine);
+  }
   world_.events().after(kLookPeriod, [this] { look_after(); });
 }
 
@@ -267,6 +277,9 @@ bool Cluster::settled() {
     bool equal = core.term() == first.term() && core.last_index() == first.last_index() &&
                  core.commit() == first.last_index() && replica.machine().applied() == core.commit();
     if (!equal || replica.driver().failure() || !replica.group().is_voter()) return false;
+  }
+  for (const auto& machine : client_machines_) {
+    if (options_.clients_fail && machine->engine() == nullptr) return false;
   }
   return clients_idle();
 }

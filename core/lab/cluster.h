@@ -26,6 +26,7 @@ namespace aspen::lab {
 struct ClusterOptions {
   size_t members = 3;
   size_t client_machines = 1;  // nodes in client mode; every other client runs on one of these or a member
+  bool clients_fail = false;   // client machines crash, pause and restart too; every other one keeps its key
   size_t log_entries_max = 0;  // 0: the engine's default
   bool lease_reads = false;    // this and what follows: as node::NodeOptions
   uint32_t clock_drift_ppm_max = 0;
@@ -56,6 +57,7 @@ class Cluster {
   size_t size() const { return members_.size(); }
   Machine& member(size_t i) { return *members_[i]; }
   std::vector<std::unique_ptr<Machine>>& client_machines() { return client_machines_; }
+  bool clients_fail() const { return options_.clients_fail; }
   // Members, then those of clients.
   std::vector<Machine*> machines();
   // A member that serves and says that it leads, or null.
@@ -98,6 +100,7 @@ class Cluster {
   };
 
   node::NodeOptions member_options(size_t i) const;
+  void start_client(Machine& machine);
   void look_after();
   void look_after(size_t i);
   void observe(size_t i);

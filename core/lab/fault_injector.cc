@@ -189,9 +189,16 @@ bool FaultInjector::inject_network(Fault fault, Random& random) {
 }
 
 bool FaultInjector::inject_node(Fault fault, Random& random) {
-  size_t i = any_member(random);
-  Machine& machine = cluster_.member(i);
+  const std::vector<Machine*> machines = cluster_.machines();
+  size_t i = cluster_.clients_fail() ? random.below(machines.size()) : any_member(random);
+  Machine& machine = *machines[i];
   if (machine.state() == Machine::State::off) return false;
+  if (i >= cluster_.size() && (fault == Fault::crash || fault == Fault::power_cut || fault == Fault::wipe)) {
+    // A storeless node has nothing to wipe, so that fault closes it in order.
+    const bool closes = fault == Fault::wipe && machine.engine() != nullptr && !machine.paused();
+    closes ? machine.stop() : machine.crash(DiskCrash::process_kill);
+    return true;
+  }
   switch (fault) {
     case Fault::pause:
       if (machine.paused()) return false;

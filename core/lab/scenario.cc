@@ -18,6 +18,7 @@
 #include "core/lab/workloads/history_load.h"
 #include "core/lab/workloads/index_lab.h"
 #include "core/lab/workloads/lease_load.h"
+#include "core/lab/workloads/mesh_load.h"
 #include "core/lab/workloads/quota_load.h"
 #include "core/lab/workloads/scripts.h"
 #include "core/lab/workloads/watch_load.h"
@@ -313,6 +314,14 @@ const std::vector<Scenario>& table() {
                        Fault::partition, Fault::one_way, Fault::crash, Fault::pause, Fault::buggify}),
        .cluster = {.transport = Machine::Transport::quic},
        .script = mixed},
+      {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
+       .clients = 1,
+       .duration = 15 * kSecond,
+       .cluster = {.client_machines = 5, .clients_fail = true},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .every = 250 * kMillisecond,
+       .load = load<MeshLoad>},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},

@@ -13,14 +13,19 @@ void visit(World& world, Cluster& cluster, Random& random, const char* name, Vis
   const std::vector<Machine*> machines = cluster.machines();
   Machine& machine = *machines[random.below(machines.size())];
   const DurationNs patience = random.chance(kHurry) ? random.exponential(kHurryMean) : kPatience;
-  const Random own(random.next());
-  if (machine.engine() == nullptr || machine.paused()) return;
+  visit(world, cluster, machine, Random(random.next()), patience, name, std::move(body));
+}
+
+bool visit(World& world, Cluster& cluster, Machine& machine, const Random& own, DurationNs time,
+           const char* name, VisitBody body) {
+  if (machine.engine() == nullptr || machine.paused()) return false;
   const Visit visit{&world, &machine, machine.host(), machine.engine(), own, cluster.acknowledged()};
-  machine.host()->deliver([visit, name, patience, body = std::move(body)]() mutable {
+  machine.host()->deliver([visit, name, time, body = std::move(body)]() mutable {
     (void)visit.engine->operations().spawn(
         name, [visit, body = std::move(body)](rt::Cx& cx) { return body(cx, visit); },
-        visit.host->executor().now() + patience);
+        time == kNever ? kNever : visit.host->executor().now() + time);
   });
+  return true;
 }
 
 bool is_circumstance(const Error& error) {

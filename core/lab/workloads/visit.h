@@ -35,6 +35,10 @@ using VisitBody = std::function<rt::Task<Result<>>(rt::Cx&, Visit)>;
 // no time.
 void visit(World& world, Cluster& cluster, Random& random, const char* name, VisitBody body);
 
+// The same to one machine, with `time` until its deadline (kNever: none). False when it does not take place.
+bool visit(World& world, Cluster& cluster, Machine& machine, const Random& own, DurationNs time,
+           const char* name, VisitBody body);
+
 // The error tells of the machines, disks and links, or of how little time there was, and not of what was
 // asked.
 bool is_circumstance(const Error& error);
