@@ -8,7 +8,7 @@
 // result, build/aspen.node with libaspen.so beside it, finds the engine by its own place ($ORIGIN).
 'use strict';
 
-const { spawnSync } = require('node:child_process');
+const { spawn, spawnSync } = require('node:child_process');
 const fs = require('node:fs');
 const os = require('node:os');
 const path = require('node:path');
@@ -58,22 +58,45 @@ function copyEngine(from) {
   }
 }
 
-function buildAddon() {
+// Runs compiler commands, one per core at a time. CCACHE_BASEDIR lets installs in different projects share objects.
+function compileAll(commands) {
+  const options = { stdio: 'inherit', cwd: root, env: { ...process.env, CCACHE_BASEDIR: path.dirname(root) } };
+  const work = async () => {
+    while (commands.length > 0) {
+      const [command, ...args] = commands.shift();
+      const child = spawn(command, args, options);
+      child.on('error', (error) => fail(`cannot run ${command}: ${error.message}`));
+      const status = await new Promise((resolve) => child.on('exit', resolve));
+      if (status !== 0) fail(`${command} failed (exit ${status}); scripts/setup installs what a build needs`);
+    }
+  };
+  return Promise.all(Array.from({ length: os.availableParallelism() }, work));
+}
+
+async function buildAddon() {
   const sources = path.join(__dirname, 'src');
   // node-addon-api names its directory relative to where it is run from; its headers lie beside package.json.
   const addonApi = path.dirname(require.resolve('node-addon-api/package.json'));
   const nodeApi = path.join(path.dirname(require.resolve('node-api-headers/package.json')), 'include');
   const compiler = process.env.CXX || (works('clang++-19') ? 'clang++-19' : 'c++');
-  run(compiler, [
-    '-std=c++17', '-O2', '-fPIC', '-shared', '-pthread', '-fvisibility=hidden', '-Wall', '-Wextra',
+  const compile = [
+    ...(works('ccache') ? ['ccache'] : []), compiler,
+    '-std=c++17', '-O2', '-fPIC', '-pthread', '-fvisibility=hidden', '-Wall', '-Wextra',
     '-DNAPI_VERSION=8', '-DNODE_ADDON_API_DISABLE_CPP_EXCEPTIONS', '-DNODE_ADDON_API_DISABLE_DEPRECATED',
     // In a worker that is being terminated nothing can be thrown; without this the whole process would abort.
     '-DNODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS',
     '-isystem', nodeApi, '-isystem', addonApi,
     '-I', path.join(root, 'capi', 'include'),
-    ...fs.readdirSync(sources).filter((name) => name.endsWith('.cc')).map((name) => path.join(sources, name)),
+  ];
+  const names = fs.readdirSync(sources).filter((name) => name.endsWith('.cc'));
+  const objects = names.map((name) => path.join(out, `${name}.o`));
+  console.log(`aspen: compiling ${names.length} files with ${compile.join(' ')}`);
+  await compileAll(names.map((name, i) => [...compile, '-c', path.join(sources, name), '-o', objects[i]]));
+  run(compiler, [
+    '-shared', '-pthread', ...objects,
     '-o', path.join(out, 'aspen.node'), '-L', out, '-laspen', '-Wl,-rpath,$ORIGIN', '-s',
   ]);
+  for (const object of objects) fs.rmSync(object);
 }
 
 if (process.platform !== 'linux') fail(`there is no engine for ${process.platform} yet, only for linux`);
@@ -81,9 +104,8 @@ const engine = process.env.ASPEN_LIB_DIR ? path.resolve(process.env.ASPEN_LIB_DI
 fs.rmSync(out, { recursive: true, force: true });
 fs.mkdirSync(out, { recursive: true });
 copyEngine(engine);
-buildAddon();
 // An installed package keeps only the result; a checkout keeps the build tree, to build faster next time.
 if (!process.env.ASPEN_LIB_DIR && root.split(path.sep).includes('node_modules')) {
   fs.rmSync(path.join(root, 'build'), { recursive: true, force: true });
 }
-console.log(`aspen: built ${path.join(out, 'aspen.node')}`);
+buildAddon().then(() => console.log(`aspen: built ${path.join(out, 'aspen.node')}`));

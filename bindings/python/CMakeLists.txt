@@ -48,10 +48,19 @@ endif()
 
 set(PYBIND11_FINDPYTHON ON)
 find_package(pybind11 3 CONFIG REQUIRED)
-pybind11_add_module(_native src/aspen_module.cc src/c_values.cc src/keeping.cc src/objects.cc src/watch.cc
-  src/index.cc
-  src/lease.cc src/machine.cc
-)
+find_program(CCACHE ccache)
+if(CCACHE)
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
+  # pip unpacks pybind11 into a new directory for every build. ccache needs a stable path.
+  set(headers ${CMAKE_CURRENT_BINARY_DIR}/pybind11_include)
+  file(CREATE_LINK ${pybind11_INCLUDE_DIR} ${headers} SYMBOLIC)
+  set_target_properties(pybind11::pybind11_headers PROPERTIES INTERFACE_INCLUDE_DIRECTORIES ${headers})
+endif()
+
+# One translation unit: pybind11 is compiled once, and link-time optimisation (an "extra") has nothing to add.
+file(GLOB sources CONFIGURE_DEPENDS src/*.cc)
+pybind11_add_module(_native NO_EXTRAS ${sources})
+set_target_properties(_native PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_compile_features(_native PRIVATE cxx_std_20)
 target_compile_options(_native PRIVATE -Wall -Wextra -Werror)
 target_include_directories(_native SYSTEM PRIVATE ${repository}/capi/include)
