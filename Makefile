@@ -1,24 +1,39 @@
 # Shortcuts; the work is done by CMake (CMakePresets.json) and scripts/.
 .DEFAULT_GOAL := help
 SEEDS ?= 10000..1000000000
-.PHONY: help setup build test demo torture soak mutants asan tsan fuzz bench bench-etcd format clean
+.PHONY: help setup configure command build test test-long lint demo demo-kv torture soak mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 14
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
 
 setup: ## install what is missing (apt packages, Python packages in build/venv)
 	@scripts/setup
 
-build: setup ## build release: build/release/bin/aspen, build/release/lib/libaspen.so
+configure: setup
 	@echo "build: release into build/release"
 	@cmake --preset release >build/cmake.log 2>&1 || { cat build/cmake.log; exit 1; }
+
+command: configure ## build only build/release/bin/aspen and build/release/lib/libaspen.so
+	@cmake --build --preset release --target aspen_command
+
+build: configure ## build those, the simulator (aspen-sim), the examples and the benchmarks
 	@cmake --build --preset release --target product
 
-test: setup ## build and run every test in every language
+test: setup ## build, lint, and run the tests in every language
 	@scripts/test
 
-demo: build ## three nodes, five languages, a killed leader, and no lost write
+test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
+	@scripts/test build long
+
+lint: setup ## run the linters and type checkers
+	@scripts/lint
+
+demo: command ## channels, RPC and daemons across languages
 	@scripts/demo
+
+demo-kv: command ## three nodes, five languages, a killed leader, and no lost write
+	@cmake --build --preset release --target example_c example_cpp
+	@scripts/demo-kv
 
 torture: build ## real processes under kills, partitions, full disks, clock jumps (TORTURE_SECONDS=600); needs root
 	@cmake --build --preset release --target torture_tools >build/torture.log 2>&1 || { cat build/torture.log; exit 1; }

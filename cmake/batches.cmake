@@ -74,10 +74,10 @@ aspen_batch(core/raft core core_lease core_member core_replication driver_snapsh
   log_index log_journal log_writer message)
 aspen_batch(core/raft core_catch_up core_election core_linger core_read core_snapshot core_state driver log_record
   log_replay log_store membership progress session_table steward unfinished_snapshots)
-aspen_batch(core/raft core_test driver_snapshot_test durability_test election_test log_record_test log_store_test
-  membership_test message_test steward_test unfinished_snapshots_test)
-aspen_batch(core/raft driver_disk_test driver_test interaction_test lease_test log_test log_writer_test machine_test
-  quorum_test simulation_test)
+aspen_batch(core/raft core_test election_test interaction_test lease_test log_record_test log_store_test log_test
+  log_writer_test membership_test message_test quorum_test simulation_test steward_test)
+aspen_batch(core/raft driver_disk_test driver_snapshot_test driver_test durability_test machine_test
+  unfinished_snapshots_test)
 aspen_batch(core/rt blocking cancel cancel_node circuit_breaker cx env executor frame_cache loop notify obligation
   rate_limit region semaphore spawned_task timer_wheel wait_queue watchdog)
 aspen_batch(core/rt all_test blocking_test budget_test bulkhead_test cancel_reason_test channel_test combinator_test
@@ -92,9 +92,10 @@ aspen_batch(core/store disk_space layer memory rocks_files)
 aspen_batch(core/store gaps rocksdb row row_cache store tree)
 aspen_batch(core/store disk_space_test rocksdb_test tree_test)
 aspen_batch(core/store gaps_test row_cache_test store_test)
-aspen_batch(cross_lang_tests fixture fixtures_test lease_forms protocol_fixtures_test tuple_fixtures_test)
-aspen_batch(cross_lang_tests protocol_forms watch_forms)
+aspen_batch(cross_lang_tests fixture lease_forms protocol_fixtures_test tuple_fixtures_test)
+aspen_batch(cross_lang_tests fixtures_test watch_forms)
+aspen_batch(cross_lang_tests protocol_forms)
 aspen_batch(tools backup bench_network bench_watch bytes_text dir kv kv_range quota ticket)
 aspen_batch(tools bench entry histogram local_cluster member node serve signals temp_dir txn version watch watch_load)
-aspen_batch(tools client failure index kv_load lease output program status up)
+aspen_batch(tools client failure index kv_load lease output program sim_launcher status up)
 aspen_batch(tools bytes_text_test histogram_test)

@@ -1,4 +1,4 @@
-# The C and C++ programs; `make demo` runs them beside those in Python, Node and Go.
+# The C and C++ programs; `make demo-kv` runs them beside those in Python, Node and Go.
 add_executable(example_c c/put_get.c)
 add_executable(example_cpp cpp/put_get.cc)
 foreach(program example_c example_cpp)

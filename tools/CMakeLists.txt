@@ -4,7 +4,7 @@ find_package(CLI11 REQUIRED)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-list(FILTER sources EXCLUDE REGEX "(_test|/main|/sim|/sim_main|/sim_launcher)\\.cc$")
+list(FILTER sources EXCLUDE REGEX "(_test|/main|/sim|/sim_main)\\.cc$")
 
 add_library(aspen_tools STATIC ${sources})
 target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
@@ -23,7 +23,7 @@ function(aspen_program target name)
     OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
 endfunction()
 
-aspen_program(aspen_command aspen main.cc sim_launcher.cc)
+aspen_program(aspen_command aspen main.cc)
 # The lab is a separate program, which `aspen sim` runs.
 aspen_program(aspen_sim aspen-sim sim_main.cc sim.cc)
 target_link_libraries(aspen_sim PRIVATE aspen_lab)

@@ -62,7 +62,7 @@ class HelpFormatter : public CLI::Formatter {
 
 }  // namespace
 
-Program::Program() : app_(kDescription, "aspen") {
+Program::Program(void (*add_sim_command)(Program&)) : app_(kDescription, "aspen") {
   app_.formatter(std::make_shared<HelpFormatter>());
   app_.require_subcommand(1);
   app_.get_formatter()->column_width(26);
@@ -84,7 +84,7 @@ Program::Program() : app_(kDescription, "aspen") {
   add_bench(*this);
   add_backup(*this);
   add_verify(*this);
-  add_sim(*this);
+  add_sim_command(*this);
   add_ticket(*this);
   add_version(*this);
   app_.footer(kFooter);  // last, because commands would inherit it

@@ -13,9 +13,13 @@
 
 namespace aspen::tools {
 
+class Program;
+void add_sim_launcher(Program& program);
+
 class Program {
  public:
-  Program();
+  // aspen-sim passes add_sim, so that no other program links the lab.
+  explicit Program(void (*add_sim_command)(Program&) = add_sim_launcher);
   // Parses, runs, prints a failure, and returns the exit code.
   int run(int argc, char** argv);
 

@@ -35,8 +35,7 @@ void exec_if_sim(int argc, char** argv) {
   simulator_error.assign(errno, std::generic_category());
 }
 
-// aspen-sim links the real command, sim.cc, in place of this one.
-void add_sim(Program& program) {
+void add_sim_launcher(Program& program) {
   program
       .command(program.root(), "sim", "run clusters under faults in a deterministic simulation", "",
                report_no_simulator)

@@ -2,6 +2,6 @@
 #include "tools/program.h"
 
 int main(int argc, char** argv) {
-  aspen::tools::Program program;
+  aspen::tools::Program program(aspen::tools::add_sim);
   return program.run(argc, argv);
 }
