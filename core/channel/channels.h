@@ -23,17 +23,24 @@ class Channels : public module::Module {
  public:
   static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh);
 
-  // Completes when the messages are queued for every subscriber.
+  // Completes when the messages are queued for every subscriber. After an error none of them is queued.
   virtual module::Ordered<> publish(std::string channel, std::vector<Bytes> messages) = 0;
-  // Completes when the subscribers' nodes have all that was published before.
+  // Completes when the subscribers' nodes have all that was published before. Skips a node that has not
+  // answered for kFreezeTime (limits.h).
   virtual module::Ordered<> flush() = 0;
 
   // Completes once the known publishers have the subscription.
   virtual rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern) = 0;
+  // The same with a window smaller than kWindowBytes.
+  virtual rt::Task<Result<uint64_t>> subscribe_with_window(rt::Cx& cx, std::string pattern, size_t bytes) = 0;
   // Waits for a message and returns a bounded batch; empty once the subscription is closed. Cancelling loses
-  // nothing. `count_max` 0: the default.
+  // nothing. `count_max` 0: sized to the reader's pace. A reader that does not call again within kFreezeTime
+  // is frozen and can lose messages.
   virtual rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t subscription,
                                                       uint32_t count_max) = 0;
+  // Completes once next(), called by another task, has returned or counted as missed all that live publishers
+  // had queued for the subscription before this call. Errors: NOT_FOUND (it is closed).
+  virtual rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t subscription) = 0;
   virtual void close(uint64_t subscription) = 0;
 };
 

@@ -1,1 +1,1 @@
-aspen_module(node aspen_backup aspen_mesh)
+aspen_module(node aspen_backup aspen_mesh aspen_channel)

@@ -1,5 +1,6 @@
 #include "core/node/modules.h"
 
+#include "core/channel/channels.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
 
@@ -10,7 +11,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
       !options.tags.empty() || !options.listen.empty() || !options.advertise.empty();
   ASPEN_TRY(auto made,
             mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
-  [[maybe_unused]] mesh::Mesh& mesh = modules.add(std::move(made));
+  mesh::Mesh& mesh = modules.add(std::move(made));
+  modules.add(channel::Channels::make(context, mesh));
   return {};
 }
 

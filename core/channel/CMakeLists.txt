@@ -1,0 +1,1 @@
+aspen_module(channel aspen_mesh TEST_LINKS aspen_node)

@@ -1,0 +1,45 @@
+// Limits of channels. docs/channels.md states them for users.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::channel {
+
+inline constexpr size_t kMessageBytesMax = 4u << 20;
+// The sizes below count a message as its data, its channel name and this overhead.
+inline constexpr size_t kMessageOverheadBytes = 128;
+inline constexpr size_t kPublishBytesMax = 128u << 20;  // of one call
+inline constexpr size_t kWaitingBytesMax = 1u << 30;    // of calls that wait for credit; then OVERLOADED
+
+// Unread messages of one subscription.
+inline constexpr size_t kWindowBytes = 16u << 20;  // from one publisher; then that one gets no credit
+inline constexpr size_t kCreditWindows = 4;        // from all publishers; then none gets credit
+inline constexpr size_t kFrozenWindowsMax = 16;    // then a frozen subscription drops the oldest
+inline constexpr size_t kInboxWindowsMax = 64;     // then any subscription does
+
+// A subscription that leaves messages unread for this long, or whose node does not answer, is frozen.
+inline constexpr DurationNs kFreezeTime = 3 * kSecond;
+inline constexpr DurationNs kProgressInterval = 50 * kMillisecond;
+inline constexpr DurationNs kRedialDelayMax = 500 * kMillisecond;
+
+// One read. The engine cannot see a program work through a batch, so a default batch is sized to take
+// kReadTime, and stays small enough for a reader that suddenly slows down.
+inline constexpr DurationNs kReadTime = 100 * kMillisecond;
+inline constexpr size_t kReadCountDefaultMax = 32;
+inline constexpr size_t kReadCountMax = 4096;
+inline constexpr size_t kReadBytes = 1u << 20;  // the message that reaches this is the last
+
+inline constexpr size_t kFrameItemsMax = 1024;     // of each list in a frame
+inline constexpr size_t kFrameBytes = 256u << 10;  // the message that reaches this is the last
+inline constexpr size_t kStreamBytes = 2u << 20;   // in a stream's send buffer; then frames wait
+
+// A publisher keeps a window of messages for a failed node, later only the newest, and at last nothing.
+inline constexpr DurationNs kFailedWindowTime = 60 * kSecond;
+inline constexpr DurationNs kFailedKeepTime = 3600 * kSecond;
+inline constexpr size_t kFailedNodesMax = 256;
+// A subscriber remembers its position for so many disconnected publishers.
+inline constexpr size_t kAbsentPublishersMax = 4096;
+
+}  // namespace aspen::channel

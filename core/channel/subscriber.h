@@ -1,0 +1,70 @@
+// The subscribing half of a node: offers its subscriptions in the mesh, fills their inboxes from publishers'
+// streams, and acknowledges once per loop iteration.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/channel/inbox.h"
+#include "core/rt/notify.h"
+
+namespace aspen::channel {
+
+class Subscriber {
+ public:
+  Subscriber(const module::Context& context, mesh::Mesh& mesh);
+
+  rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern, size_t window_bytes);
+  rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t id, uint32_t count_max);
+  rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t id);
+  void close(uint64_t id);
+  void stop();
+
+  Result<> accept(net::Stream& stream, const Open& opening);
+  void on_change(const mesh::Change& change) {
+    forget_if_left({change.peer.id(), change.peer.record.session});
+  }
+  void add_status(module::Counters& counters) const;
+
+ private:
+  struct Subscription {
+    Subscription(mesh::Offer offered, Terms terms) : offer(std::move(offered)), inbox(terms) {}
+    mesh::Offer offer;
+    Inbox inbox;
+    rt::Notify changed;
+  };
+  // A publisher's current stream.
+  struct Link {
+    net::Stream* stream = nullptr;
+    Origin origin;
+  };
+
+  Subscription* find(uint64_t id);
+  rt::Task<Result<>> announce(rt::Cx& cx);
+  Result<> deliver(const Link& link, const Bytes& frame);
+  const Link* link_of(net::Stream& stream) const;
+  void detach(net::Stream& stream);
+  void reject(net::Stream& stream, const Error& why);
+  void forget_if_left(const Origin& origin);
+  void forget(Origin origin);
+  // The subscriptions to put in the next Ack for `origin`.
+  std::set<uint64_t>& owe_ack(const Origin& origin);
+  void report_reads();
+  void send_acks();
+  Result<> send_ack(const Link& link, const std::set<uint64_t>& ids);
+
+  module::Context context_;
+  mesh::Mesh& mesh_;
+  std::map<uint64_t, Subscription> subscriptions_;
+  uint64_t last_id_ = 0;
+  std::map<NodeId, Link> links_;
+  std::map<Origin, TimeNs> absent_;  // publishers without a stream, and since when
+  std::map<Origin, std::set<uint64_t>> owed_;
+  std::set<uint64_t> read_;  // subscriptions that were read since the last report
+  uint64_t delivered_ = 0;
+  uint64_t missed_ = 0;
+  uint64_t refused_ = 0;
+  rt::Deferred ack_{[this] { send_acks(); }};
+  rt::Timer report_;
+};
+
+}  // namespace aspen::channel
