@@ -3,6 +3,7 @@
 #include "core/channel/channels.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
+#include "core/rpc/rpc.h"
 
 namespace aspen::node {
 
@@ -13,6 +14,7 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
             mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
   mesh::Mesh& mesh = modules.add(std::move(made));
   modules.add(channel::Channels::make(context, mesh));
+  modules.add(rpc::Rpc::make(context, mesh));
   return {};
 }
 

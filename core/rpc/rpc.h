@@ -67,6 +67,7 @@ class Rpc : public module::Module {
   virtual void fail(uint64_t service, uint64_t call, std::string message) = 0;
   // Completes when the caller has credit for more. Errors: CANCELLED once the call has ended.
   virtual module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
+  // Queued calls move to other providers. Calls already returned may be answered for kCloseGraceTime.
   virtual void close_service(uint64_t service) = 0;
 };
 

@@ -1,0 +1,130 @@
+// The calling side of RPC, without I/O: chooses providers, fails over and collects answers.
+//
+// A call that was sent to a dead provider cannot be repeated, because it may have run. So calls are sent only
+// on a link that shows signs of life. On any other link they are held, and move elsewhere if it stays silent.
+//
+// Invariants: a call that has not ended is parked, held by one link, or sent on one link. A sent call is sent
+// again only after its provider has refused it.
+// Thread safety: none.
+#pragma once
+
+#include "core/rpc/directory.h"
+#include "core/rt/list.h"
+
+namespace aspen::rpc {
+
+// Its owner keeps it, and the text of `target`, from Caller::start() until it has an outcome.
+struct OutgoingCall : rt::ListNode<OutgoingCall> {
+  Target target;
+  Body request;
+  bool streaming = false;
+  TimeNs deadline = kNever;  // for the handler; the owner enforces it with abandon()
+
+  bool accepted = false;
+  std::vector<Body> parts;
+  std::optional<Result<Body>> outcome;  // a stream ends with an empty body
+
+ private:
+  friend class Caller;
+  uint64_t id_ = 0;  // while it is sent
+  NodeId provider_;
+  size_t uncredited_ = 0;  // cost of the parts received since the last credit
+  std::vector<NodeId> refused_by_;
+  TimeNs retry_at_ = kNever;  // when refusals are forgotten
+  DurationNs retry_delay_ = kRetryDelayMin;
+  std::string obstacle_;  // the last reason why it could not start
+};
+
+class Caller {
+ public:
+  // None of these calls back into the Caller.
+  class Io {
+   public:
+    virtual TimeNs now() const = 0;
+    // Asks for tick() at that time or earlier.
+    virtual void wake_at(TimeNs at) = 0;
+    // Opens a stream and pings the node. receive() or lost() follows.
+    virtual Result<> open(const NodeId& node) = 0;
+    // The call was accepted, has parts or has ended.
+    virtual void changed(OutgoingCall& call) = 0;
+
+    // Only for a node with an open stream. After try_send() returns false, writable() follows.
+    virtual bool try_send(const NodeId& node, const Frame& frame) = 0;
+    virtual void send(const NodeId& node, const Frame& frame) = 0;
+    virtual DurationNs round_trip(const NodeId& node) = 0;
+    virtual const crypto::Membership& membership(const NodeId& node) = 0;
+
+   protected:
+    ~Io() = default;
+  };
+
+  Caller(Io& io, Directory& directory) : io_(io), directory_(directory) {}
+
+  void start(OutgoingCall& call);
+  // Ends the call with the code of `why`, unless it has ended, and cancels it at its provider.
+  void abandon(OutgoingCall& call, const Error& why);
+  // Returns the parts received and grants credit for them.
+  std::vector<Body> take_parts(OutgoingCall& call);
+
+  // After an error the driver closes the stream and calls lost().
+  Result<> receive(const NodeId& node, const Frame& frame);
+  void writable(const NodeId& node);
+  void lost(const NodeId& node, const Error& why);
+  // Holds further calls for the node until it has answered a ping.
+  void verify(const NodeId& node);
+  // Looks again for providers for the calls that have none.
+  void retry_parked() { reroute(parked_); }
+  void tick();
+
+  void report(module::Counters& counters) const;
+
+ private:
+  using Calls = rt::List<OutgoingCall, OutgoingCall>;
+  enum class Phase : uint8_t {
+    ready,    // sends calls; pinged when `due`
+    probing,  // dialed or pinged; holds calls and is silent when `due`
+    silent,   // not chosen until a frame arrives
+    down,     // not chosen; forgotten when `due`
+  };
+  struct Link {
+    NodeId node;
+    Phase phase = Phase::probing;
+    TimeNs due = kNever;
+    TimeNs heard = 0;
+    std::string fault;  // why it is silent or down
+    Calls held;
+    std::map<uint64_t, OutgoingCall*> sent;
+  };
+
+  void route(OutgoingCall& call);
+  void reroute(Calls& calls);
+  Link* choose(OutgoingCall& call, Directory::Route& route);
+  Link& link_to(const NodeId& node);
+  void enter(Link& link, Phase phase, DurationNs duration);
+  void set_down(Link& link, const Error& why);
+  DurationNs stretched(const Link& link, DurationNs duration);
+  void ping(Link& link);
+  void flush(Link& link);
+  Result<> answer(OutgoingCall& call, const Frame& frame);
+  void goodbye(Link& link, const Error& why);
+  void refused(OutgoingCall& call, const Error& why);
+  void detach(OutgoingCall& call);
+  void end(OutgoingCall& call, Result<Body> outcome);
+
+  Io& io_;
+  Directory& directory_;
+  std::map<NodeId, Link> links_;
+  Calls parked_;
+  uint64_t last_id_ = 0;
+  uint64_t started_ = 0;
+  uint64_t ended_ = 0;
+  uint64_t failed_ = 0;
+  uint64_t refusals_ = 0;
+};
+
+// The error of a call that was cancelled for the reason `why`.
+Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail);
+// The same while its service had no provider.
+Error no_provider(Target target, const Error& why);
+
+}  // namespace aspen::rpc

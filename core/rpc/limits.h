@@ -1,0 +1,46 @@
+// Limits and timeouts of RPC. docs/rpc.md says what happens when each is reached.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::rpc {
+
+inline constexpr size_t kBodyBytesMax = 4u << 20;
+inline constexpr size_t kJsonDepthMax = 256;
+inline constexpr size_t kMethodsMax = 256;                // of one service
+inline constexpr size_t kMethodListBytesMax = 16u << 10;  // their names, encoded
+inline constexpr size_t kServicesMax = 1024;              // that one node serves
+inline constexpr size_t kOpenStreamsMax = 16'384;         // streaming calls that one node has open
+
+// Queued and running calls of one service on one node. Further calls are refused, and their callers retry.
+inline constexpr size_t kServiceCallsMax = 4096;
+inline constexpr size_t kServiceBytesMax = 64u << 20;
+inline constexpr size_t kRequestBatchMax = 64;
+
+// Flow control of a streaming call. A part costs its size plus kPartOverheadBytes until the caller reads it.
+inline constexpr size_t kPartOverheadBytes = 1024;
+inline constexpr size_t kWindowBytes = 1u << 20;      // from here on send() waits
+inline constexpr size_t kUnreadBytesMax = 16u << 20;  // for a handler that does not wait for send()
+
+// Frames for one peer that wait for space in the send buffer.
+inline constexpr size_t kBacklogPauseBytes = 32u << 20;  // the peer's frames are no longer read
+inline constexpr size_t kBacklogBytesMax = 1u << 30;     // further replies and parts fail their calls
+inline constexpr size_t kSessionsPerPeerMax = 4;         // a caller needs one
+
+// Detection of silent providers. The first three grow by kRoundTrips round-trip times.
+inline constexpr DurationNs kQuietTime = 10 * kMillisecond;  // after a call, until a ping
+inline constexpr DurationNs kPingTime = 100 * kMillisecond;  // after a ping, until unsent calls move
+inline constexpr DurationNs kIdleTime = 200 * kMillisecond;  // a link this idle is pinged before use
+inline constexpr int kRoundTrips = 3;
+inline constexpr DurationNs kDialTime = 250 * kMillisecond;  // after a dial, until unsent calls move
+inline constexpr DurationNs kRedialDelay = 200 * kMillisecond;
+inline constexpr DurationNs kChallengeTime = kSecond;  // for a peer that the mesh reports as failed
+
+inline constexpr DurationNs kRetryDelayMin = 20 * kMillisecond;  // after every provider has refused
+inline constexpr DurationNs kRetryDelayMax = 640 * kMillisecond;
+inline constexpr DurationNs kCloseGraceTime = 5 * kSecond;  // for running calls of a closed service
+inline constexpr DurationNs kGoodbyeTime = kSecond;         // for callers to confirm a shutdown
+
+}  // namespace aspen::rpc

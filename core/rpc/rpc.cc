@@ -1,0 +1,80 @@
+#include "core/rpc/rpc.h"
+
+#include "core/rpc/client.h"
+#include "core/rpc/server.h"
+
+namespace aspen::rpc {
+namespace {
+
+class RpcModule final : public Rpc {
+ public:
+  RpcModule(const module::Context& context, mesh::Mesh& mesh)
+      : client_(context, mesh), server_(context, mesh) {
+    mesh.listen([this](const mesh::Change& change) {
+      client_.on_change(change);
+      server_.on_change(change);
+    });
+  }
+
+  const char* name() const override { return "rpc"; }
+  std::vector<net::Subprotocol> subprotocols() override {
+    return {{.id = module::kRpc, .on_stream = [this](net::Stream& stream) { server_.accept(stream); }}};
+  }
+  rt::Task<Result<>> stop(rt::Cx& cx) override {
+    client_.stop();
+    return server_.stop(cx);
+  }
+  module::Counters status() const override {
+    module::Counters counters;
+    client_.report(counters);
+    server_.report(counters);
+    return counters;
+  }
+  void on_connected(net::Connection& connection) override { client_.on_connected(connection); }
+  void on_disconnected(net::Connection& connection, const Error& why) override {
+    client_.on_disconnected(connection.peer(), why);
+  }
+
+  rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Bytes data, Encoding encoding) override {
+    return client_.call(cx, std::move(target), {std::move(data), encoding});
+  }
+  rt::Task<Result<uint64_t>> call_stream(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
+                                         DurationNs duration_max) override {
+    return client_.call_stream(cx, std::move(target), {std::move(data), encoding}, duration_max);
+  }
+  rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream) override {
+    return client_.next_parts(cx, stream);
+  }
+  void close_stream(uint64_t stream) override { client_.close_stream(stream); }
+  rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) override { return client_.services(cx); }
+
+  rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods) override {
+    return server_.serve(cx, std::move(name), std::move(methods));
+  }
+  rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service) override {
+    return server_.next_requests(cx, service);
+  }
+  void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
+    server_.provider().reply(service, call, {data, encoding});
+  }
+  void finish(uint64_t service, uint64_t call) override { server_.provider().finish(service, call); }
+  void fail(uint64_t service, uint64_t call, std::string message) override {
+    server_.provider().fail(service, call, std::move(message));
+  }
+  module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
+    return server_.send_part(service, call, {data, encoding});
+  }
+  void close_service(uint64_t service) override { server_.close_service(service); }
+
+ private:
+  Client client_;
+  Server server_;
+};
+
+}  // namespace
+
+std::unique_ptr<Rpc> Rpc::make(const module::Context& context, mesh::Mesh& mesh) {
+  return std::make_unique<RpcModule>(context, mesh);
+}
+
+}  // namespace aspen::rpc

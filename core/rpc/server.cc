@@ -1,0 +1,103 @@
+#include "core/rpc/server.h"
+
+#include "core/rpc/validate.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::rpc {
+
+Server::Server(const module::Context& context, mesh::Mesh& mesh)
+    : context_(context),
+      mesh_(mesh),
+      provider_(*this),
+      alarm_(context.executor, [this] { provider_.tick(); }) {}
+
+rt::Task<Result<uint64_t>> Server::serve(rt::Cx& cx, std::string name, std::vector<std::string> methods) {
+  ASPEN_CO_TRY(mesh::Offer offer, make_offer(name, methods));
+  ASPEN_CO_CHECK(module::authorize(context_.identity.membership, module::Action::serve, name));
+  ASPEN_CO_TRY(const uint64_t service, provider_.add_service(name, Methods(methods.begin(), methods.end())));
+  Result<> announced = mesh_.offer(offer);
+  if (announced) {
+    services_[service].offer = std::move(offer);
+    announced = co_await mesh_.sync(cx);
+  }
+  if (announced) co_return service;
+  close_service(service);
+  co_return std::unexpected(
+      Error(announced.error().code, Applied::NO,
+            fmt::format("cannot serve {}: {}", shown(name), announced.error().message)));
+}
+
+rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_t service) {
+  while (services_.contains(service)) {
+    // A cancelled reader leaves the calls in the queue, from where they can still fail over.
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (std::vector<Request> requests = provider_.take(service); !requests.empty()) co_return requests;
+    ASPEN_CO_CHECK(co_await services_.at(service).ready.wait(cx));
+  }
+  co_return std::vector<Request>();
+}
+
+module::Ordered<> Server::send_part(uint64_t service, uint64_t call, BodyView body) {
+  Result<> sent = provider_.send(service, call, body);
+  if (!sent || *provider_.has_credit(service, call)) return module::ready(std::move(sent));
+  return [this, service, call](rt::Cx& cx) { return wait_for_credit(cx, service, call); };
+}
+
+rt::Task<Result<>> Server::wait_for_credit(rt::Cx& cx, uint64_t service, uint64_t call) {
+  while (true) {
+    ASPEN_CO_TRY(const bool has_credit, provider_.has_credit(service, call));
+    if (has_credit) co_return Result<>();
+    ASPEN_CO_CHECK(co_await blocked_[call].wait(cx));
+  }
+}
+
+void Server::unblocked(uint64_t call) {
+  if (const auto entry = blocked_.extract(call)) entry.mapped().notify_all();
+}
+
+void Server::close_service(uint64_t service) {
+  provider_.close_service(service);
+  if (const auto entry = services_.extract(service)) {
+    entry.mapped().ready.notify_all();
+    mesh_.withdraw(entry.mapped().offer);
+  }
+}
+
+void Server::accept(net::Stream& stream) {
+  const Result<uint64_t> opened =
+      provider_.open_session(stream.connection().peer(), stream.connection().membership());
+  if (!opened) return stream.reset(opened.error().code, opened.error().message);
+  const uint64_t session = *opened;
+  FrameStream::Callbacks callbacks{
+      .received = [this, session](const Frame& frame) { return provider_.receive(session, frame); },
+      .closed =
+          [this, session](const Error& /*why*/) {
+            provider_.close_session(session);
+            sessions_.erase(session);
+            session_closed_.notify_all();
+          }};
+  sessions_.try_emplace(session, context_.executor, stream, std::move(callbacks));
+}
+
+void Server::on_change(const mesh::Change& change) {
+  if (change.peer.live()) return;
+  for (auto& [id, session] : sessions_) {
+    if (session.connection().peer() == change.peer.id()) session.challenge();
+  }
+}
+
+rt::Task<Result<>> Server::stop(rt::Cx& cx) {
+  while (!services_.empty()) close_service(services_.begin()->first);
+  provider_.shut_down();
+  // Closing the connection drops undelivered frames. A caller closes its stream once it has read them all.
+  co_return co_await rt::timeout(cx, kGoodbyeTime, [this](rt::Cx& task) { return wait_for_callers(task); });
+}
+
+rt::Task<Result<>> Server::wait_for_callers(rt::Cx& cx) {
+  while (!sessions_.empty()) {
+    ASPEN_CO_CHECK(co_await session_closed_.wait(cx));
+  }
+  co_return Result<>();
+}
+
+}  // namespace aspen::rpc

@@ -1,0 +1,87 @@
+"""rpc.json: "RPC" in docs/wire.md.
+
+"services", "targets" and "json" are arguments for serve() and call(), each with the error it causes or null.
+"""
+
+from messages import Row, invalid, valid
+
+INVALID = "INVALID_ARGUMENT"
+LIMIT = "LIMIT_EXCEEDED"
+
+
+def services() -> list[Row]:
+    examples: list[tuple[str, list[str], str | None]] = [
+        ("math", ["add", "sub"], None),
+        ("app/v1.größe", ["größe"], None),
+        ("s" * 255, ["m" * 255], None),
+        ("", ["add"], INVALID),
+        ("two words", ["add"], INVALID),
+        ("s" * 256, ["add"], LIMIT),
+        ("bad", [], INVALID),
+        ("bad", [""], INVALID),
+        ("bad", ["a.b"], INVALID),
+        ("bad", ["\x1b[2J"], INVALID),
+        ("bad", ["m" * 256], LIMIT),
+    ]
+    return [{"name": name, "methods": methods, "error": error} for name, methods, error in examples]
+
+
+def targets() -> list[Row]:
+    accepted = [("math", "add"), ("app/v1.größe", "größe"), ("s" * 255, "m" * 255)]
+    rows: list[Row] = [{"target": f"{s}.{m}", "service": s, "method": m, "error": None} for s, m in accepted]
+    rows += [{"target": t, "error": INVALID} for t in ("", "math", ".add", "math.", "a b.add", "math.add\n")]
+    rows += [{"target": t, "error": LIMIT} for t in ("s" * 256 + ".add", "math." + "m" * 256)]
+    return rows
+
+
+def json_bodies() -> list[Row]:
+    examples = {
+        None: ["null", ' {"a": [1, -2.5e3, "\\u00e9"]}\n', "[" * 256 + "]" * 256],
+        INVALID: ["", "{", "[1,]", "NaN", "1e999", "1 2", '"\\ud800"', "\ufeff{}"],
+        LIMIT: ["[" * 257 + "]" * 257],
+    }
+    return [{"text": text, "error": error} for error, texts in examples.items() for text in texts]
+
+
+def rpc() -> Row:
+    body: Row = {"encoding": 1, "data": b"[1,2]"}
+    call: Row = {
+        "message": 3,
+        "id": 300,
+        "service": "math",
+        "method": "add",
+        "streaming": False,
+        "timeout": 5_000_000_000,
+        "body": body,
+    }
+    raised = {"code": 27, "maybe_applied": True, "message": "division by zero"}
+    full = {"code": 18, "maybe_applied": False, "message": "full"}
+    return {
+        "valid": [
+            valid("methods", "methods", {"message": 1, "methods": ["add", "sub"]}),
+            valid("frame", "ping", {"message": 1}),
+            valid("frame", "pong", {"message": 2}),
+            valid("frame", "call", call),
+            valid("frame", "cancel", {"message": 4, "id": 300}),
+            valid("frame", "credit", {"message": 5, "id": 1, "bytes": 2**24}),
+            valid("frame", "reply", {"message": 6, "id": 300, "body": body}),
+            valid("frame", "accepted", {"message": 7, "id": 1}),
+            valid("frame", "part", {"message": 8, "id": 1, "body": {"encoding": 0, "data": b"\0\xff"}}),
+            valid("frame", "finished", {"message": 9, "id": 1}),
+            valid("frame", "failed", {"message": 10, "id": 2, "error": raised}),
+            valid("frame", "refused", {"message": 11, "id": 2, "error": full}),
+            valid("frame", "goodbye", {"message": 12}),
+        ],
+        "invalid": [
+            invalid("methods", "unsorted", {"message": 1, "methods": ["b", "a"]}, "not ascending"),
+            invalid("frame", "kind 13", {"message": 13}, "unknown kind"),
+            invalid("frame", "id 0", call | {"id": 0}, "out of range"),
+            invalid("frame", "timeout 2^63", call | {"timeout": 2**63}, "out of range"),
+            invalid("frame", "encoding 2", call | {"body": body | {"encoding": 2}}, "out of range"),
+            invalid("frame", "too much credit", {"message": 5, "id": 1, "bytes": 2**24 + 1}, "out of range"),
+            invalid("frame", "an extra field", call | {"extra": 1}, "bytes left over"),
+        ],
+        "services": services(),
+        "targets": targets(),
+        "json": json_bodies(),
+    }
