@@ -2,7 +2,9 @@
 #include <cstring>
 #include <nlohmann/json.hpp>
 
+#include "capi/arguments.h"
 #include "capi/kv_call.h"
+#include "capi/limits_gen.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
 #include "core/crypto/ticket.h"
@@ -19,40 +21,47 @@ struct Limit {
 
 namespace limits = aspen::limits;
 
-constexpr Limit kLimits[] = {
-    {"KEY_BYTES", limits::kKeyBytesMax},
-    {"VALUE_BYTES", limits::kValueBytesMax},
-    {"TRANSACTION_OPS", limits::kTransactionOpsMax},
-    {"TRANSACTION_BYTES", limits::kTransactionBytesMax},
-    {"RANGE_ENTRIES", limits::kRangeEntriesMax},
-    {"RANGE_BYTES", limits::kRangeBytesMax},
-    {"FRAME_BYTES", limits::kFrameBytesMax},
-    {"OPS_IN_FLIGHT", limits::kOpsInFlightMax},
-    {"TUPLE_BYTES", limits::kTupleBytesMax},
-    {"TUPLE_DEPTH", limits::kTupleDepthMax},
-    {"TRANSACTION_DEPTH", limits::kTransactionDepthMax},
-    {"BRANCH_DEPTH", limits::kBranchDepthMax},
-    {"WATCHES", limits::kWatchersPerPeerMax},
-    {"WATCH_BUFFER_BYTES", limits::kWatchCreditMax},
-    {"WATCH_REVISION_BYTES", limits::kWatchRevisionBytesMax},
-    {"QUOTAS", limits::kQuotasMax},
-    {"INDEXES", limits::kIndexesMax},
-    {"INDEXES_OF_KEY", limits::kIndexesOfKeyMax},
-    {"INDEX_VALUES", limits::kIndexValuesMax},
-    {"INDEX_VALUE_BYTES", limits::kIndexValueBytesMax},
-    {"INDEX_DOCUMENT_BYTES", limits::kIndexDocumentBytesMax},
-    {"LEASES", limits::kLeasesMax},
-    {"LEASE_KEYS", limits::kLeaseKeysMax},
-    {"LEASE_TTL_MIN_NS", limits::kLeaseTtlMin},
-    {"LEASE_TTL_MAX_NS", limits::kLeaseTtlMax},
-    {"TRANSACTION_ROWS", limits::kTransactionRowsMax},
-    {"TRANSACTION_REPLY_BYTES", limits::kTransactionReplyBytesMax},
-    {"TRANSACTION_REPLACED_BYTES", limits::kTransactionReplacedBytesMax},
-    {"REVISION_KEYS", limits::kRevisionKeysMax},
-    {"REVISION_KEY_BYTES", limits::kRevisionKeyBytesMax},
-    {"LEASE_VALUE_BYTES", limits::kLeaseValueBytesMax},
+constexpr Limit kLimits[] = {{"KEY_BYTES", limits::kKeyBytesMax},
+                             {"VALUE_BYTES", limits::kValueBytesMax},
+                             {"TRANSACTION_OPS", limits::kTransactionOpsMax},
+                             {"TRANSACTION_BYTES", limits::kTransactionBytesMax},
+                             {"RANGE_ENTRIES", limits::kRangeEntriesMax},
+                             {"RANGE_BYTES", limits::kRangeBytesMax},
+                             {"FRAME_BYTES", limits::kFrameBytesMax},
+                             {"OPS_IN_FLIGHT", limits::kOpsInFlightMax},
+                             {"TUPLE_BYTES", limits::kTupleBytesMax},
+                             {"TUPLE_DEPTH", limits::kTupleDepthMax},
+                             {"TRANSACTION_DEPTH", limits::kTransactionDepthMax},
+                             {"BRANCH_DEPTH", limits::kBranchDepthMax},
+                             {"WATCHES", limits::kWatchersPerPeerMax},
+                             {"WATCH_BUFFER_BYTES", limits::kWatchCreditMax},
+                             {"WATCH_REVISION_BYTES", limits::kWatchRevisionBytesMax},
+                             {"QUOTAS", limits::kQuotasMax},
+                             {"INDEXES", limits::kIndexesMax},
+                             {"INDEXES_OF_KEY", limits::kIndexesOfKeyMax},
+                             {"INDEX_VALUES", limits::kIndexValuesMax},
+                             {"INDEX_VALUE_BYTES", limits::kIndexValueBytesMax},
+                             {"INDEX_DOCUMENT_BYTES", limits::kIndexDocumentBytesMax},
+                             {"LEASES", limits::kLeasesMax},
+                             {"LEASE_KEYS", limits::kLeaseKeysMax},
+                             {"LEASE_TTL_MIN_NS", limits::kLeaseTtlMin},
+                             {"LEASE_TTL_MAX_NS", limits::kLeaseTtlMax},
+                             {"TRANSACTION_ROWS", limits::kTransactionRowsMax},
+                             {"TRANSACTION_REPLY_BYTES", limits::kTransactionReplyBytesMax},
+                             {"TRANSACTION_REPLACED_BYTES", limits::kTransactionReplacedBytesMax},
+                             {"REVISION_KEYS", limits::kRevisionKeysMax},
+                             {"REVISION_KEY_BYTES", limits::kRevisionKeyBytesMax},
+                             {"LEASE_VALUE_BYTES", limits::kLeaseValueBytesMax},
+                             {"ARGUMENT_BYTES", aspen::capi::kArgumentBytesMax},
+#define ASPEN_LIMIT(limit, value) {#limit, value},
+                             ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
+#undef ASPEN_LIMIT
 };
-static_assert(std::size(kLimits) == ASPEN_LIMIT_LEASE_VALUE_BYTES);
+
+#define ASPEN_LIMIT(limit, value) \
+  static_assert(std::string_view(kLimits[ASPEN_LIMIT_##limit - 1].name) == #limit);
+ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
+#undef ASPEN_LIMIT
 
 #define ASPEN_ERROR(name, number, applied, retryable, text) static_assert(ASPEN_##name == (number));
 #include "capi/errors.def"
@@ -89,7 +98,7 @@ const char* aspen_version(void) {
   return ASPEN_VERSION;
 }
 uint32_t aspen_abi_version(void) {
-  return 4;
+  return 5;
 }
 
 int32_t aspen_error_count(void) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <system_error>
 
+#include "capi/arguments.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
 #include "core/base/limits.h"
@@ -59,7 +60,6 @@ Result<> check_mode(const NodeOptions& options, int32_t mode) {
       return require(options.listen, "listen", "JOIN");
     case ASPEN_MODE_CLIENT:
       ASPEN_CHECK(require(options.ticket, "ticket", "CLIENT"));
-      ASPEN_CHECK(forbid(options.listen, "listen", "CLIENT"));
       ASPEN_CHECK(forbid(options.restore_from, "restore_from", "CLIENT"));
       return forbid(options.dir, "dir", "CLIENT");
     default:
@@ -96,6 +96,16 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
   return {};
 }
 
+Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& options) {
+  aspen::capi::Arguments arguments;
+  options.tags = arguments.text_list("tags", in.tags, in.tags_count);
+  if (arguments.error()) return std::unexpected(*arguments.error());
+  options.key_file = text_or_empty(in.key_file);
+  if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};
+  return aspen::fail(Code::INVALID_ARGUMENT,
+                     "only a client takes `key_file`; other nodes keep their key in `dir`");
+}
+
 Result<NodeOptions> convert(const aspen_node_options_t& in) {
   NodeOptions options;
   options.mode = static_cast<aspen::node::Mode>(in.mode);
@@ -126,6 +136,7 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
                        ms(options.heartbeat));
   }
   ASPEN_CHECK(convert_store_options(in, options));
+  ASPEN_CHECK(convert_mesh_options(in, options));
   return options;
 }
 

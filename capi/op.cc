@@ -134,6 +134,19 @@ std::optional<WatchHandle> OpState::take_watch() {
   return std::exchange(watch_, std::nullopt);
 }
 
+bool OpState::hold_handle(ModuleHandle handle) {
+  std::lock_guard lock(mutex_);
+  if (released_) return false;
+  opened_ = std::move(handle);
+  return true;
+}
+
+std::optional<ModuleHandle> OpState::take_handle(const HandleKind& kind) {
+  std::lock_guard lock(mutex_);
+  if (!done_ || !opened_ || opened_->kind != &kind) return std::nullopt;
+  return std::exchange(opened_, std::nullopt);
+}
+
 void OpState::hold_thread(std::thread thread) {
   std::lock_guard lock(mutex_);
   thread_ = std::move(thread);
@@ -147,6 +160,7 @@ void OpState::release() {
   std::unique_lock lock(mutex_);
   released_ = true;
   watch = std::exchange(watch_, std::nullopt);
+  const std::optional<ModuleHandle> opened = std::exchange(opened_, std::nullopt);
   if (thread_.joinable()) {
     std::thread thread = std::move(thread_);
     lock.unlock();
@@ -160,6 +174,7 @@ void OpState::release() {
   handle_ = nullptr;
   lock.unlock();
   if (watch) watch->close();
+  if (opened) opened->close();
 }
 
 const OpResult* result_of(const aspen_op_t* op) {

@@ -51,6 +51,18 @@ struct WatchHandle {
   void close() const;
 };
 
+struct HandleKind;
+class RecordStore;
+
+// Something a module keeps open for the program, such as a subscription (module_call.h).
+struct ModuleHandle {
+  std::weak_ptr<NodeHandle> node;
+  const HandleKind* kind = nullptr;
+  uint64_t id = 0;
+  // From any thread but the engine's.
+  void close() const;
+};
+
 // A change of one key, as a watch tells it.
 struct WatchEvent {
   uint64_t revision;
@@ -86,6 +98,7 @@ struct OpResult {
   std::vector<WatchEvent> events;
   std::shared_ptr<JobBatch> jobs = {};
   Bytes reply = {};  // of a program's state machine
+  std::shared_ptr<const RecordStore> records = {};
 };
 
 class OpState : public std::enable_shared_from_this<OpState> {
@@ -118,6 +131,9 @@ class OpState : public std::enable_shared_from_this<OpState> {
   bool hold_watch(WatchHandle watch);
   // None unless it was opened, and the second time.
   std::optional<WatchHandle> take_watch();
+  // The same two for a module's handle. A handle of another kind is not taken.
+  bool hold_handle(ModuleHandle handle);
+  std::optional<ModuleHandle> take_handle(const HandleKind& kind);
   // A thread of its own that completes it. The caller's handle waits for its end. Requires: before it starts.
   void hold_thread(std::thread thread);
   // The caller's handle goes. An open's node goes with it, which waits for its end; a watch is closed.
@@ -142,6 +158,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
   std::shared_ptr<node::SharedDraft> draft_;
   std::weak_ptr<NodeHandle> draft_node_;
   std::optional<WatchHandle> watch_;
+  std::optional<ModuleHandle> opened_;
   bool released_ = false;
   std::thread thread_;
   uint32_t thread_process_ = 0;

@@ -2,12 +2,13 @@
 if(ASPEN_SANITIZE)
   return()
 endif()
-find_package(Python3 3.9 REQUIRED COMPONENTS Interpreter)
+find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy
   --compiler ${CMAKE_CXX_COMPILER} --objects ${CMAKE_BINARY_DIR}/tidy)
 add_test(NAME tidy_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy_test.py
   --compiler ${CMAKE_CXX_COMPILER})
 add_test(NAME test_counts_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_counts_test.py)
 add_test(NAME generated_errors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_errors --check)
+add_test(NAME generated_api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_api --check)
 add_test(NAME generated_fixtures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_fixtures --check)
 set_tests_properties(tidy PROPERTIES TIMEOUT 300)

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "api.h"
 #include "arguments.h"
 #include "batch.h"
 #include "group.h"
@@ -313,6 +314,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_keeping_functions(env, exports);
   add_index_functions(env, exports);
   add_group_functions(env, exports);
+  add_api_functions(exports);
   add("parseNodeId", parse_node_id);
   add("formatNodeId", format_node_id);
   add("inspectTicket", inspect_ticket);

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "api.h"
 #include "gil.h"
 #include "index.h"
 #include "keeping.h"
@@ -312,6 +313,7 @@ PYBIND11_MODULE(_native, module) {
   bind_machine(module, node, op);
   bind_keeping(module, node, op);
   bind_index(module, node, op);
+  bind_api(module);
   bind_constants(module);
   module.def("ticket_inspect", &ticket_inspect);
   module.def("version", &aspen_version);

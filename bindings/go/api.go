@@ -1,0 +1,139 @@
+package aspen
+
+// #include <stdlib.h>
+// #include "bridge.h"
+import "C"
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"strings"
+	"unsafe"
+)
+
+// apiInputs converts the arguments of one generated function (*_gen.go). It keeps the first problem, and owns the C
+// memory for values that cgo cannot pass in Go memory: those that lists and options point to.
+type apiInputs struct {
+	err    error
+	blocks []unsafe.Pointer
+}
+
+var apiCallBytesMax = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_ARGUMENT_BYTES))
+
+// release frees the C memory. Until then it keeps the finalizer of target, a node or handle, from running.
+func (in *apiInputs) release(target any) {
+	for _, block := range in.blocks {
+		C.free(block)
+	}
+	in.blocks = nil
+	runtime.KeepAlive(target)
+}
+
+// allocate returns size bytes of C memory followed by a NUL.
+func (in *apiInputs) allocate(size int) []byte {
+	block := C.malloc(C.size_t(size + 1))
+	in.blocks = append(in.blocks, block)
+	memory := unsafe.Slice((*byte)(block), size+1)
+	memory[size] = 0
+	return memory
+}
+
+func (in *apiInputs) checkText(name, text string) {
+	if in.err == nil && strings.IndexByte(text, 0) >= 0 {
+		in.err = localError(ErrInvalidArgument, name+" must not contain a NUL character")
+	}
+}
+
+func (in *apiInputs) text(name, text string) *C.char {
+	in.checkText(name, text)
+	return apiTerminated(text)
+}
+
+func (in *apiInputs) copiedText(name, text string) *C.char {
+	in.checkText(name, text)
+	return (*C.char)(unsafe.Pointer(&in.copiedBytes([]byte(text))[0]))
+}
+
+func (in *apiInputs) copiedBytes(data []byte) []byte {
+	memory := in.allocate(len(data))
+	copy(memory, data)
+	return memory
+}
+
+func (in *apiInputs) textList(name string, texts []string) **C.char {
+	list := make([]*C.char, len(texts)+1)
+	for i, text := range texts {
+		list[i] = in.copiedText(name, text)
+	}
+	return &list[0]
+}
+
+// bytesList copies all items into one block, so that a batch costs the same number of cgo calls as one item.
+func (in *apiInputs) bytesList(name string, items [][]byte) *C.aspen_bytes_t {
+	total := 0
+	for _, item := range items {
+		total += len(item)
+	}
+	if uint64(total) > apiCallBytesMax {
+		in.err = localError(ErrLimitExceeded,
+			fmt.Sprintf("`%s` is too large: one call takes at most %d bytes", name, apiCallBytesMax))
+		return nil
+	}
+	memory := in.allocate(total)
+	list := make([]C.aspen_bytes_t, len(items)+1)
+	for i, item := range items {
+		list[i] = C.aspen_bytes_t{data: unsafe.Pointer(&memory[0]), size: C.size_t(len(item))}
+		memory = memory[copy(memory, item):]
+	}
+	return &list[0]
+}
+
+// run starts an operation and waits for it. One without error is the caller's to free.
+func (in *apiInputs) run(ctx context.Context, node *Node,
+	begin func(*C.aspen_cq_t, C.uint64_t, **C.aspen_op_t) C.int32_t) (*operation, error) {
+	if in.err != nil {
+		return nil, in.err
+	}
+	return node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		var op *C.aspen_op_t
+		status := begin(queue, tag, &op)
+		in.release(nil) // the engine has its own copies
+		return C.aspen_go_started_t{op: op, status: status}
+	})
+}
+
+func (in *apiInputs) answer(post func() C.int32_t) error {
+	if in.err != nil {
+		return in.err
+	}
+	if code := Code(post()); code != C.ASPEN_OK {
+		return localError(code, code.info().text)
+	}
+	return nil
+}
+
+func apiTerminated(text string) *C.char {
+	memory := make([]byte, len(text)+1)
+	copy(memory, text)
+	return (*C.char)(unsafe.Pointer(&memory[0]))
+}
+
+// apiErrorText escapes NULs, because refusing the message would lose the failure.
+func apiErrorText(text string) *C.char { return apiTerminated(strings.ReplaceAll(text, "\x00", `\0`)) }
+
+func apiBytes(data unsafe.Pointer, size C.size_t) []byte {
+	return append([]byte{}, borrow((*C.uint8_t)(data), size)...)
+}
+
+func apiStrings(texts **C.char, count C.size_t) []string {
+	return apiList(texts, count, func(text *C.char) string { return C.GoString(text) })
+}
+
+func apiList[From, To any](items *From, count C.size_t, convert func(From) To) []To {
+	list := make([]To, count)
+	for i, item := range unsafe.Slice(items, count) {
+		list[i] = convert(item)
+	}
+	return list
+}

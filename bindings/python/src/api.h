@@ -1,0 +1,106 @@
+// Conversions for the generated shim (api_gen.cc). Inputs are borrowed from their Python objects for the
+// call; records become tuples.
+#pragma once
+
+#include <pybind11/stl.h>
+
+#include <cstring>
+#include <string_view>
+#include <vector>
+
+#include "c_values.h"
+
+namespace aspen::python {
+
+// Adds the generated functions, handle classes and constants. Requires: Node, Op and Queue are bound.
+void bind_api(py::module_& module);
+
+// Raises ValueError for text that C would read only in part.
+inline const char* c_text(const char* name, const py::str& text) {
+  Py_ssize_t size = 0;
+  const char* data = PyUnicode_AsUTF8AndSize(text.ptr(), &size);
+  if (data == nullptr) throw py::error_already_set();
+  if (std::strlen(data) != static_cast<size_t>(size)) {
+    throw py::value_error(std::string(name) + " must not contain a NUL character");
+  }
+  return data;
+}
+
+inline std::vector<const char*> c_text_list(const char* name, const std::vector<py::str>& texts) {
+  std::vector<const char*> list;
+  list.reserve(texts.size());
+  for (const py::str& text : texts) list.push_back(c_text(name, text));
+  return list;
+}
+
+inline std::vector<aspen_bytes_t> c_bytes_list(const std::vector<py::bytes>& items) {
+  std::vector<aspen_bytes_t> list;
+  list.reserve(items.size());
+  for (const py::bytes& item : items) {
+    const Slice bytes = slice(item);
+    list.push_back({bytes.data, bytes.size});
+  }
+  return list;
+}
+
+// The message of a failure. NULs and lone surrogates are escaped, because refusing it would lose the failure.
+class ErrorText {
+ public:
+  explicit ErrorText(const py::str& text)
+      : utf8_(text.attr("replace")(py::str("\0", 1), "\\0").attr("encode")("utf-8", "backslashreplace")) {}
+  operator const char*() const { return slice(utf8_).data; }
+
+ private:
+  py::bytes utf8_;
+};
+
+template <std::integral Number>
+Number to_python(Number number) {
+  return number;
+}
+
+inline py::object to_python(const char* text) {
+  PyObject* decoded = PyUnicode_DecodeUTF8(text, static_cast<Py_ssize_t>(std::strlen(text)), "replace");
+  if (decoded == nullptr) throw py::error_already_set();
+  return py::reinterpret_steal<py::object>(decoded);
+}
+
+inline py::bytes to_python(const void* data, size_t size) {
+  return {static_cast<const char*>(data), size};
+}
+
+inline py::list to_python(const char* const* texts, size_t count) {
+  py::list list(count);
+  for (size_t i = 0; i < count; ++i) list[i] = to_python(texts[i]);
+  return list;
+}
+
+template <typename T>
+T* require_result(T* result) {
+  if (result == nullptr) throw std::runtime_error("the operation has no result of this kind");
+  return result;
+}
+
+template <auto Read, auto ToTuple>
+py::tuple read_record(const Op& op) {
+  return ToTuple(*require_result(Read(op.get())));
+}
+
+template <auto Read, auto ToTuple>
+py::list read_records(const Op& op) {
+  size_t count = 0;
+  const auto* records = Read(op.get(), &count);
+  py::list list(count);
+  for (size_t i = 0; i < count; ++i) list[i] = ToTuple(*records[i]);
+  return list;
+}
+
+template <typename Owner, auto Take, auto Close>
+void bind_handle(py::module_& module, const char* name, const char* take_name) {
+  py::class_<Owner>(module, name).def("close", [](Owner& handle) {
+    if (handle.usable()) Close(handle.get());
+  });
+  module.def(take_name, [](Op& op) { return Owner(require_result(Take(op.get()))); });
+}
+
+}  // namespace aspen::python

@@ -1,0 +1,91 @@
+#include "capi/module_call.h"
+
+namespace aspen::capi {
+namespace {
+
+void post_close(node::Node& node, const HandleKind* kind, uint64_t id) {
+  node.post([kind, id](module::ModuleSet& modules) { kind->close(modules, id); });
+}
+
+}  // namespace
+
+void ModuleHandle::close() const {
+  if (auto owner = node.lock(); owner != nullptr && !owner->forked()) post_close(*owner->node, kind, id);
+}
+
+void OpenHandle::close() {
+  if (!closed_.exchange(true)) handle_.close();
+}
+
+bool OpenHandle::begin_wait(const std::shared_ptr<OpState>& state) {
+  const std::lock_guard lock(mutex_);
+  const std::shared_ptr<OpState> other = waiting_.lock();
+  if (other != nullptr && !other->done() && !other->cancel_requested()) return false;
+  waiting_ = state;
+  return true;
+}
+
+void ModuleCompletion::fail(Error error) const {
+  if (read_only) error.applied = Applied::NO;
+  error.message = repaired_text(error.message);  // part of it may come from a peer
+  OpResult result;
+  result.error = std::move(error);
+  state->complete(std::move(result));
+}
+
+void ModuleCompletion::succeed(OpResult result) const {
+  result.succeeded = true;
+  state->complete(std::move(result));
+}
+
+void ModuleCompletion::succeed(Plain, Bytes reply) const {
+  OpResult result;
+  result.reply = std::move(reply);
+  succeed(std::move(result));
+}
+
+void ModuleCompletion::succeed(const HandleKind* kind, uint64_t id) const {
+  if (!state->hold_handle({owner, kind, id})) post_close(*node, kind, id);
+  succeed();
+}
+
+ModuleTarget::ModuleTarget(aspen_node_t* node) {
+  if (node == nullptr || node->handle->forked()) {
+    set_malformed("node");
+  } else {
+    node_ = node->handle;
+  }
+}
+
+ModuleTarget::ModuleTarget(OpenHandle* handle) : handle_(handle) {
+  if (handle != nullptr) node_ = handle->get().node.lock();
+  if (handle == nullptr || handle->forked() || (node_ != nullptr && node_->forked())) {
+    node_ = nullptr;
+    set_malformed("handle");
+  }
+}
+
+std::optional<ModuleCompletion> ModuleCall::admit() {
+  if (op_ == nullptr) {
+    set_malformed("op");
+    return std::nullopt;
+  }
+  *op_ = nullptr;
+  if (malformed()) return std::nullopt;
+  ModuleCompletion completion{make_op(queue_, tag_, op_), node_, nullptr, traits_.read_only};
+  if (const std::optional<Error>& refused = error()) {
+    completion.fail(*refused);
+  } else if (node_ == nullptr) {
+    completion.fail({Code::SHUTDOWN, Applied::NO, "the node is closed"});
+  } else if (traits_.waits && !handle_->begin_wait(completion.state)) {
+    completion.fail({Code::INVALID_ARGUMENT,
+                     fmt::format("this {} already has a pending `next`; wait for that one or cancel it",
+                                 handle_->get().kind->name)});
+  } else {
+    completion.node = node_->node.get();
+    return completion;
+  }
+  return std::nullopt;
+}
+
+}  // namespace aspen::capi

@@ -1,0 +1,114 @@
+"""The cgo shim, on bindings/go/api.go. All its names are unexported and begin with `api`."""
+
+from collections.abc import Iterator
+
+from .c_header import reader_name
+from .model import Field, Handle, Module, Operation, Record, Records, Result
+from .output import NOTICE, camel, commas, pascal, text_of, wrap
+
+# For each form: the Go type, the conversion to C and the conversion from C.
+TYPES = {
+    "text": ("string", 'in.text("{0}", {0})', "C.GoString"),
+    "error_text": ("string", "apiErrorText({0})", ""),
+    "bytes": ("[]byte", "lend({0})", "apiBytes"),
+    "text_list": ("[]string", 'in.textList("{0}", {0})', "apiStrings"),
+    "bytes_list": ("[][]byte", 'in.bytesList("{0}", {0})', ""),
+    "u32": ("uint32", "C.uint32_t({0})", "uint32"),
+    "u64": ("uint64", "C.uint64_t({0})", "uint64"),
+    "duration": ("time.Duration", "C.int64_t({0})", "time.Duration"),
+    "enum": ("int32", "C.int32_t({0})", "int32"),
+}
+# cgo forbids Go pointers inside a struct that it passes, so options are copied to C memory.
+OPTION_CONVERSIONS = {"text": 'in.copiedText("{0}", {0})', "bytes": "in.copiedBytes({0})"}
+
+
+def go_name(field: Field) -> str:
+    return camel(field.name.removesuffix("_ns"))
+
+
+def c_values(field: Field) -> list[str]:
+    name = f"c{pascal(field.name)}"
+    # Written in the call, &x[0] limits cgo's pointer check to the slice instead of its whole allocation.
+    value = f"unsafe.Pointer(&{name}[0])" if field.form == "bytes" else name
+    return [value, f"C.size_t(len({go_name(field)}))"][: len(field.c_names())]
+
+
+def result_type(result: Result) -> str:
+    if isinstance(result, Records):
+        return f"{'[]' if result.many else ''}api{pascal(result.record.name)}"
+    return f"*api{pascal(result.name)}" if isinstance(result, Handle) else "[]byte"
+
+
+def read_result(result: Result | None, node: str) -> Iterator[str]:
+    if result is None:
+        yield "\treturn nil"
+    elif isinstance(result, Handle):
+        yield f"\tresult = &api{pascal(result.name)}{{{node}, C.{reader_name(result)}(op.result.op)}}"
+        yield f"\truntime.SetFinalizer(result, ({result_type(result)}).free)\n\treturn result, nil"
+    elif isinstance(result, Records) and not result.many:
+        yield f"\treturn apiCopy{pascal(result.name)}(C.{reader_name(result)}(op.result.op)), nil"
+    else:
+        yield f"\tvar count C.size_t\n\titems := C.{reader_name(result)}(op.result.op, &count)"
+        if isinstance(result, Records):
+            yield f"\treturn apiList(items, count, apiCopy{pascal(result.record.name)}), nil"
+        else:
+            yield "\treturn apiBytes(unsafe.Pointer(items), count), nil"
+
+
+def operation(op: Operation) -> Iterator[str]:
+    name = f"api{pascal(op.name)}"
+    target, kind, node = ("node", "Node", "node") if op.on == "node" else ("handle", f"api{pascal(op.on)}", "handle.node")
+    parameters = commas(f"{target} *{kind}", *(f"{go_name(field)} {TYPES[field.form][0]}" for field in op.inputs))
+    returned = f"(result {result_type(op.result)}, err error)" if op.result else "error"
+    yield "\n" + wrap(f"{name} {op.doc[0].lower()}{op.doc[1:]}", "// ")
+    yield f"func {name}({'ctx context.Context, ' if op.options else ''}{parameters}) {returned} {{"
+    yield f"\tvar in apiInputs\n\tdefer in.release({target})"
+    for field in op.inputs:
+        conversion = TYPES[field.form][1]
+        if field not in op.args:
+            conversion = OPTION_CONVERSIONS.get(field.form, conversion)
+        yield f"\tc{pascal(field.name)} := {conversion.format(go_name(field))}"
+    arguments = commas(f"{target}.pointer", *(value for arg in op.args for value in c_values(arg)))
+    if not op.options:
+        yield f"\treturn in.answer(func() C.int32_t {{\n\t\treturn C.aspen_{op.name}({arguments})\n\t}})\n}}"
+        return
+    struct = f"{op.options.c_name}_t"
+    yield f"\toptions := C.{struct}{{struct_size: C.sizeof_{struct}, timeout_ns: timeout(ctx)}}"
+    yield from (f"\t{commas(*each.c_names('options.'))} = {commas(*c_values(each))}" for each in op.options.fields)
+    yield f"\top, err := in.run(ctx, {node}, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {{"
+    yield f"\t\treturn C.aspen_{op.name}({arguments}, &options, queue, tag, op)\n\t}})"
+    yield f"\tif err != nil {{\n\t\treturn {'result, ' if op.result else ''}err\n\t}}\n\tdefer op.free()"
+    yield from read_result(op.result, node)
+    yield "}"
+
+
+def record_type(record: Record) -> Iterator[str]:
+    name = pascal(record.name)
+    width = max(len(go_name(field)) for field in record.fields)
+    yield f"\n{wrap(record.doc, '// ')}\ntype api{name} struct {{"
+    yield from (f"\t{go_name(field):{width}} {TYPES[field.form][0]}" for field in record.fields)
+    yield f"}}\n\nfunc apiCopy{name}(from *C.aspen_{record.name}_t) api{name} {{\n\treturn api{name}{{"
+    yield from (f"\t\t{TYPES[field.form][2]}({commas(*field.c_names('from.'))})," for field in record.fields)
+    yield "\t}\n}"
+
+
+def handle_type(handle: Handle) -> Iterator[str]:
+    name = f"api{pascal(handle.name)}"
+    yield "\n" + wrap(f"{handle.doc} Only its finalizer frees it, so close may race with any call.", "// ")
+    yield f"type {name} struct {{\n\tnode    *Node\n\tpointer *C.aspen_{handle.name}_t\n}}"
+    yield f"\nfunc (h *{name}) close() {{\n\tC.aspen_{handle.name}_close(h.pointer)\n\truntime.KeepAlive(h)\n}}"
+    yield f"\nfunc (h *{name}) free() {{ C.aspen_{handle.name}_free(h.pointer) }}"
+
+
+def source(module: Module) -> str:
+    body = [f"\nconst api{pascal(each.name)} = {each.number} // {each.doc}" for each in module.constants]
+    body += [line for record in module.records for line in record_type(record)]
+    body += [line for handle in module.handles for line in handle_type(handle)]
+    body += [line for op in module.operations for line in operation(op)]
+    uses = ("context.Context", "runtime.KeepAlive", "time.Duration", "unsafe.Pointer")
+    imports = [f'\t"{use.partition(".")[0]}"' for use in uses if any(use in line for line in body)]
+    return text_of([f'// {NOTICE}\n\npackage aspen\n\n// #include <aspen.h>\nimport "C"\n\nimport (', *imports, ")", *body])
+
+
+def files(modules: list[Module]) -> dict[str, str]:
+    return {f"bindings/go/{module.name}_gen.go": source(module) for module in modules}
