@@ -25,8 +25,9 @@ constexpr Counter kCounters[] = {
 };
 
 Json head(const BackupManifest& manifest) {
+  const bool raised = manifest.contents.cluster_version > kv::kClusterVersionFirst;
   Json json = {{"format", kFormat},
-               {"version", kBackupVersion},
+               {"version", raised ? kBackupVersion : 1},
                {"network_id", manifest.origin.network.to_string()},
                {"node_id", manifest.origin.node.to_string()},
                {"revision", manifest.contents.applied},
@@ -34,6 +35,10 @@ Json head(const BackupManifest& manifest) {
                {"time_unix_ns", manifest.contents.time},
                {"compacted", manifest.contents.compacted}};
   for (const Counter& counter : kCounters) json[counter.name] = manifest.contents.*counter.field;
+  if (raised) {
+    json["cluster_version"] = manifest.contents.cluster_version;
+    json["system_keys"] = manifest.contents.system_keys;
+  }
   json["state"] = to_hex(manifest.contents.state);
   return json;
 }
@@ -86,6 +91,10 @@ std::optional<BackupManifest> read(const Json& json) {
   manifest.contents.time = static_cast<WallNs>(fields.number("time_unix_ns"));
   manifest.contents.compacted = fields.number("compacted");
   for (const Counter& counter : kCounters) manifest.contents.*counter.field = fields.number(counter.name);
+  if (fields.number("version") > 1) {
+    manifest.contents.cluster_version = static_cast<uint32_t>(fields.number("cluster_version"));
+    manifest.contents.system_keys = fields.number("system_keys");
+  }
   manifest.contents.state = fields.hash("state");
   auto files = json.find("files");
   if (!fields.ok() || files == json.end() || !files->is_array()) return std::nullopt;
@@ -123,9 +132,10 @@ Result<BackupManifest> decode_manifest(BytesView text, const std::string& path) 
   Fields fields(json);
   if (fields.text("format") != kFormat) return fail(Code::CORRUPT, "{} is not a backup's manifest", path);
   uint64_t version = fields.number("version");
-  if (version != kBackupVersion) {
-    return fail(Code::UNSUPPORTED, "{} has format version {}; this build reads version {}: use {} release",
-                path, version, kBackupVersion, version > kBackupVersion ? "a newer" : "an older");
+  if (version == 0 || version > kBackupVersion) {
+    return fail(Code::UNSUPPORTED,
+                "{} has format version {}; this build reads versions 1 to {}: use {} release", path, version,
+                kBackupVersion, version > kBackupVersion ? "a newer" : "an older");
   }
   std::optional<BackupManifest> manifest = read(json);
   if (!manifest || encode_manifest(*manifest) != text) {

@@ -25,7 +25,8 @@
 
 namespace aspen::node {
 
-inline constexpr uint64_t kBackupVersion = 1;
+// Version 2 has the system keyspace. A state at cluster version 1 is still written as version 1.
+inline constexpr uint64_t kBackupVersion = 2;
 inline constexpr const char* kManifestName = "manifest.json";
 inline constexpr const char* kChunksSuffix = ".chunks";
 // A file ends with the chunk that makes it so long.

@@ -254,6 +254,10 @@ rt::Task<Result<>> Backups::serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox)
   ASPEN_CO_TRY(BackupRequest request, decode_backup_request(*first));
   ASPEN_CO_TRY(auto source, co_await open_source(cx, request.stale));
   if (inbox->stream() == nullptr) co_return std::unexpected(inbox->why());
+  if (const uint32_t version = replica_->machine().cluster_version(); inbox->stream()->version() < version) {
+    co_return fail(Code::UNSUPPORTED, "the client cannot read a backup of cluster version {}; upgrade it",
+                   version);
+  }
   ASPEN_CO_CHECK(inbox->stream()->send(encode(source->origin)));
   for (;;) {
     auto chunk = co_await lane_.run(cx, [source] { return source->chunks->next(); });

@@ -10,6 +10,14 @@ enum ResponseKind : uint64_t { kReply = 1, kError = 2 };
 constexpr uint64_t kLastKind = static_cast<uint64_t>(RequestKind::transfer_leadership);
 enum SnapshotAnswerKind : uint64_t { kAccepted = 1, kRefused = 2, kBegin = 3 };
 
+bool is_request_kind(uint64_t encoded) {
+  for (RequestKind kind :
+       {RequestKind::write, RequestKind::get, RequestKind::range, RequestKind::lease_keep_alive}) {
+    if (encoded == kv::encoded_kind(kind, kv::Keyspace::system)) return true;
+  }
+  return encoded != 0 && encoded <= kLastKind;
+}
+
 bool has_freshness(RequestKind kind) {
   return kind == RequestKind::get || kind == RequestKind::range;
 }
@@ -50,7 +58,7 @@ std::optional<LeaderHint> decode_optional_hint(wire::Reader& reader) {
 
 Bytes encode_request(uint64_t id, const Request& request) {
   wire::Writer writer;
-  writer.begin(static_cast<uint64_t>(request.kind));
+  writer.begin(kv::encoded_kind(request.kind, request.keyspace));
   writer.u64(id);
   Freshness freshness = has_freshness(request.kind) ? request.freshness : Freshness{};
   writer.u64(static_cast<uint64_t>(freshness.kind));
@@ -64,10 +72,11 @@ Result<IdentifiedRequest> decode_request(BytesView frame) {
   wire::Reader reader(frame);
   IdentifiedRequest out{};
   uint64_t kind = reader.begin();
-  if (kind < static_cast<uint64_t>(RequestKind::write) || kind > kLastKind) {
+  if (!is_request_kind(kind)) {
     reader.refuse(fmt::format("unknown request kind {}", kind));
   }
-  out.request.kind = static_cast<RequestKind>(kind);
+  out.request.kind = static_cast<RequestKind>(kind & ~kv::kSystemKindBit);
+  out.request.keyspace = kv::keyspace_of_kind(kind);
   out.id = reader.u64();
   out.request.freshness.kind = static_cast<Freshness::Kind>(
       reader.u64_max(static_cast<uint64_t>(Freshness::Kind::lease), "freshness"));

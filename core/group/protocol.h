@@ -13,16 +13,18 @@
 #include "core/base/node_id.h"
 #include "core/group/freshness.h"
 #include "core/kv/quotas.h"
+#include "core/kv/types.h"
 #include "core/raft/types.h"
 
 namespace aspen::node {
 
 enum SubprotocolId : uint64_t {
-  kRaft = 1,      // raft::GroupMessage frames, one direction
-  kSnapshot = 2,  // the offer, the chunks, end; SnapshotAnswers back
-  kStore = 3,     // requests and responses
-  kWatch = 4,     // watch_protocol.h
-  kBackup = 5,    // backup_protocol.h
+  kRaft = 1,          // raft::GroupMessage frames, one direction
+  kSnapshot = 2,      // the offer, the chunks, end; SnapshotAnswers back
+  kStore = 3,         // requests and responses
+  kWatch = 4,         // watch_protocol.h
+  kBackup = 5,        // backup_protocol.h
+  kSystemWatch = 10,  // as kWatch, for the system keyspace
 };
 
 // The group that carries the key-value store; every member of a network has a part in it.
@@ -50,8 +52,9 @@ enum class RequestKind : uint8_t {
 
 struct Request {
   RequestKind kind = RequestKind::get;
-  Freshness freshness = {};  // of get and range
-  Bytes body;                // of status and members: none
+  Freshness freshness = {};                    // of get and range
+  Bytes body;                                  // of status and members: none
+  kv::Keyspace keyspace = kv::Keyspace::user;  // of write, get, range and lease_keep_alive
 };
 
 // Where to ask instead.

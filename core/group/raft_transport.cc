@@ -44,7 +44,7 @@ void RaftTransport::send(const raft::Message& message) {
   if (on_send) on_send(message);
   if (links_.endpoint() == nullptr || driver_ == nullptr || ASPEN_BUGGIFY("node-raft-message-lost")) return;
   auto target = find(message.to);
-  if (!target) return;
+  if (!target || (excludes && excludes(target->node))) return;
   const auto kind = message.entries.empty() ? GroupLinks::Kind::word : GroupLinks::Kind::bulk;
   bool sent = links_.send(target->node, target->address, raft::encode(group_, message), kind);
   if (!sent && message.kind == raft::MessageKind::append) driver_->not_sent(message);
@@ -56,6 +56,9 @@ void RaftTransport::unreachable(const NodeId& node) {
 }
 
 Result<> RaftTransport::check_sender(const NodeId& node, raft::PeerId peer) {
+  if (excludes && excludes(node)) {
+    return fail(Code::UNSUPPORTED, "{} is older than the cluster version; upgrade it", node.short_string());
+  }
   if (const raft::Member* member = driver_->core().config().find(peer)) {
     if (member->node == node) return {};
     return fail(Code::PROTOCOL, "peer {:x} is not {} but another node", peer, node.short_string());
@@ -109,6 +112,8 @@ rt::Task<Result<>> RaftTransport::transfer(rt::Cx& cx, NodeId node, raft::Messag
   net::Connection* connection = endpoint != nullptr ? endpoint->find(node) : nullptr;
   if (connection == nullptr)
     co_return fail(Code::CONNECTION_LOST, "{} is not connected", node.short_string());
+  if (excludes && excludes(node))
+    co_return fail(Code::UNSUPPORTED, "{} needs an upgrade", node.short_string());
   ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(kSnapshot));
   // Shared with the stream's callbacks, which may outlast this frame.
   struct Answer {

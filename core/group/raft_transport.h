@@ -30,6 +30,8 @@ class RaftTransport final : public raft::Transport {
 
   // Sees what the driver sends before any of it may be lost, for oracles. Null: nobody looks.
   std::function<void(const raft::Message&)> on_send;
+  // No message or snapshot is exchanged with a node for which this is true. Null: none is excluded.
+  std::function<bool(const NodeId&)> excludes;
 
   void send(const raft::Message& message) override;
   void send_snapshot(raft::Message offer, std::shared_ptr<raft::SnapshotSource> source) override;

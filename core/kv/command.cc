@@ -16,6 +16,14 @@ bool is_numbered(Kind kind) {
   return kind != Kind::open_session && kind != Kind::close_session;
 }
 
+bool is_command_kind(uint64_t encoded) {
+  for (Kind kind : {Kind::write, Kind::lease_grant, Kind::lease_revoke, Kind::leases_expire}) {
+    if (encoded == encoded_kind(kind, Keyspace::system)) return true;
+  }
+  return (encoded != 0 && encoded <= static_cast<uint64_t>(Kind::quota_step)) ||
+         encoded == static_cast<uint64_t>(Kind::raise_version);
+}
+
 // The last field: nothing for 0.
 void encode_rows_max(wire::Writer& writer, const Command& command) {
   if (command.rows_max != 0) writer.u64(command.rows_max);
@@ -51,6 +59,8 @@ void encode_body(wire::Writer& writer, const Command& command) {
       return encode_forgets(writer, command);
     case Kind::compact:
       return writer.u64(command.revision);
+    case Kind::raise_version:
+      return writer.u64(command.cluster_version);
     case Kind::lease_grant:
       writer.i64(command.ttl);
       return writer.bytes(command.prefix);
@@ -92,6 +102,9 @@ void decode_body(wire::Reader& reader, Command& command) {
       return;
     case Kind::compact:
       command.revision = reader.u64();
+      return;
+    case Kind::raise_version:
+      command.cluster_version = static_cast<uint32_t>(reader.u64_max(kClusterVersionMax, "cluster version"));
       return;
     case Kind::lease_grant:
       command.ttl = reader.i64();
@@ -152,6 +165,10 @@ bool adds_data(const Transaction& transaction) {
 
 }  // namespace
 
+uint32_t version_needed(const Command& command) {
+  return version_needed(command.keyspace);
+}
+
 bool adds_data(const Command& command) {
   return command.kind == Command::Kind::index_create || adds_data(command.transaction);
 }
@@ -164,7 +181,7 @@ bool may_forget(const Command& command) {
 
 Bytes encode(const Command& command) {
   wire::Writer writer;
-  writer.begin(static_cast<uint64_t>(command.kind));
+  writer.begin(encoded_kind(command.kind, command.keyspace));
   if (command.kind != Kind::open_session) writer.u64(command.session);
   if (is_numbered(command.kind)) {
     writer.u64(command.session == 0 ? 0 : command.sequence);
@@ -179,11 +196,12 @@ Result<Command> decode_command(BytesView bytes) {
   wire::Reader reader(bytes);
   uint64_t kind = reader.begin();
   Command command;
-  if (kind == 0 || kind > static_cast<uint64_t>(Kind::quota_step)) {
+  if (!is_command_kind(kind)) {
     reader.refuse(fmt::format("unknown command {}", kind));
     kind = static_cast<uint64_t>(Kind::open_session);
   }
-  command.kind = static_cast<Kind>(kind);
+  command.kind = static_cast<Kind>(kind & ~kSystemKindBit);
+  command.keyspace = keyspace_of_kind(kind);
   if (command.kind != Kind::open_session) command.session = reader.u64();
   if (is_numbered(command.kind)) {
     command.sequence = reader.u64();
@@ -227,6 +245,7 @@ Result<> validate(const Command& command) {
     case Kind::compact:
     case Kind::index_step:
     case Kind::quota_step:
+    case Kind::raise_version:
       return {};
   }
   return {};

@@ -37,8 +37,9 @@ struct Command {
     quota_set = 8,
     index_create = 9,
     index_drop = 10,
-    index_step = 11,  // of the leader: some more of the index that is to be built, or erased
-    quota_step = 12,  // of the leader: some more of the keys of a quota that is to be counted
+    index_step = 11,     // of the leader: some more of the index that is to be built, or erased
+    quota_step = 12,     // of the leader: some more of the keys of a quota that is to be counted
+    raise_version = 32,  // from the leader: all members can apply `cluster_version`
   } kind = Kind::write;
   SessionId session = 0;  // 0: none, and a command that arrives twice happens twice
   uint64_t sequence = 0;  // this and the next are 0 without a session, and of open and close
@@ -65,10 +66,14 @@ struct Command {
   // before is not kept, or erasing would take as much room as it gives back. All before this revision is
   // compacted.
   bool forgets = false;
+  Keyspace keyspace = Keyspace::user;  // of a write and of the lease commands
+  uint32_t cluster_version = 0;        // of a raise_version
 
   bool operator==(const Command&) const = default;
 };
 
+// The lowest cluster version at which the command may be in the log.
+uint32_t version_needed(const Command& command);
 // Whether a key may get a value by it, or an index entries.
 bool adds_data(const Command& command);
 // Whether it can be one that forgets: it only erases.

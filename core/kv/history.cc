@@ -7,7 +7,7 @@ namespace aspen::kv {
 namespace {
 
 // The row of the highest mod revision that is not above this one, if it was right then.
-Result<std::optional<Record>> past_record(store::Iterator& it, uint32_t generation, BytesView key,
+Result<std::optional<Record>> past_record(store::Iterator& it, layout::Generation generation, BytesView key,
                                           uint64_t revision) {
   const Bytes first = layout::history_key(generation, key, 0);
   it.seek_for_prev(layout::history_key(generation, key, revision));
@@ -31,7 +31,8 @@ Error compacted_error(uint64_t revision, uint64_t oldest) {
 
 bool is_obsolete(BytesView row_key, BytesView value, uint64_t compacted) {
   if (row_key.size() <= layout::kGenerationBytes) return false;
-  const auto kind = static_cast<layout::RowKind>(row_key[layout::kGenerationBytes]);
+  const auto kind =
+      static_cast<layout::RowKind>(static_cast<uint8_t>(row_key[layout::kGenerationBytes]) & ~kSystemKindBit);
   if (ASPEN_MUTANT("kv-drop-goes-too-far")) compacted += 2;
   if (kind == layout::RowKind::history) {
     Result<layout::HistoryRow> row = layout::decode_history(value);
@@ -42,8 +43,8 @@ bool is_obsolete(BytesView row_key, BytesView value, uint64_t compacted) {
   return name && name->number < compacted;
 }
 
-Result<std::optional<Record>> record_at(const store::Reader& rows, uint32_t generation, BytesView key,
-                                        uint64_t revision) {
+Result<std::optional<Record>> record_at(const store::Reader& rows, layout::Generation generation,
+                                        BytesView key, uint64_t revision) {
   ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::record_key(generation, key)));
   if (row) {
     ASPEN_TRY(RecordView record, layout::decode_record(*row));
@@ -53,7 +54,7 @@ Result<std::optional<Record>> record_at(const store::Reader& rows, uint32_t gene
   return past_record(*it, generation, key, revision);
 }
 
-Result<Record> record_put_at(const store::Reader& rows, uint32_t generation, BytesView key,
+Result<Record> record_put_at(const store::Reader& rows, layout::Generation generation, BytesView key,
                              uint64_t revision) {
   ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::record_key(generation, key)));
   if (row) {
@@ -66,7 +67,7 @@ Result<Record> record_put_at(const store::Reader& rows, uint32_t generation, Byt
   return past.record.copy();
 }
 
-Result<bool> superseded_since(const store::Reader& rows, uint32_t generation, BytesView key,
+Result<bool> superseded_since(const store::Reader& rows, layout::Generation generation, BytesView key,
                               uint64_t revision) {
   std::unique_ptr<store::Iterator> it = rows.iterate();
   it->seek_for_prev(layout::history_key(generation, key, UINT64_MAX));  // the latest tells
@@ -78,7 +79,7 @@ Result<bool> superseded_since(const store::Reader& rows, uint32_t generation, By
   return row.until > revision;
 }
 
-RecordsAt::RecordsAt(const store::Reader& rows, uint32_t generation, const RangeRequest& request,
+RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, const RangeRequest& request,
                      const Patience& patience)
     : generation_(generation),
       reverse_(request.reverse),

@@ -15,11 +15,11 @@ namespace aspen::kv {
 Error compacted_error(uint64_t revision, uint64_t oldest);
 
 // Requires: nothing of the revision is compacted.
-Result<std::optional<Record>> record_at(const store::Reader& rows, uint32_t generation, BytesView key,
-                                        uint64_t revision);
+Result<std::optional<Record>> record_at(const store::Reader& rows, layout::Generation generation,
+                                        BytesView key, uint64_t revision);
 // The record that was put at exactly this revision. Errors: CORRUPT when it is neither there nor in the
 // history.
-Result<Record> record_put_at(const store::Reader& rows, uint32_t generation, BytesView key,
+Result<Record> record_put_at(const store::Reader& rows, layout::Generation generation, BytesView key,
                              uint64_t revision);
 
 // What may be passed over at a time.
@@ -32,7 +32,7 @@ struct Patience {
 // meanwhile does not show.
 class RecordsAt {
  public:
-  RecordsAt(const store::Reader& rows, uint32_t generation, const RangeRequest& request,
+  RecordsAt(const store::Reader& rows, layout::Generation generation, const RangeRequest& request,
             const Patience& patience);
   // None at the end, or when it is tired: the next call goes on.
   Result<std::optional<KeyRecord>> next();
@@ -50,7 +50,7 @@ class RecordsAt {
   // Leaves the history of the key behind, on the way taking what is right at the revision.
   Result<std::optional<Record>> pass_history(BytesView key);
 
-  const uint32_t generation_;
+  const layout::Generation generation_;
   const bool reverse_;
   const bool keys_only_;
   const uint64_t revision_;
@@ -64,14 +64,14 @@ class RecordsAt {
 };
 
 // Whether the key was superseded or erased after the revision.
-Result<bool> superseded_since(const store::Reader& rows, uint32_t generation, BytesView key,
+Result<bool> superseded_since(const store::Reader& rows, layout::Generation generation, BytesView key,
                               uint64_t revision);
 
 // Calls `see` for the keys of a range (an empty end: no end) that were superseded or erased after
 // `compacted`, with whether they were after `revision`, until it returns false.
 template <typename See>
-Result<> each_superseded(const store::Reader& rows, uint32_t generation, BytesView start, BytesView end,
-                         uint64_t revision, uint64_t compacted, See see) {
+Result<> each_superseded(const store::Reader& rows, layout::Generation generation, BytesView start,
+                         BytesView end, uint64_t revision, uint64_t compacted, See see) {
   const Bytes last = end.empty() ? prefix_end(layout::rows_prefix(generation, layout::RowKind::history))
                                  : layout::history_bound(generation, end);
   std::unique_ptr<store::Iterator> it = rows.iterate();

@@ -22,11 +22,11 @@ uint64_t read_big_endian(BytesView bytes) {
   return value;
 }
 
-Bytes row_prefix(uint32_t generation, RowKind kind, size_t reserve) {
+Bytes row_prefix(Generation generation, RowKind kind, size_t reserve) {
   Bytes key;
   key.reserve(kGenerationBytes + 1 + reserve);
-  append_big_endian(key, generation, kGenerationBytes);
-  key.push_back(static_cast<char>(kind));
+  append_big_endian(key, generation.number, kGenerationBytes);
+  key.push_back(static_cast<char>(encoded_kind(kind, generation.keyspace)));
   return key;
 }
 
@@ -79,11 +79,11 @@ Bytes progress_key(uint32_t generation) {
   return row_prefix(generation, RowKind::progress, 0);
 }
 
-Bytes record_key(uint32_t generation, BytesView key) {
+Bytes record_key(Generation generation, BytesView key) {
   return row_prefix(generation, RowKind::record, key.size()).append(key);
 }
 
-Bytes records_prefix(uint32_t generation) {
+Bytes records_prefix(Generation generation) {
   return row_prefix(generation, RowKind::record, 0);
 }
 
@@ -98,11 +98,11 @@ Bytes sessions_prefix(uint32_t generation) {
   return row_prefix(generation, RowKind::session, 0);
 }
 
-Bytes rows_prefix(uint32_t generation, RowKind kind) {
+Bytes rows_prefix(Generation generation, RowKind kind) {
   return row_prefix(generation, kind, 0);
 }
 
-Bytes history_bound(uint32_t generation, BytesView key) {
+Bytes history_bound(Generation generation, BytesView key) {
   Bytes row = row_prefix(generation, RowKind::history, key.size() + kKeyEnd.size() + kNumberBytes);
   for (char byte : key) {
     row.push_back(byte);
@@ -111,25 +111,25 @@ Bytes history_bound(uint32_t generation, BytesView key) {
   return row;
 }
 
-Bytes history_key(uint32_t generation, BytesView key, uint64_t mod_revision) {
+Bytes history_key(Generation generation, BytesView key, uint64_t mod_revision) {
   Bytes row = history_bound(generation, key).append(kKeyEnd);
   append_big_endian(row, mod_revision, kNumberBytes);
   return row;
 }
 
-Bytes changes_key(uint32_t generation, uint64_t revision) {
+Bytes changes_key(Generation generation, uint64_t revision) {
   Bytes row = row_prefix(generation, RowKind::changes, kNumberBytes);
   append_big_endian(row, revision, kNumberBytes);
   return row;
 }
 
-Bytes lease_key(uint32_t generation, LeaseId lease) {
+Bytes lease_key(Generation generation, LeaseId lease) {
   Bytes row = row_prefix(generation, RowKind::lease, kNumberBytes);
   append_big_endian(row, lease, kNumberBytes);
   return row;
 }
 
-Bytes attachment_key(uint32_t generation, LeaseId lease, BytesView key) {
+Bytes attachment_key(Generation generation, LeaseId lease, BytesView key) {
   Bytes row = row_prefix(generation, RowKind::attachment, kNumberBytes + key.size());
   append_big_endian(row, lease, kNumberBytes);
   return row.append(key);
@@ -139,13 +139,13 @@ Bytes quota_key(uint32_t generation, BytesView prefix) {
   return row_prefix(generation, RowKind::quota, prefix.size()).append(prefix);
 }
 
-Bytes index_key(uint32_t generation, uint64_t index) {
+Bytes index_key(Generation generation, uint64_t index) {
   Bytes row = row_prefix(generation, RowKind::index, kNumberBytes);
   append_big_endian(row, index, kNumberBytes);
   return row;
 }
 
-Bytes index_entry_key(uint32_t generation, uint64_t index, BytesView entry) {
+Bytes index_entry_key(Generation generation, uint64_t index, BytesView entry) {
   Bytes row = row_prefix(generation, RowKind::index_entry, kNumberBytes + entry.size());
   append_big_endian(row, index, kNumberBytes);
   return row.append(entry);
@@ -155,6 +155,12 @@ Result<RowName> parse_row_name(BytesView key) {
   if (key.empty()) return fail(Code::CORRUPT, "stored row without a kind");
   RowName name;
   name.kind = static_cast<RowKind>(key[0]);
+  for (RowKind kind :
+       {RowKind::record, RowKind::history, RowKind::changes, RowKind::lease, RowKind::attachment}) {
+    if (static_cast<uint8_t>(key[0]) != encoded_kind(kind, Keyspace::system)) continue;
+    name.kind = kind;
+    name.keyspace = Keyspace::system;
+  }
   BytesView rest = key.substr(1);
   switch (name.kind) {
     case RowKind::progress:
@@ -211,6 +217,7 @@ Bytes encode(const Progress& progress) {
   writer.u64(progress.applied);
   writer.i64(progress.time);
   writer.u64(progress.compacted);
+  if (progress.cluster_version != kClusterVersionFirst) writer.u64(progress.cluster_version);
   return writer.take();
 }
 
@@ -308,7 +315,16 @@ Result<Progress> decode_progress(BytesView bytes) {
   progress.applied = reader.u64();
   progress.time = reader.i64();
   progress.compacted = reader.u64();
+  if (!reader.at_end()) {
+    progress.cluster_version = static_cast<uint32_t>(reader.u64_max(UINT32_MAX, "cluster version"));
+    if (progress.cluster_version <= kClusterVersionFirst) reader.refuse("a cluster version below 2");
+  }
   ASPEN_CHECK(finish_row(reader, "progress"));
+  if (progress.cluster_version > kClusterVersionMax) {
+    return fail(Code::UNSUPPORTED,
+                "the state has cluster version {}; this build supports up to {}: use a newer release",
+                progress.cluster_version, kClusterVersionMax);
+  }
   return progress;
 }
 

@@ -11,6 +11,7 @@
 //   generation, 0x07, prefix           quota: its limits, what they are used by, how far that is counted
 //   generation, 0x08, index            index: its name, prefix, extractor, how far it is built
 //   generation, 0x09, index, entry     index entry: nothing; `entry` is the tuple of the value and the key
+//   generation, 0x40 + kind, ...       records, history, changes, leases, attachments of the system keyspace
 //   generation, 0xff                   how far the restore of that generation has come (unfinished_restore.h)
 //
 // A generation is four bytes, a session, revision, lease or index eight, a slot two, all big-endian, so they
@@ -30,6 +31,9 @@
 // sessions, and version 5 quotas whose keys are being counted; else they are the same. A state of an older
 // version is of version 5 as soon as it is opened: the sessions in one of before version 4 are anybody's.
 //
+// Version 7 adds the system keyspace, and the cluster version in the progress row. At cluster version 1 all
+// rows but the head are those of version 6, so older members can read snapshots.
+//
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
 // which the row with the highest counter is right. A row whose replies are all acknowledged is overwritten
@@ -47,7 +51,7 @@
 
 namespace aspen::kv::layout {
 
-inline constexpr uint64_t kFormatVersion = 6;
+inline constexpr uint64_t kFormatVersion = 7;
 inline constexpr uint64_t kFormatVersionMin = 2;
 
 enum class RowKind : uint8_t {
@@ -63,6 +67,14 @@ enum class RowKind : uint8_t {
   index_entry = 9
 };
 
+// The rows of one keyspace in one generation. A plain number converts to the users' keyspace.
+struct Generation {
+  Generation(uint32_t number, Keyspace keyspace = Keyspace::user) : number(number), keyspace(keyspace) {}
+
+  uint32_t number;
+  Keyspace keyspace;
+};
+
 struct Head {
   uint64_t version = kFormatVersion;  // as it was found; what is written has this one
   uint32_t generation = 1;
@@ -73,6 +85,7 @@ struct Progress {
   raft::Index applied = 0;
   WallNs time = 0;
   uint64_t compacted = 0;  // the oldest revision that can be read
+  uint32_t cluster_version = kClusterVersionFirst;
 };
 
 // A record that is no more the current one.
@@ -138,27 +151,27 @@ BytesView head_key();
 Bytes generation_prefix(uint32_t generation);
 inline constexpr size_t kGenerationBytes = 4;
 Bytes progress_key(uint32_t generation);
-Bytes record_key(uint32_t generation, BytesView key);
+Bytes record_key(Generation generation, BytesView key);
 // The prefix of every record's key.
-Bytes records_prefix(uint32_t generation);
+Bytes records_prefix(Generation generation);
 inline constexpr size_t kRecordsPrefixBytes = kGenerationBytes + 1;
 inline constexpr size_t kSlotBytes = 2;
 Bytes session_key(uint32_t generation, SessionId session, uint16_t slot);
 // The prefix of every session's keys.
 Bytes sessions_prefix(uint32_t generation);
-Bytes history_key(uint32_t generation, BytesView key, uint64_t mod_revision);
+Bytes history_key(Generation generation, BytesView key, uint64_t mod_revision);
 // All rows of keys from this one on have it as a bound, and of keys before it lie below.
-Bytes history_bound(uint32_t generation, BytesView key);
-Bytes changes_key(uint32_t generation, uint64_t revision);
-Bytes lease_key(uint32_t generation, LeaseId lease);
-Bytes attachment_key(uint32_t generation, LeaseId lease, BytesView key);
+Bytes history_bound(Generation generation, BytesView key);
+Bytes changes_key(Generation generation, uint64_t revision);
+Bytes lease_key(Generation generation, LeaseId lease);
+Bytes attachment_key(Generation generation, LeaseId lease, BytesView key);
 Bytes quota_key(uint32_t generation, BytesView prefix);
-Bytes index_key(uint32_t generation, uint64_t index);
+Bytes index_key(Generation generation, uint64_t index);
 // Without an entry, the prefix of all of the index.
-Bytes index_entry_key(uint32_t generation, uint64_t index, BytesView entry);
+Bytes index_entry_key(Generation generation, uint64_t index, BytesView entry);
 inline constexpr size_t kIndexEntryPrefixBytes = kGenerationBytes + 1 + 8;
 // The prefix of every row of the kind.
-Bytes rows_prefix(uint32_t generation, RowKind kind);
+Bytes rows_prefix(Generation generation, RowKind kind);
 
 // What a key without its generation stands for.
 struct RowName {
@@ -168,6 +181,7 @@ struct RowName {
   uint16_t slot = 0;
   Bytes key = {};       // of a history row and an attachment its key, of a quota its prefix; the entry
   uint64_t number = 0;  // of a history row its mod revision, of changes theirs; the lease; the index
+  Keyspace keyspace = Keyspace::user;
 };
 // Errors: CORRUPT.
 Result<RowName> parse_row_name(BytesView key);

@@ -20,15 +20,15 @@ Result<uint64_t> end_lease(Revision& revision, LeaseId id) {
 
 }  // namespace
 
-Result<Lease> find_lease(const store::Reader& rows, uint32_t generation, LeaseId id) {
+Result<Lease> find_lease(const store::Reader& rows, layout::Generation generation, LeaseId id) {
   ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::lease_key(generation, id)));
   if (!row) return fail(Code::NOT_FOUND, "lease {} does not exist", id);
   ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
   return Lease{id, lease.ttl, lease.granted, lease.keys, std::move(lease.prefix)};
 }
 
-Result<std::vector<Lease>> list_leases(const store::Reader& rows, uint32_t generation, LeaseId after,
-                                       size_t limit) {
+Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
+                                       LeaseId after, size_t limit) {
   std::vector<Lease> leases;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::lease);
   std::unique_ptr<store::Iterator> it = rows.iterate();
@@ -42,7 +42,7 @@ Result<std::vector<Lease>> list_leases(const store::Reader& rows, uint32_t gener
   return leases;
 }
 
-Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, uint32_t generation, LeaseId id,
+Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Generation generation, LeaseId id,
                                          const KeyPage& page) {
   std::vector<Bytes> keys;
   size_t bytes = 0;
@@ -58,7 +58,7 @@ Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, uint32_t gen
   return keys;
 }
 
-Result<size_t> count_leases(const store::Reader& rows, uint32_t generation) {
+Result<size_t> count_leases(const store::Reader& rows, layout::Generation generation) {
   size_t count = 0;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::lease);
   std::unique_ptr<store::Iterator> it = rows.iterate();

@@ -24,20 +24,20 @@ struct Lease {
 };
 
 // Errors: NOT_FOUND.
-Result<Lease> find_lease(const store::Reader& rows, uint32_t generation, LeaseId id);
+Result<Lease> find_lease(const store::Reader& rows, layout::Generation generation, LeaseId id);
 // Those with a higher id than `after`, by id, at most `limit`.
-Result<std::vector<Lease>> list_leases(const store::Reader& rows, uint32_t generation, LeaseId after,
-                                       size_t limit);
+Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
+                                       LeaseId after, size_t limit);
 // Those of a lease from `start` on, in order: as many as these allow, at least one if there is any.
 struct KeyPage {
   Bytes start = {};
   size_t keys_max = SIZE_MAX;
   size_t bytes_max = SIZE_MAX;
 };
-Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, uint32_t generation, LeaseId id,
+Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Generation generation, LeaseId id,
                                          const KeyPage& page);
 // All of them.
-Result<size_t> count_leases(const store::Reader& rows, uint32_t generation);
+Result<size_t> count_leases(const store::Reader& rows, layout::Generation generation);
 
 // Erases the lease's keys, and the lease. Says how many keys. Errors: NOT_FOUND, as a refusal, also of one
 // that is not of such a prefix.

@@ -8,7 +8,7 @@
 
 namespace aspen::kv {
 
-RangePage::RangePage(const store::Reader& rows, uint32_t generation, RangeRequest request,
+RangePage::RangePage(const store::Reader& rows, layout::Generation generation, RangeRequest request,
                      const Patience& patience, uint64_t revision)
     : request_(std::move(request)), records_(rows, generation, request_, patience) {
   reply_.revision = revision;
@@ -42,7 +42,8 @@ Result<RangeReply> RangePage::finish() {
   }
 }
 
-Result<RangeReply> read_range(const store::Reader& rows, uint32_t generation, const RangeRequest& request) {
+Result<RangeReply> read_range(const store::Reader& rows, layout::Generation generation,
+                              const RangeRequest& request) {
   return RangePage(rows, generation, request, {}).finish();
 }
 

@@ -13,8 +13,8 @@ namespace aspen::kv {
 class RangePage {
  public:
   // Requires: nothing of the revision asked for is compacted. `revision` is for the reply.
-  RangePage(const store::Reader& rows, uint32_t generation, RangeRequest request, const Patience& patience,
-            uint64_t revision = 0);
+  RangePage(const store::Reader& rows, layout::Generation generation, RangeRequest request,
+            const Patience& patience, uint64_t revision = 0);
   // The reply, or nothing yet.
   Result<std::optional<RangeReply>> step();
   // All steps at once.
@@ -28,13 +28,14 @@ class RangePage {
 };
 
 // A page in one go. The reply's revision is left to the caller.
-Result<RangeReply> read_range(const store::Reader& rows, uint32_t generation, const RangeRequest& request);
+Result<RangeReply> read_range(const store::Reader& rows, layout::Generation generation,
+                              const RangeRequest& request);
 
 // Calls `each` for the records from `start` to before `end` (empty: no end), in order, while it returns true.
 // The rows must not change meanwhile. Errors: those of the store and of `each`.
 template <typename Each>
-Result<> for_each_record(const store::Reader& rows, uint32_t generation, BytesView start, BytesView end,
-                         Each each) {
+Result<> for_each_record(const store::Reader& rows, layout::Generation generation, BytesView start,
+                         BytesView end, Each each) {
   const Bytes prefix = layout::records_prefix(generation);
   const Bytes last = end.empty() ? prefix_end(prefix) : Bytes(prefix).append(end);
   std::unique_ptr<store::Iterator> it = rows.iterate();

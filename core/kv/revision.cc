@@ -44,7 +44,9 @@ Result<> Revision::check_lease(LeaseId lease, BytesView key) {
     known_lease_ = lease;
     known_prefix_ = std::move(found.prefix);
   }
-  if (key.starts_with(known_prefix_) || ASPEN_MUTANT("kv-lease-takes-any-key")) return {};
+  if (scoped_part(key, generation_.keyspace).starts_with(known_prefix_) ||
+      ASPEN_MUTANT("kv-lease-takes-any-key"))
+    return {};
   return refuse(Code::INVALID_ARGUMENT, "lease {} takes only keys that start with its prefix of {} bytes",
                 lease, known_prefix_.size());
 }
@@ -121,6 +123,7 @@ Result<> Revision::finish(BytesView key, const Change& change, layout::ChangeRow
   row.items.push_back({change.exists ? Event::Kind::put : Event::Kind::erase, key, before.mod_revision});
 
   finish_attachment(key, change, before, totals);
+  if (generation_.keyspace == Keyspace::system && !ASPEN_MUTANT("kv-system-keys-in-quotas")) return {};
   if (!indexes_.empty()) ASPEN_CHECK(finish_indexes(key, change, before));
   if (quotas_.empty()) return {};
   const auto key_size = static_cast<int64_t>(key.size());
@@ -170,7 +173,7 @@ Result<> Revision::finish_indexes(BytesView key, const Change& change, const Rec
     ASPEN_TRY(found, find(key));
     now = found.value();
   }
-  indexes_.maintain(key, old, now, generation_, rows_);
+  indexes_.maintain(key, old, now, generation_.number, rows_);
   return {};
 }
 

@@ -44,11 +44,12 @@ struct Found {
 
 class Revision {
  public:
-  Revision(Overlay& rows, Quotas& quotas, const Indexes& indexes, uint32_t generation, uint64_t index)
+  Revision(Overlay& rows, Quotas& quotas, const Indexes& indexes, layout::Generation generation,
+           uint64_t index)
       : rows_(rows), quotas_(quotas), indexes_(indexes), generation_(generation), index_(index) {}
 
   uint64_t index() const { return index_; }
-  uint32_t generation() const { return generation_; }
+  layout::Generation generation() const { return generation_; }
   const Overlay& rows() const { return rows_; }
   Overlay& rows() { return rows_; }
 
@@ -131,7 +132,7 @@ class Revision {
   Overlay& rows_;
   Quotas& quotas_;
   const Indexes& indexes_;
-  const uint32_t generation_;
+  const layout::Generation generation_;
   const uint64_t index_;
   std::map<Bytes, Change, std::less<>> changes_;
   size_t key_bytes_ = 0;

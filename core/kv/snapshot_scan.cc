@@ -21,12 +21,17 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
   if (contents_.rows++ == 0 && name.kind != layout::RowKind::progress) {
     return fail(Code::CORRUPT, "snapshot: it does not say what it has applied");
   }
+  if (version_needed(name.keyspace) > contents_.cluster_version) {
+    return fail(Code::CORRUPT, "snapshot: a system row at cluster version {}", contents_.cluster_version);
+  }
+  const bool user = name.keyspace == Keyspace::user;
   switch (name.kind) {
     case layout::RowKind::progress: {
       ASPEN_TRY(layout::Progress progress, layout::decode_progress(value));
       contents_.applied = progress.applied;
       contents_.time = progress.time;
       contents_.compacted = progress.compacted;
+      contents_.cluster_version = progress.cluster_version;
       break;
     }
     case layout::RowKind::record: {
@@ -35,8 +40,8 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
         return fail(Code::CORRUPT, "snapshot: a record of revision {} in the state of revision {}",
                     record.mod_revision, contents_.applied);
       }
-      ++contents_.keys;
-      contents_.key_bytes += name.record.size() + record.value.size();
+      ++(user ? contents_.keys : contents_.system_keys);
+      if (user) contents_.key_bytes += name.record.size() + record.value.size();
       if (record.lease != 0) ++attached_records_;
       break;
     }
@@ -45,7 +50,7 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
       break;
     case layout::RowKind::lease: {
       ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(value));
-      ++contents_.leases;
+      if (user) ++contents_.leases;
       missing_.emplace(name.number, lease.keys);
       break;
     }

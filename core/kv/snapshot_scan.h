@@ -34,6 +34,8 @@ struct SnapshotContents {
   uint64_t chunks = 0;
   uint64_t bytes = 0;  // of the chunks
   Hash state{};        // the last chunk's, which stands for all of them
+  uint32_t cluster_version = kClusterVersionFirst;
+  uint64_t system_keys = 0;  // `keys`, `key_bytes` and `leases` count only users'
 
   bool operator==(const SnapshotContents&) const = default;
 };

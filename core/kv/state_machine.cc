@@ -29,6 +29,14 @@ void raise(std::atomic<uint64_t>& number, uint64_t to) {
   }
 }
 
+Result<PerKeyspace<size_t>> count_all_leases(const store::Reader& rows, uint32_t generation) {
+  PerKeyspace<size_t> counts = {};
+  for (Keyspace keyspace : kKeyspaces) {
+    ASPEN_TRY(counts[keyspace], count_leases(rows, {generation, keyspace}));
+  }
+  return counts;
+}
+
 // Of the past, or of the clients, of the store that it came from.
 bool stays_behind(BytesView row_key) {
   auto name = layout::parse_row_name(row_key);
@@ -46,8 +54,8 @@ struct StateMachine::Span {
   Overlay rows;
   uint32_t generation;
   store::Batch others;  // rows that no command reads
-  std::vector<ChangeSet> changes;
-  std::vector<LeaseNews> leases;
+  PerKeyspace<std::vector<ChangeSet>> changes;
+  PerKeyspace<std::vector<LeaseNews>> leases;
 };
 
 // Writes a snapshot into a generation of its own, and makes that the state.
@@ -119,7 +127,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     ASPEN_TRY(SessionTable sessions, SessionTable::load(store, generation_));
     ASPEN_TRY(Quotas quotas, Quotas::load(store, generation_));
     ASPEN_TRY(Indexes indexes, Indexes::load(store, generation_));
-    ASPEN_TRY(size_t leases, count_leases(store, generation_));
+    ASPEN_TRY(PerKeyspace<size_t> leases, count_all_leases(store, generation_));
     // Nearly all there is to write, while nothing is replaced yet: on a full disk it ends here.
     ASPEN_CHECK(store.flush());
 
@@ -139,6 +147,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     machine_.compacted_ = progress.compacted;
     machine_.written_compacted_.store(progress.compacted, std::memory_order_release);
     machine_.leases_ = leases;
+    machine_.cluster_version_ = progress.cluster_version;
     if (!ASPEN_MUTANT("kv-quotas-not-restored")) machine_.quotas_ = std::move(quotas);
     machine_.indexes_ = std::move(indexes);
     machine_.sessions_ = std::move(sessions);
@@ -193,12 +202,13 @@ Result<> StateMachine::load() {
   if (!progress_row) return fail(Code::CORRUPT, "the key-value state does not say what it has applied");
   ASPEN_TRY(layout::Progress progress, layout::decode_progress(*progress_row));
   applied_ = progress.applied;
+  cluster_version_ = progress.cluster_version;
   last_time_ = progress.time;
   compacted_ = written_compacted_ = *obsolete_below_ = progress.compacted;
   store_->drop([below = obsolete_below_](BytesView key, BytesView value) {
     return is_obsolete(key, value, below->load(std::memory_order_acquire));
   });
-  ASPEN_TRY(leases_, count_leases(*store_, generation_));
+  ASPEN_TRY(leases_, count_all_leases(*store_, generation_));
   ASPEN_TRY(quotas_, Quotas::load(*store_, generation_));
   ASPEN_TRY(indexes_, Indexes::load(*store_, generation_));
   ASPEN_TRY(sessions_, SessionTable::load(*store_, generation_));
@@ -247,7 +257,8 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   if (ASPEN_MUTANT("kv-applied-index-not-in-batch")) {
     ASPEN_CHECK(store_->write(std::exchange(batch, {}), store::Sync::no));
   }
-  batch.put(layout::progress_key(generation_), encode(layout::Progress{index, last_time_, compacted_}));
+  batch.put(layout::progress_key(generation_),
+            encode(layout::Progress{index, last_time_, compacted_, cluster_version_}));
   // Durable before anybody asked for it: nothing is lost by that.
   bool durable = ASPEN_BUGGIFY("kv-apply-synced");
   ASPEN_CHECK(store_->write(std::move(batch), durable ? store::Sync::yes : store::Sync::no));
@@ -256,15 +267,27 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   written_compacted_.store(compacted_, std::memory_order_release);
   applied_.store(index, std::memory_order_release);
   if (unfinished_ && unfinished_->meta.index <= index) ASPEN_CHECK(forget_unfinished());
-  if (on_changes_) on_changes_({before, index, std::move(span.changes)});
-  if (on_leases_ && !span.leases.empty()) on_leases_(span.leases);
+  for (Keyspace keyspace : kKeyspaces) {
+    if (on_changes_[keyspace]) on_changes_[keyspace]({before, index, std::move(span.changes[keyspace])});
+    if (on_leases_[keyspace] && !span.leases[keyspace].empty()) on_leases_[keyspace](span.leases[keyspace]);
+  }
   return replies;
 }
 
 Result<Bytes> StateMachine::apply_entry(const raft::Entry& entry, Span& span) {
   if (entry.kind != raft::EntryKind::command) return Bytes();
   Result<Command> command = decode_command(entry.data);
-  if (!command) return encode_error_reply(Error(Code::INVALID_ARGUMENT, command.error().message));
+  if (!command) {
+    if (ASPEN_MUTANT("kv-unknown-command-skipped")) return Bytes();
+    return fail(Code::UNSUPPORTED, "this build cannot apply log entry {} ({}); upgrade this member",
+                entry.index, command.error().message);
+  }
+  if (version_needed(*command) > cluster_version_) {
+    return fail(Code::CORRUPT,
+                "log entry {} needs cluster version {}, but this member's state has version {}; "
+                "empty its directory and let it join again",
+                entry.index, version_needed(*command), cluster_version());
+  }
   if (Result<> valid = validate(*command); !valid) return encode_error_reply(valid.error());
   switch (command->kind) {
     case Command::Kind::open_session:
@@ -293,12 +316,13 @@ Result<Bytes> StateMachine::apply_in_session(const Command& command, const raft:
 // All of the command or nothing.
 Result<Bytes> StateMachine::apply_command(const Command& command, const raft::Entry& entry, Span& span) {
   span.rows.mark();
-  Revision revision(span.rows, quotas_, indexes_, generation_, entry.index);
+  const Keyspace keyspace = command.keyspace;
+  Revision revision(span.rows, quotas_, indexes_, {generation_, keyspace}, entry.index);
   if (command.forgets) revision.forget();
   auto run = [&]() -> Result<Bytes> {
     ASPEN_TRY(Bytes reply, carry_out(command, entry.time, revision));
-    ASPEN_TRY(ChangeSet changes, revision.finish(on_changes_ != nullptr));
-    if (!changes.events.empty()) span.changes.push_back(std::move(changes));
+    ASPEN_TRY(ChangeSet changes, revision.finish(on_changes_[keyspace] != nullptr));
+    if (!changes.events.empty()) span.changes[keyspace].push_back(std::move(changes));
     return reply;
   };
   Result<Bytes> reply = run();
@@ -307,9 +331,9 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
     return encode_error_reply(reply.error());
   }
   if (revision.forgot() && !ASPEN_MUTANT("kv-forgets-and-reads-on")) compacted_ = entry.index;
-  leases_ = static_cast<size_t>(static_cast<int64_t>(leases_) + revision.leases_added());
-  if (command.kind == Command::Kind::lease_grant) span.leases.push_back({entry.index, command.ttl});
-  for (LeaseId ended : revision.ended_leases()) span.leases.push_back({ended, 0});
+  leases_[keyspace] = static_cast<size_t>(static_cast<int64_t>(leases_[keyspace]) + revision.leases_added());
+  if (command.kind == Command::Kind::lease_grant) span.leases[keyspace].push_back({entry.index, command.ttl});
+  for (LeaseId ended : revision.ended_leases()) span.leases[keyspace].push_back({ended, 0});
   return reply;
 }
 
@@ -323,6 +347,9 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
       ASPEN_TRY(WriteReply reply, Evaluator(revision, compacted_).run(command.transaction));
       return encode(reply);
     }
+    case Command::Kind::raise_version:
+      done.result = cluster_version_ = std::max(cluster_version(), command.cluster_version);
+      return encode(done);
     case Command::Kind::compact: {
       ASPEN_TRY(done.result, compact(command.revision, revision));
       return encode(done);
@@ -373,8 +400,8 @@ Result<uint64_t> StateMachine::compact(uint64_t to, Revision& revision) {
 }
 
 Result<uint64_t> StateMachine::grant_lease(const Command& command, WallNs now, Revision& revision) {
-  if (leases_ >= limits::kLeasesMax) {
-    return revision.refuse(Code::LIMIT_EXCEEDED, "there are {} leases; at most {}", leases_,
+  if (leases_[command.keyspace] >= limits::kLeasesMax) {
+    return revision.refuse(Code::LIMIT_EXCEEDED, "there are {} leases; at most {}", leases_[command.keyspace],
                            limits::kLeasesMax);
   }
   revision.grant_lease(command.ttl, now, command.prefix);
@@ -400,32 +427,33 @@ Result<> StateMachine::check_revision(uint64_t revision) const {
               applied());
 }
 
-Result<GetReply> StateMachine::get(const GetRequest& request) const {
+Result<GetReply> StateMachine::get(const GetRequest& request, Keyspace keyspace) const {
   ASPEN_CHECK(validate_key(request.key));
   ASPEN_CHECK(check_revision(request.revision));
   GetReply reply;
   reply.revision = applied();
   if (request.revision != 0) {
-    ASPEN_TRY(reply.record, record_at(*store_, generation_, request.key, request.revision));
+    ASPEN_TRY(reply.record, record_at(*store_, {generation_, keyspace}, request.key, request.revision));
     return reply;
   }
-  ASPEN_TRY(std::optional<Bytes> row, store_->get(layout::record_key(generation_, request.key)));
+  ASPEN_TRY(std::optional<Bytes> row, store_->get(layout::record_key({generation_, keyspace}, request.key)));
   if (!row) return reply;
   ASPEN_TRY(RecordView record, layout::decode_record(*row));
   reply.record = record.copy();
   return reply;
 }
 
-Result<RangePage> StateMachine::begin_range(const RangeRequest& request) const {
+Result<RangePage> StateMachine::begin_range(const RangeRequest& request, Keyspace keyspace) const {
   ASPEN_CHECK(check_revision(request.revision));
   RangeRequest part = request;
   if (ASPEN_BUGGIFY("kv-range-one-entry")) part.limit = 1;  // the caller asks for the rest
   const size_t keys_max = ASPEN_BUGGIFY("kv-range-one-key") ? 1 : limits::kRangeRowsMax;
-  return RangePage(*store_, generation_, std::move(part), {keys_max, limits::kRangeRowsMax}, applied());
+  return RangePage(*store_, {generation_, keyspace}, std::move(part), {keys_max, limits::kRangeRowsMax},
+                   applied());
 }
 
-Result<RangeReply> StateMachine::range(const RangeRequest& request) const {
-  ASPEN_TRY(RangePage page, begin_range(request));
+Result<RangeReply> StateMachine::range(const RangeRequest& request, Keyspace keyspace) const {
+  ASPEN_TRY(RangePage page, begin_range(request, keyspace));
   return page.finish();
 }
 
@@ -447,15 +475,16 @@ Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_
   return reply;
 }
 
-Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with_previous) const {
+Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with_previous,
+                                      Keyspace keyspace) const {
   if (from < compacted_) return std::unexpected(compacted_error(from, compacted_));
   const uint64_t before = from == 0 ? 0 : from - 1;
   Changes found{before, std::max<uint64_t>(before, applied())};
-  const Bytes prefix = layout::rows_prefix(generation_, layout::RowKind::changes);
+  const Bytes prefix = layout::rows_prefix({generation_, keyspace}, layout::RowKind::changes);
   std::unique_ptr<store::Iterator> it = store_->iterate();
   size_t bytes = 0;
-  for (it->seek(layout::changes_key(generation_, from)); it->valid() && it->key().starts_with(prefix);
-       it->next()) {
+  for (it->seek(layout::changes_key({generation_, keyspace}, from));
+       it->valid() && it->key().starts_with(prefix); it->next()) {
     if (bytes >= bytes_max && !found.sets.empty()) {
       found.upto = found.sets.back().revision;
       break;
@@ -466,11 +495,11 @@ Result<Changes> StateMachine::changes(uint64_t from, size_t bytes_max, bool with
     for (const layout::ChangeRow::Item& item : row.items) {
       Event& event = set.events.emplace_back(item.kind, Bytes(item.key));
       if (item.kind == Event::Kind::put) {
-        ASPEN_TRY(event.record, record_put_at(*store_, generation_, item.key, set.revision));
+        ASPEN_TRY(event.record, record_put_at(*store_, {generation_, keyspace}, item.key, set.revision));
         bytes += event.record->value.size();
       }
       if (with_previous && item.previous != 0 && set.revision > compacted_) {
-        ASPEN_TRY(event.previous, record_put_at(*store_, generation_, item.key, item.previous));
+        ASPEN_TRY(event.previous, record_put_at(*store_, {generation_, keyspace}, item.key, item.previous));
         bytes += event.previous->value.size();
       }
       bytes += item.key.size();

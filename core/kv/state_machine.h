@@ -38,7 +38,8 @@ class StateMachine final : public raft::StateMachine {
   // Takes the whole store. Errors: CORRUPT; UNSUPPORTED when another version of the format wrote it; IO.
   static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<store::Store> store);
 
-  // Requires: the first entry follows applied().
+  // Requires: the first entry follows applied(). Errors: UNSUPPORTED for a command that this build cannot
+  // decode, CORRUPT for one that is newer than the cluster version; none of the entries is stored then.
   Result<std::vector<Bytes>> apply(std::span<const raft::EntryPtr> entries) override;
   bool ready() const override { return store_->ready(); }
   Result<> check_room() const override { return store_->check_room(); }
@@ -52,17 +53,20 @@ class StateMachine final : public raft::StateMachine {
 
   // The oldest revision that can be read.
   uint64_t compacted() const { return compacted_; }
+  uint32_t cluster_version() const { return cluster_version_; }
 
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (validate_key); COMPACTED.
-  Result<GetReply> get(const GetRequest& request) const;
+  Result<GetReply> get(const GetRequest& request, Keyspace keyspace = Keyspace::user) const;
   // A page that passes over limits::kRangeRowsMax keys, or marks of erased ones, in a step.
-  Result<RangePage> begin_range(const RangeRequest& request) const;
-  Result<RangeReply> range(const RangeRequest& request) const;
+  Result<RangePage> begin_range(const RangeRequest& request, Keyspace keyspace = Keyspace::user) const;
+  Result<RangeReply> range(const RangeRequest& request, Keyspace keyspace = Keyspace::user) const;
 
   // Called at the end of every apply() that did something, with all that it changed. A restored snapshot is
   // not among that: then `after` of the next call is not `upto` of the one before. Null: nobody asks.
   using OnChanges = std::function<void(Changes)>;
-  void on_changes(OnChanges listener) { on_changes_ = std::move(listener); }
+  void on_changes(OnChanges listener, Keyspace keyspace = Keyspace::user) {
+    on_changes_[keyspace] = std::move(listener);
+  }
 
   // Called at the end of every apply() that granted leases or ended some, in this order. A restored snapshot
   // is not among that. Null: nobody asks.
@@ -71,21 +75,27 @@ class StateMachine final : public raft::StateMachine {
     DurationNs ttl;  // 0: it has ended
   };
   using OnLeases = std::function<void(const std::vector<LeaseNews>&)>;
-  void on_leases(OnLeases listener) { on_leases_ = std::move(listener); }
+  void on_leases(OnLeases listener, Keyspace keyspace = Keyspace::user) {
+    on_leases_[keyspace] = std::move(listener);
+  }
 
   // Changes from the revision `from` on, made from what is kept of them: whole revisions, as many as their
   // keys and values make `bytes_max`, at least one. Nothing when the store is not there yet. The previous
   // records are in only `with_previous`. Errors: COMPACTED.
-  Result<Changes> changes(uint64_t from, size_t bytes_max, bool with_previous) const;
+  Result<Changes> changes(uint64_t from, size_t bytes_max, bool with_previous,
+                          Keyspace keyspace = Keyspace::user) const;
 
   // Errors: NOT_FOUND.
-  Result<Lease> lease(LeaseId id) const { return find_lease(*store_, generation_, id); }
-  Result<std::vector<Bytes>> lease_keys(LeaseId id, const KeyPage& page) const {
-    return keys_of_lease(*store_, generation_, id, page);
+  Result<Lease> lease(LeaseId id, Keyspace keyspace = Keyspace::user) const {
+    return find_lease(*store_, {generation_, keyspace}, id);
+  }
+  Result<std::vector<Bytes>> lease_keys(LeaseId id, const KeyPage& page,
+                                        Keyspace keyspace = Keyspace::user) const {
+    return keys_of_lease(*store_, {generation_, keyspace}, id, page);
   }
   // Those with a higher id than `after`, by id.
-  Result<std::vector<Lease>> leases(LeaseId after, size_t limit) const {
-    return list_leases(*store_, generation_, after, limit);
+  Result<std::vector<Lease>> leases(LeaseId after, size_t limit, Keyspace keyspace = Keyspace::user) const {
+    return list_leases(*store_, {generation_, keyspace}, after, limit);
   }
   // Whose the session is, all zero: anybody's; nullopt: it is not open.
   std::optional<NodeId> session_owner(SessionId id) const { return sessions_.owner(id); }
@@ -142,12 +152,13 @@ class StateMachine final : public raft::StateMachine {
   // What the store may drop: what was compacted before its last flush, so that no crash brings back a state
   // that needs it.
   const std::shared_ptr<std::atomic<uint64_t>> obsolete_below_ = std::make_shared<std::atomic<uint64_t>>(0);
-  size_t leases_ = 0;
+  std::atomic<uint32_t> cluster_version_ = kClusterVersionFirst;  // a restore sets it on another thread
+  PerKeyspace<size_t> leases_ = {};
   Quotas quotas_;
   Indexes indexes_;
   SessionTable sessions_;
-  OnChanges on_changes_;
-  OnLeases on_leases_;
+  PerKeyspace<OnChanges> on_changes_;
+  PerKeyspace<OnLeases> on_leases_;
 };
 
 }  // namespace aspen::kv

@@ -117,8 +117,8 @@ TEST_F(StateMachineTest, EntriesOfOneSpanSeeEachOther) {
 }
 
 TEST_F(StateMachineTest, WhatCannotBeCarriedOutIsAReply) {
-  log_.append_bytes("nonsense");
-  log_.append_bytes("");
+  log_.append({.kind = Command::Kind::lease_grant});
+  log_.append(write({erase("")}));
   log_.append_bytes("ignored", kMillisecond, raft::EntryKind::noop);
   log_.append_bytes(Bytes("\0", 1), kMillisecond, raft::EntryKind::config);
   log_.append(write({put("", "v")}));
@@ -224,7 +224,7 @@ TEST(Opening, RefusesOtherVersionsAndOtherData) {
   auto refused = with(layout::head_key(), newer);
   EXPECT_EQ(code_of(refused), Code::UNSUPPORTED);
   EXPECT_NE(refused.error().message.find("version 7"), std::string::npos);
-  EXPECT_NE(refused.error().message.find("reads 2 to 6"), std::string::npos);
+  EXPECT_NE(refused.error().message.find("reads 2 to 7"), std::string::npos);
 }
 
 TEST(Opening, ASessionOfAnOlderVersionIsAnybodys) {
@@ -261,7 +261,7 @@ class RandomLog {
           log.append(close_session(session()));
           break;
         case 2:
-          log.append_bytes(Bytes(random_() % 9, static_cast<char>(random_())));
+          log.append(write({put("", Bytes(random_() % 9, static_cast<char>(random_())))}));
           break;
         default: {
           Command command = programs_.command(log.last_index());

@@ -38,6 +38,7 @@ class TestModel {
   }
 
   State now;
+  Keyspace keyspace = Keyspace::user;
   std::map<uint64_t, ChangeSet> changes;
   uint64_t compacted = 0;
   std::map<LeaseId, Bytes> leases;  // their prefixes
@@ -201,6 +202,9 @@ class TestModel {
       case Command::Kind::quota_set:
         done.result = set_quota(command);
         return encode(done);
+      case Command::Kind::raise_version:
+        done.result = command.cluster_version;
+        return encode(done);
       case Command::Kind::quota_step:
         done.result = step_quotas(command.rows_max);
         return encode(done);
@@ -304,7 +308,7 @@ class TestModel {
 
   Result<> check_lease(const Op& op) {
     ASPEN_CHECK(lease_exists(op.lease));
-    if (op.lease == 0 || op.key.starts_with(leases.at(op.lease))) return {};
+    if (op.lease == 0 || scoped_part(op.key, keyspace).starts_with(leases.at(op.lease))) return {};
     return fail(Code::INVALID_ARGUMENT, "not of the lease's prefix");
   }
 

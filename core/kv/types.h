@@ -16,6 +16,43 @@ using SessionId = uint64_t;
 // The log index of the command that granted the lease; 0: none.
 using LeaseId = uint64_t;
 
+// Users' keys, or the engine's own (core/module/system_store.h). Each keyspace has its own records, history
+// and leases; they share revisions, sessions and compaction.
+enum class Keyspace : uint8_t { user = 0, system = 1 };
+inline constexpr Keyspace kKeyspaces[] = {Keyspace::user, Keyspace::system};
+
+template <typename T>
+struct PerKeyspace {
+  T user;
+  T system;
+
+  T& operator[](Keyspace keyspace) { return keyspace == Keyspace::user ? user : system; }
+  const T& operator[](Keyspace keyspace) const { return keyspace == Keyspace::user ? user : system; }
+};
+
+// Set in the encoded kind of a row, command or request of the system keyspace.
+inline constexpr uint64_t kSystemKindBit = 64;
+template <typename Kind>
+constexpr uint64_t encoded_kind(Kind kind, Keyspace keyspace) {
+  return static_cast<uint64_t>(kind) | (keyspace == Keyspace::system ? kSystemKindBit : 0);
+}
+constexpr Keyspace keyspace_of_kind(uint64_t encoded) {
+  return (encoded & kSystemKindBit) != 0 ? Keyspace::system : Keyspace::user;
+}
+
+// The part of a key that the prefix of a ticket or lease applies to: a system key starts with an area byte.
+constexpr BytesView scoped_part(BytesView key, Keyspace keyspace) {
+  return keyspace == Keyspace::system && !key.empty() ? key.substr(1) : key;
+}
+
+// The cluster version says which commands the log may hold (core/kv_service/cluster_version.h).
+inline constexpr uint32_t kClusterVersionFirst = 1;
+inline constexpr uint32_t kClusterVersionSystemKeyspace = 2;
+inline constexpr uint32_t kClusterVersionMax = 2;  // the newest that this build can apply
+constexpr uint32_t version_needed(Keyspace keyspace) {
+  return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
+}
+
 // Errors: INVALID_ARGUMENT when it is empty; LIMIT_EXCEEDED.
 Result<> validate_key(BytesView key);
 // Of the start or end of a range: one byte longer than a key, because the first key after another is that

@@ -25,7 +25,7 @@ size_t at_most(T wanted, size_t max) {
 // be of another scope. One that is gone is left to the state machine, which may have the reply to a retry.
 bool LeaseService::hidden(BytesView scope, kv::LeaseId id) const {
   if (scope.empty() || ASPEN_MUTANT("node-lease-of-another-scope")) return false;
-  auto lease = replica_.machine().lease(id);
+  auto lease = replica_.machine().lease(id, keyspace_);
   if (lease) return !lease->prefix.starts_with(scope);
   return id > replica_.machine().applied() && !ASPEN_MUTANT("node-lease-to-come");
 }
@@ -42,7 +42,7 @@ void LeaseService::keep_alive(BytesView scope, BytesView body, Answer answer) {
     asked.push_back(!hidden(scope, id));
     if (asked.back()) ids.push_back(id);
   }
-  replica_.leases().keep_alive(
+  replica_.leases(keyspace_).keep_alive(
       std::move(ids), [asked, answer = std::move(answer)](Result<std::vector<DurationNs>> ttls) mutable {
         if (!ttls) return answer(std::unexpected(std::move(ttls).error()));
         LeasesKept kept;
@@ -67,8 +67,8 @@ void LeaseService::list(BytesView scope, BytesView body, Answer answer) {
 }
 
 void LeaseService::confirmed(std::function<Result<Bytes>()> read, Answer answer) {
-  replica_.leases().confirm([alive = std::weak_ptr<bool>(alive_), read = std::move(read),
-                             answer = std::move(answer)](Result<> ready) mutable {
+  replica_.leases(keyspace_).confirm([alive = std::weak_ptr<bool>(alive_), read = std::move(read),
+                                      answer = std::move(answer)](Result<> ready) mutable {
     if (alive.expired()) return answer(fail(Code::SHUTDOWN, "the node is closing"));
     if (!ready) return answer(std::unexpected(std::move(ready).error()));
     answer(read());
@@ -76,24 +76,24 @@ void LeaseService::confirmed(std::function<Result<Bytes>()> read, Answer answer)
 }
 
 Result<LeaseState> LeaseService::state(const kv::Lease& lease) const {
-  ASPEN_TRY(DurationNs remaining, replica_.leases().remaining(lease.id));
+  ASPEN_TRY(DurationNs remaining, replica_.leases(keyspace_).remaining(lease.id));
   return LeaseState{lease.id, lease.ttl, remaining, lease.keys};
 }
 
 Result<Bytes> LeaseService::info_now(BytesView scope, const LeaseRequest& request) const {
   if (hidden(scope, request.id)) return no_such(request.id);
-  ASPEN_TRY(kv::Lease lease, replica_.machine().lease(request.id));
+  ASPEN_TRY(kv::Lease lease, replica_.machine().lease(request.id, keyspace_));
   LeaseInfo info;
   ASPEN_TRY(info.lease, state(lease));
   const size_t limit = at_most(request.limit, limits::kRangeEntriesMax);
   // One more shows whether there are more, and is left out.
   const kv::KeyPage page{request.start, limit + 1, limits::kRangeBytesMax};
-  ASPEN_TRY(info.keys, replica_.machine().lease_keys(request.id, page));
+  ASPEN_TRY(info.keys, replica_.machine().lease_keys(request.id, page, keyspace_));
   if (info.keys.size() > limit) info.keys.pop_back();
   if (!info.keys.empty()) {
-    ASPEN_TRY(
-        std::vector<Bytes> next,
-        replica_.machine().lease_keys(request.id, {.start = kv::key_end(info.keys.back()), .keys_max = 1}));
+    ASPEN_TRY(std::vector<Bytes> next,
+              replica_.machine().lease_keys(
+                  request.id, {.start = kv::key_end(info.keys.back()), .keys_max = 1}, keyspace_));
     info.more = !next.empty();
   }
   return encode(info);
@@ -103,7 +103,7 @@ Result<Bytes> LeaseService::list_now(BytesView scope, const LeaseListRequest& re
   LeaseList list;
   const size_t limit = at_most(request.limit, kLeasesListedMax);
   for (kv::LeaseId after = request.after;;) {
-    ASPEN_TRY(std::vector<kv::Lease> page, replica_.machine().leases(after, kListPage));
+    ASPEN_TRY(std::vector<kv::Lease> page, replica_.machine().leases(after, kListPage, keyspace_));
     for (const kv::Lease& lease : page) {
       after = lease.id;
       bool seen = lease.prefix.starts_with(scope) || ASPEN_MUTANT("node-lease-of-another-scope");

@@ -22,7 +22,8 @@ class LeaseService {
   using Answer = std::move_only_function<void(Result<Bytes>)>;
 
   // The replica outlives it.
-  explicit LeaseService(Replica& replica) : replica_(replica), alive_(std::make_shared<bool>(true)) {}
+  LeaseService(Replica& replica, kv::Keyspace keyspace)
+      : replica_(replica), keyspace_(keyspace), alive_(std::make_shared<bool>(true)) {}
 
   // Errors of all three: PROTOCOL, NOT_LEADER, UNAVAILABLE; of info NOT_FOUND.
   void keep_alive(BytesView scope, BytesView body, Answer answer);
@@ -46,6 +47,7 @@ class LeaseService {
   void confirmed(std::function<Result<Bytes>()> read, Answer answer);
 
   Replica& replica_;
+  const kv::Keyspace keyspace_;
   std::shared_ptr<bool> alive_;  // answers outlive a service that is closing
 };
 

@@ -12,14 +12,20 @@ Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& r
   std::unique_ptr<Replica> replica(new Replica(platform, std::move(options)));
   ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
   ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db)));
+  // The format version must be on disk before the log has commands that an older build would skip.
+  if (replica->machine_->applied() == 0) ASPEN_CHECK(replica->machine_->flush());
   replica->options_.group.id = kStoreGroup;
   const raft::PeerId fresh = fresh_peer(platform.executor().env());
   ASPEN_TRY(Group::Log log, Group::open_log(logs.writer(), kStoreGroup, fresh, *replica->machine_));
   const Group::Ground ground{platform.executor(), region, *replica->background_, links};
   replica->group_ =
       std::make_unique<Group>(ground, *replica->machine_, replica->options_.group, std::move(log));
-  replica->leases_.emplace(platform.executor(), replica->driver(), *replica->machine_,
-                           [&of = *replica](const kv::Command& command) { return of.forgets(command); });
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    replica->leases_[keyspace].emplace(
+        platform.executor(), replica->driver(), *replica->machine_, keyspace,
+        [&of = *replica](const kv::Command& command) { return of.forgets(command); });
+  }
+  replica->version_.emplace(*replica->group_, links, *replica->machine_);
   return replica;
 }
 
@@ -126,6 +132,7 @@ rt::Task<Result<>> Replica::keep(rt::Cx& cx) {
   for (int round = 0;; ++round) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kHousekeepingPeriod)));
     group_->keep(cx.now());
+    version_->keep();
     take_steps();
     if (round % 8 != 0) continue;
     keep_history(cx.now());

@@ -12,6 +12,7 @@
 #include "core/group/platform.h"
 #include "core/kv/compaction_policy.h"
 #include "core/kv/state_machine.h"
+#include "core/kv_service/cluster_version.h"
 #include "core/kv_service/replica_leases.h"
 
 namespace aspen::node {
@@ -51,7 +52,8 @@ class Replica {
   Group& group() { return *group_; }
   raft::Driver& driver() { return group_->driver(); }
   kv::StateMachine& machine() { return *machine_; }
-  ReplicaLeases& leases() { return *leases_; }
+  ReplicaLeases& leases(kv::Keyspace keyspace) { return *leases_[keyspace]; }
+  ClusterVersion& version() { return *version_; }
   rt::Lane& background() { return *background_; }
 
  private:
@@ -75,7 +77,8 @@ class Replica {
   uint64_t saved_compaction_ = 0;  // while there was little room on the disk
   bool stepping_ = false;          // likewise a step of an index or a quota
   std::unique_ptr<Group> group_;
-  std::optional<ReplicaLeases> leases_;
+  kv::PerKeyspace<std::optional<ReplicaLeases>> leases_;
+  std::optional<ClusterVersion> version_;
 };
 
 }  // namespace aspen::node

@@ -7,9 +7,14 @@
 namespace aspen::node {
 
 ReplicaLeases::ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::StateMachine& machine,
-                             Forgets forgets)
-    : executor_(executor), driver_(driver), machine_(machine), forgets_(std::move(forgets)), keeper_(*this) {
-  machine_.on_leases([this](const std::vector<kv::StateMachine::LeaseNews>& news) {
+                             kv::Keyspace keyspace, Forgets forgets)
+    : executor_(executor),
+      driver_(driver),
+      machine_(machine),
+      keyspace_(keyspace),
+      forgets_(std::move(forgets)),
+      keeper_(*this) {
+  auto listener = [this](const std::vector<kv::StateMachine::LeaseNews>& news) {
     for (const auto& [id, ttl] : news) {
       if (ttl == 0) {
         keeper_.removed(id);
@@ -17,11 +22,12 @@ ReplicaLeases::ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::S
         keeper_.granted(id, ttl, now());
       }
     }
-  });
+  };
+  machine_.on_leases(listener, keyspace_);
 }
 
 ReplicaLeases::~ReplicaLeases() {
-  machine_.on_leases(nullptr);
+  machine_.on_leases(nullptr, keyspace_);
 }
 
 rt::Task<Result<>> ReplicaLeases::run(rt::Cx& cx) {
@@ -43,7 +49,7 @@ std::optional<raft::Term> ReplicaLeases::reign() const {
 // One scan at the beginning of a reign.
 std::vector<kv::LeaseClock::Lease> ReplicaLeases::leases() const {
   std::vector<kv::LeaseClock::Lease> leases;
-  auto found = machine_.leases(0, limits::kLeasesMax);
+  auto found = machine_.leases(0, limits::kLeasesMax, keyspace_);
   if (!found) {
     driver_.storage_failed(found.error());
     return leases;
@@ -59,7 +65,8 @@ std::vector<kv::LeaseClock::Lease> ReplicaLeases::leases() const {
 
 void ReplicaLeases::expire(std::vector<kv::LeaseId> ids, Proposed done) {
   log(LogLevel::debug, "the time of {} leases has run out, lease {} first", ids.size(), ids.front());
-  kv::Command command{.kind = kv::Command::Kind::leases_expire, .leases = std::move(ids)};
+  kv::Command command{
+      .kind = kv::Command::Kind::leases_expire, .leases = std::move(ids), .keyspace = keyspace_};
   command.forgets = forgets_(command);
   auto answer = [done = std::move(done)](Result<Bytes> reply) mutable {
     if (!reply) return done(std::unexpected(std::move(reply).error()));

@@ -14,7 +14,8 @@ class ReplicaLeases final : LeaseHost {
   // As Replica::forgets.
   using Forgets = std::function<bool(const kv::Command&)>;
   // Both outlive it; it takes the machine's news of leases.
-  ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::StateMachine& machine, Forgets forgets);
+  ReplicaLeases(rt::Executor& executor, raft::Driver& driver, kv::StateMachine& machine,
+                kv::Keyspace keyspace, Forgets forgets);
   ~ReplicaLeases();
 
   // Lets time run; until cancelled.
@@ -38,6 +39,7 @@ class ReplicaLeases final : LeaseHost {
   rt::Executor& executor_;
   raft::Driver& driver_;
   kv::StateMachine& machine_;
+  const kv::Keyspace keyspace_;
   const Forgets forgets_;
   LeaseKeeper keeper_;
 };

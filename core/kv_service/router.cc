@@ -251,6 +251,14 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
     co_return unsent(Error(Code::CONNECTION_LOST, "the connection ended"));
   }
   Peer& peer = known->second;
+  if (const uint32_t needed = kv::version_needed(request.keyspace); peer.stream->version() < needed) {
+    reached = leader_ == node;  // final only for the leader: another node may no longer be a member
+    co_return unsent(Error(
+        reached ? Code::UNSUPPORTED : Code::UNAVAILABLE,
+        fmt::format(
+            "this operation needs cluster version {}: member {} at {} runs an older release; upgrade it",
+            needed, node.to_string(), peer.address)));
+  }
   reached = true;
   uint64_t id = next_id_++;
   if (auto queued = peer.stream->send(encode_request(id, request)); !queued) co_return unsent(queued.error());
@@ -415,13 +423,15 @@ rt::Task<Result<>> Router::ensure_session(rt::Cx& cx) {
   co_return Result<>();
 }
 
-rt::Task<Result<kv::GetReply>> Router::get(rt::Cx& cx, kv::GetRequest get, Freshness freshness) {
-  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {RequestKind::get, freshness, kv::encode(get)}));
+rt::Task<Result<kv::GetReply>> Router::get(rt::Cx& cx, kv::GetRequest get, Freshness freshness,
+                                           kv::Keyspace keyspace) {
+  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {RequestKind::get, freshness, kv::encode(get), keyspace}));
   co_return kv::decode_get_reply(BytesView(reply));
 }
 
-rt::Task<Result<kv::RangeReply>> Router::range(rt::Cx& cx, kv::RangeRequest range, Freshness freshness) {
-  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {RequestKind::range, freshness, kv::encode(range)}));
+rt::Task<Result<kv::RangeReply>> Router::range(rt::Cx& cx, kv::RangeRequest range, Freshness freshness,
+                                               kv::Keyspace keyspace) {
+  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {RequestKind::range, freshness, kv::encode(range), keyspace}));
   co_return kv::decode_range_reply(BytesView(reply));
 }
 
@@ -448,11 +458,13 @@ rt::Task<Result<kv::DoneReply>> Router::run(rt::Cx& cx, kv::Command command) {
   return in_session(cx, std::move(command), kv::decode_done_reply);
 }
 
-rt::Task<Result<LeasesKept>> Router::keep_alive(rt::Cx& cx, std::vector<kv::LeaseId> ids) {
+rt::Task<Result<LeasesKept>> Router::keep_alive(rt::Cx& cx, std::vector<kv::LeaseId> ids,
+                                                kv::Keyspace keyspace) {
   const size_t asked = ids.size();
   Bytes body = encode(LeaseKeepAlive{std::move(ids)});
-  ASPEN_CO_TRY(Bytes reply,
-               co_await call(cx, {.kind = RequestKind::lease_keep_alive, .body = std::move(body)}));
+  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {.kind = RequestKind::lease_keep_alive,
+                                               .body = std::move(body),
+                                               .keyspace = keyspace}));
   ASPEN_CO_TRY(LeasesKept kept, decode_leases_kept(reply));
   if (kept.ttls.size() == asked) co_return kept;
   co_return fail(Code::PROTOCOL, "an answer about {} leases to a question about {}", kept.ttls.size(), asked);
@@ -508,7 +520,9 @@ rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, 
   for (;;) {
     command.acknowledged_below = number.acknowledged_below();
     if (ASPEN_MUTANT("node-acknowledges-all")) command.acknowledged_below = session_.next_sequence;
-    auto reply = co_await route(cx, {.kind = RequestKind::write, .body = kv::encode(command)}, maybe_applied);
+    auto reply = co_await route(
+        cx, {.kind = RequestKind::write, .body = kv::encode(command), .keyspace = command.keyspace},
+        maybe_applied);
     Applied unless_told = maybe_applied ? Applied::MAYBE : Applied::NO;
     if (!reply) co_return std::unexpected(Error(reply.error().code, unless_told, reply.error().message));
     auto decoded = decode(*reply);

@@ -54,8 +54,10 @@ class Router {
   rt::Task<Result<Bytes>> call(rt::Cx& cx, Request request);
   // The same for a request whose error may leave open whether it was carried out.
   rt::Task<Result<Bytes>> change(rt::Cx& cx, Request request);
-  rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, kv::GetRequest get, Freshness freshness = {});
-  rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, kv::RangeRequest range, Freshness freshness = {});
+  rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, kv::GetRequest get, Freshness freshness = {},
+                                     kv::Keyspace keyspace = kv::Keyspace::user);
+  rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, kv::RangeRequest range, Freshness freshness = {},
+                                         kv::Keyspace keyspace = kv::Keyspace::user);
   rt::Task<Result<QuotaList>> quotas(rt::Cx& cx);
   rt::Task<Result<kv::IndexScanReply>> scan(rt::Cx& cx, kv::IndexScanRequest scan);
   rt::Task<Result<kv::IndexList>> indexes(rt::Cx& cx);
@@ -65,7 +67,8 @@ class Router {
   rt::Task<Result<kv::DoneReply>> run(rt::Cx& cx, kv::Command command);
   // For each of these leases, which ascend: how long it lasts from now on at least; 0: there is no such
   // lease.
-  rt::Task<Result<LeasesKept>> keep_alive(rt::Cx& cx, std::vector<kv::LeaseId> ids);
+  rt::Task<Result<LeasesKept>> keep_alive(rt::Cx& cx, std::vector<kv::LeaseId> ids,
+                                          kv::Keyspace keyspace = kv::Keyspace::user);
   rt::Task<Result<LeaseInfo>> lease(rt::Cx& cx, LeaseRequest request);
   rt::Task<Result<LeaseList>> leases(rt::Cx& cx, LeaseListRequest request);
   // For other subprotocols: the members that were learnt and can probably be reached, in the order they were

@@ -5,65 +5,9 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
-#include "core/base/utf8.h"
 #include "core/kv/quota_limits.h"
 
 namespace aspen::node {
-namespace {
-
-bool range_within(BytesView start, BytesView end, BytesView scope) {
-  Bytes scope_end = prefix_end(scope);
-  return start >= scope && (scope_end.empty() || (!end.empty() && end <= scope_end));
-}
-
-bool within(const kv::Transaction& transaction, BytesView scope) {
-  auto compare_within = [&](const kv::Compare& compare) {
-    return compare.end ? range_within(compare.key, *compare.end, scope)
-                       : BytesView(compare.key).starts_with(scope);
-  };
-  auto op_within = [&](const kv::Op& op) {
-    switch (op.kind) {
-      case kv::Op::Kind::erase_range:
-      case kv::Op::Kind::range:
-      case kv::Op::Kind::changes:
-        return range_within(op.range.start, op.range.end, scope);
-      case kv::Op::Kind::transaction:
-        return within(op.nested.at(0), scope);
-      case kv::Op::Kind::put:
-      case kv::Op::Kind::erase:
-      case kv::Op::Kind::get:
-      case kv::Op::Kind::attach:
-        return BytesView(op.key).starts_with(scope);
-    }
-    return false;
-  };
-  return std::ranges::all_of(transaction.compares, compare_within) &&
-         std::ranges::all_of(transaction.then, op_within) &&
-         std::ranges::all_of(transaction.otherwise, op_within);
-}
-
-// What is about no key in particular is for those who may touch all of them.
-bool within(const kv::Command& command, BytesView scope) {
-  switch (command.kind) {
-    case kv::Command::Kind::write:
-      return within(command.transaction, scope);
-    case kv::Command::Kind::open_session:
-    case kv::Command::Kind::close_session:
-    case kv::Command::Kind::lease_grant:
-    case kv::Command::Kind::lease_revoke:
-      return true;
-    default:
-      return scope.empty();
-  }
-}
-
-}  // namespace
-
-Error out_of_scope(BytesView scope) {
-  constexpr size_t kShown = 64;
-  return Error(Code::PERMISSION_DENIED,
-               fmt::format("the caller's ticket is for keys that begin with {}", quoted(scope, kShown)));
-}
 
 Response Service::failure(Error error) const {
   return failure(replica_.group(), std::move(error));
@@ -76,30 +20,6 @@ Response Service::failure(const Group& group, Error error) {
       response.leader = LeaderHint{leader->node, leader->address};
   }
   return response;
-}
-
-Result<> Service::check_scope(const Caller& caller, const Request& request) const {
-  if (caller.scope.empty()) return {};
-  switch (request.kind) {
-    case RequestKind::get: {
-      ASPEN_TRY(kv::GetRequest get, kv::decode_get_request(BytesView(request.body)));
-      if (!BytesView(get.key).starts_with(caller.scope)) return std::unexpected(out_of_scope(caller.scope));
-      return {};
-    }
-    case RequestKind::range: {
-      ASPEN_TRY(kv::RangeRequest range, kv::decode_range_request(BytesView(request.body)));
-      if (!range_within(range.start, range.end, caller.scope))
-        return std::unexpected(out_of_scope(caller.scope));
-      return {};
-    }
-    case RequestKind::write: {
-      ASPEN_TRY(kv::Command command, kv::decode_command(request.body));
-      if (!within(command, caller.scope)) return std::unexpected(out_of_scope(caller.scope));
-      return {};
-    }
-    default:
-      return {};
-  }
 }
 
 Service::~Service() {
@@ -130,7 +50,7 @@ Response Service::elsewhere(const Error& stopped) {
 
 void Service::handle(const Caller& caller, Request request, Respond respond) {
   if (Result<> serves = check_store(request.kind); !serves) return respond(elsewhere(serves.error()));
-  if (auto allowed = check_scope(caller, request); !allowed) return respond(failure(allowed.error()));
+  if (auto allowed = authorize(caller, request); !allowed) return respond(failure(allowed.error()));
   size_t& in_flight = in_flight_[caller.node];
   if (in_flight >= limits::kRequestsPerPeerMax || ASPEN_BUGGIFY("node-service-overloaded")) {
     return respond(
@@ -147,7 +67,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
   };
   switch (request.kind) {
     case RequestKind::write:
-      return write(caller, std::move(request.body), std::move(counted));
+      return write(caller, request.keyspace, std::move(request.body), std::move(counted));
     case RequestKind::get:
     case RequestKind::range:
     case RequestKind::quotas:
@@ -162,9 +82,9 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
       return join(caller, request.body, std::move(counted));
     case RequestKind::remove_member:
     case RequestKind::transfer_leadership:
-      return change_members(caller, request, std::move(counted));
+      return change_members(request, std::move(counted));
     case RequestKind::group_command:
-      return group_command(caller, request.body, std::move(counted));
+      return group_command(request.body, std::move(counted));
     case RequestKind::lease_keep_alive:
     case RequestKind::lease_info:
     case RequestKind::lease_list:
@@ -172,19 +92,15 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
   }
 }
 
-void Service::write(const Caller& caller, Bytes command, Respond respond) {
+void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond) {
   // Checked before it is replicated: what a peer sends must not cost every member a log entry.
   auto decoded = kv::decode_command(command);
-  Result<> valid = decoded ? kv::validate(*decoded) : std::unexpected(decoded.error());
-  if (valid && decoded->kind == kv::Command::Kind::leases_expire) {
-    valid = fail(Code::PERMISSION_DENIED, "only the leader says that the time of a lease has run out");
+  Result<> valid = decoded ? authorize(caller, *decoded) : std::unexpected(decoded.error());
+  if (valid && decoded->keyspace != keyspace) {
+    valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
-  if (valid && decoded->kind == kv::Command::Kind::index_step) {
-    valid = fail(Code::PERMISSION_DENIED, "only the leader says when an index is built further");
-  }
-  if (valid && decoded->kind == kv::Command::Kind::quota_step) {
-    valid = fail(Code::PERMISSION_DENIED, "only the leader says when a quota is counted further");
-  }
+  if (valid) valid = kv::validate(*decoded);
+  if (valid) valid = replica_.version().require(kv::version_needed(*decoded));
   if (valid && !caller.scope.empty() && decoded->kind != kv::Command::Kind::write) {
     valid = LeaseService::restrict(caller.scope, *decoded);
     command = kv::encode(*decoded);
@@ -225,7 +141,7 @@ void Service::propose_if_own(const Caller& caller, const kv::Command& decoded, B
     return respond(failure(Error(Code::UNAVAILABLE, "the state is being replaced by a snapshot")));
   }
   Result<> own = check_session(caller.node, decoded.session);
-  if (own) own = leases_.check_attached(caller.scope, decoded.transaction);
+  if (own) own = leases_[decoded.keyspace].check_attached(caller.scope, decoded.transaction);
   if (!own) return respond(failure(own.error()));
   propose(decoded, std::move(command), std::move(respond));
 }
@@ -297,10 +213,10 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
   if (request.kind == RequestKind::range) {
     auto range = kv::decode_range_request(request.body);
     if (!range) return respond(failure(range.error()));
-    auto step = [this, range = *std::move(range),
+    auto step = [this, range = *std::move(range), keyspace = request.keyspace,
                  page = std::optional<kv::RangePage>()](size_t) mutable -> std::optional<Result<Bytes>> {
       if (!page) {
-        auto begun = replica_.machine().begin_range(range);
+        auto begun = replica_.machine().begin_range(range, keyspace);
         if (!begun) return std::unexpected(std::move(begun).error());
         page.emplace(*std::move(begun));
       }
@@ -355,11 +271,11 @@ void Service::about_leases(const Caller& caller, const Request& request, Respond
     respond(failure(std::move(reply).error()));
   };
   if (request.kind == RequestKind::lease_keep_alive) {
-    leases_.keep_alive(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].keep_alive(caller.scope, request.body, std::move(answer));
   } else if (request.kind == RequestKind::lease_info) {
-    leases_.info(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].info(caller.scope, request.body, std::move(answer));
   } else {
-    leases_.list(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].list(caller.scope, request.body, std::move(answer));
   }
 }
 
@@ -369,7 +285,7 @@ Response Service::read_now(const Caller& caller, const Request& request) const {
     if (request.kind == RequestKind::indexes) return indexes(caller);
     if (request.kind == RequestKind::get) {
       ASPEN_TRY(kv::GetRequest get, kv::decode_get_request(BytesView(request.body)));
-      ASPEN_TRY(kv::GetReply reply, replica_.machine().get(get));
+      ASPEN_TRY(kv::GetReply reply, replica_.machine().get(get, request.keyspace));
       return kv::encode(reply);
     }
     return fail(Code::INTERNAL, "request kind {} reads nothing", static_cast<int>(request.kind));
@@ -380,15 +296,15 @@ Response Service::read_now(const Caller& caller, const Request& request) const {
 void Service::join(const Caller& caller, BytesView body, Respond respond) {
   auto join = decode_join(body);
   if (!join) return respond(failure(join.error()));
-  if ((caller.roles & crypto::kRoleMember) == 0 || !caller.scope.empty()) {
-    return respond(
-        failure(Error(Code::PERMISSION_DENIED, "the caller's grant does not allow it to hold replicas")));
-  }
   auto group = find_group(join->group);
   if (!group && join->group == kStoreGroup) return respond(elsewhere(group.error()));
   if (!group) return respond(failure(group.error()));
   if (join->group != kStoreGroup && (*group)->empty()) {  // it waits for the founder itself
     return respond(failure(Error(Code::NOT_FOUND, fmt::format("group {} is not founded yet", join->group))));
+  }
+  if (join->group == kStoreGroup) {
+    if (auto admitted = replica_.version().admit(caller.node, *join); !admitted)
+      return respond(failure(admitted.error()));
   }
   auto done = [this, id = join->group, alive = std::weak_ptr<bool>(alive_),
                respond = std::move(respond)](Result<> result) mutable {
@@ -399,7 +315,7 @@ void Service::join(const Caller& caller, BytesView body, Respond respond) {
   (*group)->join(caller.node, *join, std::move(done));
 }
 
-void Service::change_members(const Caller& caller, const Request& request, Respond respond) {
+void Service::change_members(const Request& request, Respond respond) {
   Result<MemberRequest> removal;
   Result<TransferRequest> transfer;
   const bool removes = request.kind == RequestKind::remove_member;
@@ -407,13 +323,6 @@ void Service::change_members(const Caller& caller, const Request& request, Respo
           : void(transfer = decode_transfer_request(request.body));
   if (!removal) return respond(failure(removal.error()));
   if (!transfer) return respond(failure(transfer.error()));
-  const bool may = (caller.roles & crypto::kRoleMember) != 0 && caller.scope.empty();
-  if (!may && !ASPEN_MUTANT("node-anybody-removes-members")) {
-    return respond(
-        failure(Error(Code::PERMISSION_DENIED,
-                      "who the members are, and who leads, is for callers whose grant lets them be "
-                      "members, of all keys")));
-  }
   const raft::GroupId id = removes ? removal->group : transfer->group;
   auto group = find_group(id);
   if (!group && id == kStoreGroup) return respond(elsewhere(group.error()));
@@ -441,10 +350,10 @@ Result<Group*> Service::find_group(raft::GroupId id) {
       Error(Code::NOT_FOUND, Applied::NO, fmt::format("this node has no part in group {}", id)));
 }
 
-void Service::group_command(const Caller& caller, BytesView body, Respond respond) {
+void Service::group_command(BytesView body, Respond respond) {
   auto command = decode_group_command(body);
   if (!command) return respond(failure(command.error()));
-  if (command->group == kStoreGroup || !caller.scope.empty()) {
+  if (command->group == kStoreGroup) {
     return respond(
         failure(Error(Code::PERMISSION_DENIED, Applied::NO,
                       "commands of groups are for callers with all keys, and not for the store's")));

@@ -21,20 +21,12 @@
 
 #include "core/group/groups.h"
 #include "core/group/protocol.h"
+#include "core/kv_service/authorization.h"
 #include "core/kv_service/lease_service.h"
 #include "core/kv_service/replica.h"
 #include "core/net/endpoint.h"
 
 namespace aspen::node {
-
-struct Caller {
-  NodeId node;
-  crypto::Roles roles = 0;
-  Bytes scope;  // keys it may touch start with it
-};
-
-// To a caller whose ticket covers only the keys that begin with `scope`.
-Error out_of_scope(BytesView scope);
 
 class Service {
  public:
@@ -45,7 +37,7 @@ class Service {
       : executor_(executor),
         replica_(replica),
         groups_(groups),
-        leases_(replica),
+        leases_{{replica, kv::Keyspace::user}, {replica, kv::Keyspace::system}},
         status_(std::move(status)),
         alive_(std::make_shared<bool>(true)) {}
 
@@ -58,7 +50,7 @@ class Service {
   void accept(net::Stream& stream);
 
  private:
-  void write(const Caller& caller, Bytes command, Respond respond);
+  void write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond);
   // Unless it names a session or a lease that is not the caller's to use. Requires: all such are applied that
   // it can have been told of.
   void propose_if_own(const Caller& caller, const kv::Command& decoded, Bytes command, Respond respond);
@@ -81,8 +73,8 @@ class Service {
   Response read_now(const Caller& caller, const Request& request) const;
   void about_leases(const Caller& caller, const Request& request, Respond respond);
   void join(const Caller& caller, BytesView body, Respond respond);
-  void change_members(const Caller& caller, const Request& request, Respond respond);
-  void group_command(const Caller& caller, BytesView body, Respond respond);
+  void change_members(const Request& request, Respond respond);
+  void group_command(BytesView body, Respond respond);
   Result<Group*> find_group(raft::GroupId id);
   Response members() const;
   Bytes quotas(const Caller& caller) const;
@@ -93,12 +85,11 @@ class Service {
   Response elsewhere(const Error& stopped);
   Response failure(Error error) const;
   static Response failure(const Group& group, Error error);
-  Result<> check_scope(const Caller& caller, const Request& request) const;
 
   rt::Executor& executor_;
   Replica& replica_;
   Groups& groups_;
-  LeaseService leases_;
+  kv::PerKeyspace<LeaseService> leases_;
   std::function<std::string()> status_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;

@@ -171,9 +171,10 @@ rt::Task<Result<std::unique_ptr<Watch>>> WatchClient::open(rt::Cx& cx, kv::Watch
   }
   if (request.first_revision == 0 && !ASPEN_MUTANT("node-watch-from-what-a-laggard-has")) {
     // The member that serves it may lag behind, and would tell what was acknowledged before.
-    ASPEN_CO_TRY(kv::RangeReply now,
-                 co_await router_.range(
-                     cx, {.start = request.start, .end = request.end, .limit = 1, .keys_only = true}));
+    ASPEN_CO_TRY(
+        kv::RangeReply now,
+        co_await router_.range(
+            cx, {.start = request.start, .end = request.end, .limit = 1, .keys_only = true}, {}, keyspace_));
     request.first_revision = now.revision + 1;
   }
   std::unique_ptr<Watch> watch(new Watch(*this, std::move(request), window_bytes));
@@ -227,7 +228,8 @@ rt::Task<Result<>> WatchClient::begin_at(rt::Cx& cx, Watch& watch, NodeId member
 Result<WatchClient::Link*> WatchClient::link(net::Connection& connection) {
   const NodeId member = connection.peer();
   if (auto found = links_.find(member); found != links_.end()) return &found->second;
-  ASPEN_TRY(net::Stream * stream, connection.open_stream(kWatch));
+  ASPEN_TRY(net::Stream * stream,
+            connection.open_stream(keyspace_ == kv::Keyspace::user ? kWatch : kSystemWatch));
   Link& link = links_[member];
   link.stream = stream;
   stream->on_frame([this, member](Bytes frame) { received(member, frame); });

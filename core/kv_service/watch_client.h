@@ -72,8 +72,8 @@ class WatchClient {
  public:
   // All outlive the client, but for its watches. `may_ask` says why the members would refuse this node, if
   // its own grant is the reason: then no other one of them is tried.
-  WatchClient(Router& router, const NodeId& self, std::function<Result<>()> may_ask)
-      : router_(router), self_(self), may_ask_(std::move(may_ask)) {}
+  WatchClient(Router& router, const NodeId& self, kv::Keyspace keyspace, std::function<Result<>()> may_ask)
+      : router_(router), self_(self), keyspace_(keyspace), may_ask_(std::move(may_ask)) {}
   ~WatchClient();
 
   // Null on a node without a replica.
@@ -105,6 +105,7 @@ class WatchClient {
 
   Router& router_;
   NodeId self_;
+  const kv::Keyspace keyspace_;
   const std::function<Result<>()> may_ask_;
   WatchService* local_ = nullptr;
   std::unordered_map<NodeId, Link> links_;

@@ -14,20 +14,15 @@ constexpr DurationNs kLeaderlessMax = 3 * kSecond;
 // Of catching up, in one turn of the engine: what else there is to do must not wait.
 constexpr int kStepsPerTurn = 4;
 
-bool within(const kv::WatchRequest& request, BytesView scope) {
-  Bytes end = prefix_end(scope);
-  return BytesView(request.start) >= scope && (end.empty() || (!request.end.empty() && request.end <= end));
-}
-
 }  // namespace
 
 // What the replica's state machine has of the past.
 class WatchService::Source final : public kv::ChangeSource {
  public:
-  explicit Source(const kv::StateMachine& machine) : machine_(machine) {}
+  Source(const kv::StateMachine& machine, kv::Keyspace keyspace) : machine_(machine), keyspace_(keyspace) {}
   Result<Page> changes(uint64_t from, uint64_t to, size_t bytes_max) override {
     // With previous records, whoever asks: watchers at the same place share a page.
-    ASPEN_TRY(kv::Changes changes, machine_.changes(from, bytes_max, true));
+    ASPEN_TRY(kv::Changes changes, machine_.changes(from, bytes_max, true, keyspace_));
     Page page{.until = std::min(to, changes.upto)};
     for (kv::ChangeSet& set : changes.sets) {
       if (set.revision <= to) page.sets.push_back(std::make_shared<kv::ChangeSet>(std::move(set)));
@@ -38,11 +33,13 @@ class WatchService::Source final : public kv::ChangeSource {
 
  private:
   const kv::StateMachine& machine_;
+  const kv::Keyspace keyspace_;
 };
 
-WatchService::WatchService(rt::Executor& executor, Replica& replica)
+WatchService::WatchService(rt::Executor& executor, Replica& replica, kv::Keyspace keyspace)
     : executor_(executor),
       replica_(replica),
+      keyspace_(keyspace),
       hub_(replica.machine().applied()),
       leader_seen_(executor.now()),
       work_([this] { work(); }),
@@ -51,7 +48,7 @@ WatchService::WatchService(rt::Executor& executor, Replica& replica)
 }
 
 WatchService::~WatchService() {
-  replica_.machine().on_changes(nullptr);
+  replica_.machine().on_changes(nullptr, keyspace_);
 }
 
 // What was applied up to now is in the store, what comes is published.
@@ -59,7 +56,7 @@ void WatchService::listen() {
   catch_up_with_state();
   if (std::exchange(listening_, true)) return;
   timer_.arm(next_multiple(executor_.now(), kTickPeriod));
-  replica_.machine().on_changes([this](kv::Changes changes) {
+  auto listener = [this](kv::Changes changes) {
     // A snapshot came between this call and the one before.
     const bool missed = changes.after > hub_.head() && !ASPEN_MUTANT("node-watch-misses-snapshot");
     if (missed) hub_.replaced(changes.after);
@@ -67,12 +64,13 @@ void WatchService::listen() {
     for (kv::ChangeSet& set : changes.sets) sets.push_back(std::make_shared<kv::ChangeSet>(std::move(set)));
     hub_.publish(sets, changes.upto);
     work_later();
-  });
+  };
+  replica_.machine().on_changes(listener, keyspace_);
 }
 
 void WatchService::stop_listening() {
   if (!std::exchange(listening_, false)) return;
-  replica_.machine().on_changes(nullptr);
+  replica_.machine().on_changes(nullptr, keyspace_);
   hub_.replaced(hub_.head());  // drops the ring
 }
 
@@ -186,7 +184,7 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
   ASPEN_CHECK(kv::validate(open.request));
   const Caller& caller = peer->caller;
   const bool all = caller.scope.empty() || ASPEN_MUTANT("node-watch-out-of-scope");
-  if (!all && !within(open.request, caller.scope)) {
+  if (!all && !range_within(open.request.start, open.request.end, caller.scope, keyspace_)) {
     return std::unexpected(out_of_scope(caller.scope));
   }
   size_t& count = peer_watchers_[caller.node];
@@ -216,7 +214,7 @@ void WatchService::forget(Peer& peer, uint64_t id) {
 // --- the work of a turn ---
 
 void WatchService::work() {
-  Source source(replica_.machine());
+  Source source(replica_.machine(), keyspace_);
   // While a snapshot replaces the state, nothing of it may be read.
   bool more = false;
   for (int i = 0; i < kStepsPerTurn && !replica_.driver().replacing(); ++i) {

@@ -30,7 +30,7 @@ namespace aspen::node {
 class WatchService {
  public:
   // Both outlive the service.
-  WatchService(rt::Executor& executor, Replica& replica);
+  WatchService(rt::Executor& executor, Replica& replica, kv::Keyspace keyspace);
   ~WatchService();
 
   // A kWatch stream that a peer opened.
@@ -85,6 +85,7 @@ class WatchService {
 
   rt::Executor& executor_;
   Replica& replica_;
+  const kv::Keyspace keyspace_;
   kv::WatchHub hub_;
   bool listening_ = false;
   std::unordered_map<uint64_t, Route> routes_;

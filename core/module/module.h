@@ -19,7 +19,7 @@ namespace aspen::module {
 class PeerTable;
 class SystemStore;
 
-// Continues node::SubprotocolId; docs/wire.md is the registry.
+// Continues node::SubprotocolId, which also has 10; docs/wire.md is the registry.
 enum SubprotocolId : uint8_t { kMesh = 6, kChannel = 7, kRpc = 8, kDaemon = 9 };
 
 struct Identity {

@@ -4,8 +4,8 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
-#include "core/module/system_store.h"
 #include "core/net/address.h"
 #include "core/node/modules.h"
 
@@ -178,6 +178,7 @@ std::vector<crypto::TicketPeer> Engine::members() const {
 Result<> Engine::make_modules() {
   peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
                                                [this] { return members(); });
+  system_store_ = make_system_client(*router_, *watch_client_.system);
   modules_ = std::make_unique<module::ModuleSet>();
   return add_modules(*modules_,
                      {platform_.executor(), background_, *module_identity_, *peers_, system_store_.get()},
@@ -194,22 +195,25 @@ Result<> Engine::open_endpoint() {
   options.listen = options_.listen;
   options.idle_timeout = has_replica() ? kPeerIdleTimeout : kMemberIdleTimeout;
   options.keep_alive = has_replica() ? kPeerKeepAlive : kMemberKeepAlive;
-  net::Subprotocol raft{.id = kRaft};
+  net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax};
   net::Subprotocol snapshot{.id = kSnapshot};
-  net::Subprotocol store{.id = kStore};
+  net::Subprotocol store{.id = kStore, .version_max = kv::kClusterVersionMax};
   net::Subprotocol watch{.id = kWatch};
-  net::Subprotocol backup{.id = kBackup};
+  net::Subprotocol system_watch{.id = kSystemWatch};
+  net::Subprotocol backup{.id = kBackup, .version_max = kv::kClusterVersionMax};
   if (has_replica()) {
     raft.required_roles = snapshot.required_roles = crypto::kRoleMember;
-    store.required_roles = watch.required_roles = backup.required_roles = crypto::kRoleClient;
+    store.required_roles = watch.required_roles = system_watch.required_roles = backup.required_roles =
+        crypto::kRoleClient;
     raft.on_stream = when_up([this](net::Stream& stream) { links_->accept_raft(stream); });
     snapshot.on_stream = when_up([this](net::Stream& stream) { links_->accept_snapshot(stream); });
     store.on_stream = when_up([this](net::Stream& stream) { service_->accept(stream); });
-    watch.on_stream = when_up([this](net::Stream& stream) { watch_service_->accept(stream); });
+    watch.on_stream = when_up([this](net::Stream& stream) { watch_service_.user->accept(stream); });
+    system_watch.on_stream = when_up([this](net::Stream& stream) { watch_service_.system->accept(stream); });
     backup.on_stream = when_up([this](net::Stream& stream) { backups_->accept(stream); });
-    options.subprotocols = {raft, snapshot, store, watch, backup};
+    options.subprotocols = {raft, snapshot, store, watch, backup, system_watch};
   } else {
-    options.subprotocols = {store, watch, backup};
+    options.subprotocols = {store, watch, backup, system_watch};
   }
   std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
   options.on_connected = [this](net::Connection& connection) {
@@ -276,7 +280,9 @@ Result<> Engine::open_replica() {
   ASPEN_CHECK(begin_replica());
   service_ = std::make_unique<Service>(platform_.executor(), *replica_, *groups_,
                                        [this] { return member_status(); });
-  watch_service_ = std::make_unique<WatchService>(platform_.executor(), *replica_);
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    watch_service_[keyspace] = std::make_unique<WatchService>(platform_.executor(), *replica_, keyspace);
+  }
   return {};
 }
 
@@ -306,7 +312,10 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   const bool restores = !options_.restore_from.empty();
   if (restores) ASPEN_CO_CHECK(co_await check_backup(cx));
   router_ = std::make_unique<Router>(platform_.executor(), key_->id());
-  watch_client_ = std::make_unique<WatchClient>(*router_, key_->id(), [this] { return check_grant(); });
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    watch_client_[keyspace] =
+        std::make_unique<WatchClient>(*router_, key_->id(), keyspace, [this] { return check_grant(); });
+  }
   ASPEN_CO_CHECK(make_modules());
   ASPEN_CO_CHECK(open_endpoint());
   identity_->restoring = restores;
@@ -318,8 +327,10 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
                                        identity_->network, key_->id());
   router_->attach(endpoint_.get(), service_.get());
   peers_->attach(endpoint_.get(), address_, modules_->subprotocols());
-  watch_client_->attach(watch_service_.get());
-  open_watches_ = std::make_unique<OpenWatches>(*watch_client_);
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    watch_client_[keyspace]->attach(watch_service_[keyspace].get());
+  }
+  open_watches_ = std::make_unique<OpenWatches>(*watch_client_.user);
   if (replica_) {
     links_->attach(endpoint_.get());
     background_.spawn("store", [this](rt::Cx& cx) { return replica_->keep(cx); });
@@ -331,7 +342,10 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
       };
       return groups_->keep(cx, {has_removed, [this] { return replica_->driver().failure().has_value(); }});
     });
-    background_.spawn("leases", [this](rt::Cx& cx) { return replica_->leases().run(cx); });
+    for (kv::Keyspace keyspace : kv::kKeyspaces) {
+      background_.spawn("leases",
+                        [this, keyspace](rt::Cx& cx) { return replica_->leases(keyspace).run(cx); });
+    }
     background_.spawn("log check", [this](rt::Cx& cx) {
       return logs_->verify(cx, replica_->background(), [this](const Error& error) {
         replica_->driver().storage_failed(error);
@@ -453,8 +467,8 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   modules_.reset();
   system_store_.reset();
   peers_.reset();
-  watch_client_.reset();
-  watch_service_.reset();
+  watch_client_ = {};
+  watch_service_ = {};
   service_.reset();
   backups_.reset();
   restored_from_.reset();

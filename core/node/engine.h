@@ -40,7 +40,7 @@ class Engine {
   // Between a successful open and the end of operations. Requires, of all that follow: serving().
   bool serving() const { return serving_; }
   Router& router() { return *router_; }
-  WatchClient& watches() { return *watch_client_; }
+  WatchClient& watches() { return *watch_client_.user; }
   OpenWatches& open_watches() { return *open_watches_; }
   LeaseRenewer& renewer() { return *renewer_; }
   const NodeId& id() const { return key_->id(); }
@@ -122,8 +122,8 @@ class Engine {
   std::unique_ptr<rt::Lane> backup_lane_;  // finishes what it runs before the replica goes
   std::unique_ptr<Backups> backups_;
   std::unique_ptr<Service> service_;
-  std::unique_ptr<WatchService> watch_service_;
-  std::unique_ptr<WatchClient> watch_client_;
+  kv::PerKeyspace<std::unique_ptr<WatchService>> watch_service_;
+  kv::PerKeyspace<std::unique_ptr<WatchClient>> watch_client_;
   std::unique_ptr<OpenWatches> open_watches_;
   std::optional<module::Identity> module_identity_;
   std::unique_ptr<module::PeerTable> peers_;

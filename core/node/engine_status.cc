@@ -72,13 +72,15 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
     lag = status.commit - std::min(progress->second.match, status.commit);
     if (progress->second.reluctant) trouble = "its disk is nearly full, or does not keep up; it knows more";
   }
+  const uint32_t version = replica_->version().reported(member.node);
   return {{"node_id", member.node.to_string()},
           {"address", member.address},
           {"role", member.role == raft::MemberRole::voter ? "voter" : "learner"},
           {"leader", member.peer == status.leader},
           {"reachable", reachable},
           {"lag", lag ? nlohmann::ordered_json(*lag) : nullptr},
-          {"trouble", trouble}};
+          {"trouble", trouble},
+          {"version", version != 0 ? nlohmann::ordered_json(version) : nullptr}};
 }
 
 std::string Engine::trouble() const {
@@ -99,6 +101,7 @@ std::string Engine::member_status() const {
                                  {"term", status.term},
                                  {"commit", status.commit},
                                  {"applied", status.applied},
+                                 {"cluster_version", replica_->machine().cluster_version()},
                                  {"members", nlohmann::ordered_json::array()},
                                  {"groups", nlohmann::ordered_json::array()},
                                  {"modules", modules_->status()}};

@@ -191,6 +191,7 @@ class Node {
     rt::Task<Result<T>> operator()(Engine&, rt::Cx& cx) { return task(cx); }
   };
 
+  friend class SystemStoreTest;
   explicit Node(NodeOptions options);
   static module::ModuleSet& modules_of(Engine& engine);
   OperationId enqueue(const char* name, DurationNs timeout, bool waits, std::unique_ptr<Operation> operation);

@@ -52,6 +52,10 @@ TEST_F(RestoreTest, ANodeThatHasNotWrittenItsStateYetIsWhole) {
   ASSERT_TRUE(node.put("k", "v"));
   fs::copy(root_.path("a"), root_.path("b"), fs::copy_options::recursive);
   EXPECT_EQ(verified("b")["problems"], nlohmann::json::array());
+  for (const auto& file : fs::directory_iterator(root_.path("b/state"))) {
+    if (file.path().filename() != "OWNER") fs::remove_all(file);
+  }
+  EXPECT_EQ(verified("b")["problems"], nlohmann::json::array());
   fs::remove_all(root_.path("b/journal"));
   EXPECT_EQ(verified("b")["ok"], false);
 }

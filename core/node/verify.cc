@@ -101,10 +101,17 @@ Result<> read_state(const DataDir& dir, const std::optional<Log>& log,
 }
 
 Json describe(const kv::SnapshotContents& state) {
-  return {
-      {"revision", state.applied},    {"compacted", state.compacted}, {"keys", state.keys},
-      {"key_bytes", state.key_bytes}, {"leases", state.leases},       {"quotas", state.quotas},
-      {"indexes", state.indexes},     {"sessions", state.sessions},   {"fingerprint", to_hex(state.state)}};
+  return {{"revision", state.applied},
+          {"compacted", state.compacted},
+          {"keys", state.keys},
+          {"key_bytes", state.key_bytes},
+          {"leases", state.leases},
+          {"quotas", state.quotas},
+          {"indexes", state.indexes},
+          {"sessions", state.sessions},
+          {"fingerprint", to_hex(state.state)},
+          {"cluster_version", state.cluster_version},
+          {"system_keys", state.system_keys}};
 }
 
 // The same that a start asks (raft::Driver::open): what is in the log after the state can be applied to it.

@@ -45,6 +45,7 @@ uint64_t tag_of(const kv::Transaction& transaction) {
 }
 
 CommittedModel::CommittedModel() {
+  system_model_.keyspace = kv::Keyspace::system;
   committed_.carried_out = [this](const raft::EntryPtr& entry, BytesView reply) {
     auto set = committed_.from(entry->index);
     check(*entry, reply, set != committed_.sets().end() ? &*set : nullptr, committed_.compacted());
@@ -101,7 +102,9 @@ void CommittedModel::check_reply(const kv::Command& command, uint64_t index, Byt
     if (now) differs(fmt::format("entry {} was carried out, which had been before", index));
     return;
   }
-  Result<Bytes> expected = model_.run(command, index);
+  const bool system = command.keyspace == kv::Keyspace::system;
+  Result<Bytes> expected = (system ? system_model_ : model_).run(command, index);
+  model_.compacted = system_model_.compacted = std::max(model_.compacted, system_model_.compacted);
   if (model_.compacted != compacted_at(index)) compactions_[index] = model_.compacted;
   const bool same = expected ? *expected == reply
                              : error != nullptr && error->code == expected.error().code &&
@@ -116,6 +119,7 @@ void CommittedModel::check_reply(const kv::Command& command, uint64_t index, Byt
     differs(fmt::format("entry {} was answered \"{}\", and the rules say \"{}\", or the details differ",
                         index, described(is), described(expected)));
   }
+  if (system) return;
   if (!write) return done_.push_back({index, command, std::move(done)});
   const uint64_t tag = tag_of(command.transaction);
   if (tag != 0) outcomes_[tag].push_back({index, command.transaction, std::move(written)});

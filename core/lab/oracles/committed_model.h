@@ -66,6 +66,7 @@ class CommittedModel {
 
   CommittedChanges committed_;
   kv::TestModel model_;
+  kv::TestModel system_model_;
   std::map<uint64_t, uint64_t> compactions_;            // by the index of the command
   std::set<std::pair<kv::SessionId, uint64_t>> known_;  // commands of sessions that were carried out
   std::map<uint64_t, std::vector<Outcome>> outcomes_;   // by tag

@@ -1,0 +1,52 @@
+// The cluster version: keeps commands out of the log until every member can apply them.
+//
+// A member reports the newest version it can apply as its newest version of the kRaft subprotocol. The leader
+// commits the minimum once all members, learners included, are connected. A report cannot become false later,
+// because a build marks its state with a format version that older builds refuse to open.
+//
+// Raising the version takes a revision, so a sole member waits until a command needs it or another member
+// asks to join. A new cluster therefore has the version before it has a second member that could fail.
+//
+// Invariants: the version never falls; no node older than it joins or exchanges Raft messages for the store.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/group/group.h"
+#include "core/kv/state_machine.h"
+
+namespace aspen::node {
+
+class ClusterVersion {
+ public:
+  // All three outlive it.
+  ClusterVersion(Group& group, GroupLinks& links, const kv::StateMachine& machine);
+  ~ClusterVersion();
+  ClusterVersion(const ClusterVersion&) = delete;
+  ClusterVersion& operator=(const ClusterVersion&) = delete;
+
+  // The newest version that both this build and the node support; 0 while the node is not connected.
+  uint32_t reported(const NodeId& node) const;
+
+  // Whether a command of that version may be proposed now. Errors: UNSUPPORTED naming the member to upgrade;
+  // NOT_LEADER; UNAVAILABLE while the version is being raised, after which a retry succeeds.
+  Result<> require(uint32_t version);
+  // Whether the node may join now. Errors: the same.
+  Result<> admit(const NodeId& node, const JoinRequest& request);
+  // Raises the version when the last member has been upgraded or removed. Call it periodically.
+  void keep();
+
+ private:
+  bool is_self(const NodeId& node) const;
+  // Only a leader that has applied its predecessors' entries, and is not raising it, knows the version.
+  Result<> check_settled() const;
+  const raft::Member& oldest_member() const;
+  // True when it has proposed a higher version. Requires: check_settled().
+  bool raise(uint32_t version_max = kv::kClusterVersionMax);
+
+  Group& group_;
+  GroupLinks& links_;
+  const kv::StateMachine& machine_;
+  bool raising_ = false;
+};
+
+}  // namespace aspen::node

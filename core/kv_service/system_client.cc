@@ -1,0 +1,82 @@
+#include "core/kv_service/system_client.h"
+
+#include "core/kv_service/router.h"
+#include "core/kv_service/watch_client.h"
+
+namespace aspen::node {
+namespace {
+
+class SystemClientWatch final : public module::SystemWatch {
+ public:
+  explicit SystemClientWatch(std::unique_ptr<Watch> watch) : watch_(std::move(watch)) {}
+
+  rt::Task<Result<kv::ChangeSet>> next(rt::Cx& cx) override {
+    // No progress marks were requested, so every item has events.
+    ASPEN_CO_TRY(WatchItem item, co_await watch_->next(cx));
+    co_return kv::ChangeSet{item.revision, std::move(item.events)};
+  }
+
+ private:
+  std::unique_ptr<Watch> watch_;
+};
+
+class SystemClient final : public module::SystemStore {
+ public:
+  SystemClient(Router& router, WatchClient& watches) : router_(router), watches_(watches) {}
+
+  rt::Task<Result<kv::WriteReply>> write(rt::Cx& cx, kv::Transaction transaction) override {
+    ASPEN_CO_CHECK(kv::validate(transaction));
+    co_return co_await router_.write(cx, {.transaction = std::move(transaction), .keyspace = kKeyspace});
+  }
+
+  rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, kv::GetRequest request) override {
+    ASPEN_CO_CHECK(kv::validate_key(request.key));
+    co_return co_await router_.get(cx, std::move(request), {}, kKeyspace);
+  }
+
+  rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, kv::RangeRequest request) override {
+    ASPEN_CO_CHECK(kv::validate_bound(request.start));
+    ASPEN_CO_CHECK(kv::validate_bound(request.end));
+    co_return co_await router_.range(cx, std::move(request), {}, kKeyspace);
+  }
+
+  rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
+                                                               uint64_t first_revision) override {
+    kv::WatchRequest request{
+        .start = std::move(start), .end = std::move(end), .first_revision = first_revision};
+    ASPEN_CO_TRY(auto opened, co_await watches_.open(cx, std::move(request)));
+    co_return std::unique_ptr<module::SystemWatch>(std::make_unique<SystemClientWatch>(std::move(opened)));
+  }
+
+  rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, DurationNs ttl) override {
+    kv::Command command{.kind = kv::Command::Kind::lease_grant, .ttl = ttl, .keyspace = kKeyspace};
+    ASPEN_CO_TRY(const kv::DoneReply granted, co_await router_.run(cx, std::move(command)));
+    co_return granted.result;
+  }
+
+  rt::Task<Result<DurationNs>> renew(rt::Cx& cx, kv::LeaseId lease) override {
+    ASPEN_CO_TRY(const LeasesKept kept, co_await router_.keep_alive(cx, {lease}, kKeyspace));
+    if (kept.ttls.front() == 0) co_return fail(Code::NOT_FOUND, "lease {} does not exist", lease);
+    co_return kept.ttls.front();
+  }
+
+  rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease) override {
+    kv::Command command{.kind = kv::Command::Kind::lease_revoke, .leases = {lease}, .keyspace = kKeyspace};
+    ASPEN_CO_CHECK(co_await router_.run(cx, std::move(command)));
+    co_return Result<>();
+  }
+
+ private:
+  static constexpr kv::Keyspace kKeyspace = kv::Keyspace::system;
+
+  Router& router_;
+  WatchClient& watches_;
+};
+
+}  // namespace
+
+std::unique_ptr<module::SystemStore> make_system_client(Router& router, WatchClient& watches) {
+  return std::make_unique<SystemClient>(router, watches);
+}
+
+}  // namespace aspen::node
