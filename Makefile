@@ -25,7 +25,8 @@ test: setup ## build, lint, and run the tests in every language
 test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
 	@scripts/test build long
 
-lint: setup ## run the linters and type checkers
+lint: ## run the linters and type checkers
+	@scripts/setup --lint
 	@scripts/lint
 
 demo: command ## channels, RPC and daemons across languages
