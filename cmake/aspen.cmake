@@ -87,14 +87,22 @@ if(ASPEN_TESTS)
   aspen_test_options(aspen_fuzz_replay)
 endif()
 
-# aspen_module(NAME LINKS... [TEST_LINKS LIBRARY...] [OPTIMIZE_TESTS]): the folder's *.cc as library aspen_NAME, its
-# *_test.cc as NAME_test, each X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it
-# uses. Only NAME_test links TEST_LINKS, such as aspen_node for tests that start whole nodes.
+# aspen_long_test(NAME COMMAND...): a test of `make test-long`. ctest skips it unless given `--build-config long`.
+function(aspen_long_test name)
+  add_test(NAME ${name} CONFIGURATIONS long COMMAND ${ARGN})
+  set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 3600 RUN_SERIAL ON)
+endfunction()
+
+# aspen_module(NAME LINKS...): the folder's *.cc as library aspen_NAME, its *_test.cc as NAME_test, each
+# X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses. Options:
+#   TEST_LINKS LIBRARY...  linked by NAME_test only, such as aspen_node for tests that start whole nodes
+#   LONG_TESTS FILTER      a GoogleTest filter: these cases run in `make test-long` instead of `make test`
+#   OPTIMIZE_TESTS         compiles NAME_test like the library
 #
 # Under the fuzz preset X_fuzz is a libFuzzer program (`make fuzz` runs it); otherwise it reads the committed
 # inputs of corpus/X once. Either way that reading is a test, so that no finding comes back.
 function(aspen_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg OPTIMIZE_TESTS "" TEST_LINKS)
+  cmake_parse_arguments(PARSE_ARGV 1 arg OPTIMIZE_TESTS LONG_TESTS TEST_LINKS)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
   file(GLOB_RECURSE benches CONFIGURE_DEPENDS *_bench.cc)
@@ -112,7 +120,10 @@ function(aspen_module name)
       aspen_test_options(${name}_test)
     endif()
     target_compile_definitions(${name}_test PRIVATE ASPEN_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-    add_test(NAME ${name} COMMAND ${name}_test --gtest_brief=1)
+    add_test(NAME ${name} COMMAND ${name}_test --gtest_brief=1 --gtest_filter=-${arg_LONG_TESTS})
+    if(arg_LONG_TESTS)
+      aspen_long_test(${name}_long ${name}_test --gtest_brief=1 --gtest_filter=${arg_LONG_TESTS})
+    endif()
     set_tests_properties(${name} PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
   endif()
   if(ASPEN_TESTS)

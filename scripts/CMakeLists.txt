@@ -5,10 +5,13 @@ endif()
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy
   --compiler ${CMAKE_CXX_COMPILER} --objects ${CMAKE_BINARY_DIR}/tidy)
+aspen_long_test(all_headers ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy --only headers --all-headers
+  --compiler ${CMAKE_CXX_COMPILER} --objects ${CMAKE_BINARY_DIR}/tidy)
+add_test(NAME lint_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 add_test(NAME tidy_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy_test.py
   --compiler ${CMAKE_CXX_COMPILER})
 add_test(NAME test_counts_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_counts_test.py)
 add_test(NAME generated_errors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_errors --check)
 add_test(NAME generated_api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_api --check)
 add_test(NAME generated_fixtures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_fixtures --check)
-set_tests_properties(tidy PROPERTIES TIMEOUT 300)
+set_tests_properties(tidy lint_test PROPERTIES TIMEOUT 600)

@@ -43,4 +43,10 @@ if(ASPEN_TESTS)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..300 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
+  aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..2000 --faults all)
+  foreach(scenario mesh channel rpc daemon-migration)
+    aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
+  endforeach()
+  aspen_long_test(upgrade
+    ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/scripts/upgrade_test --new $<TARGET_FILE:aspen_command>)
 endif()

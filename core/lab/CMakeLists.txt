@@ -1,1 +1,2 @@
-aspen_module(lab aspen_node aspen_journal OPTIMIZE_TESTS)  # its tests run simulations
+aspen_module(lab aspen_node aspen_journal OPTIMIZE_TESTS
+  LONG_TESTS ExploreRaft.EveryStateIsSafe:ExploreRegion.EveryOrderCloses)

@@ -11,7 +11,7 @@
 namespace aspen::lab {
 namespace {
 
-// Enough of each scenario for the sanitizers to see it; the test `sim` runs thousands of seeds.
+// Enough of each scenario for the sanitizers to see it; `make test-long` runs thousands of seeds.
 constexpr uint64_t kSeeds = 3;
 
 std::string scenario_name(const testing::TestParamInfo<ScenarioInfo>& info) {
