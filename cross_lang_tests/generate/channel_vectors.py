@@ -1,0 +1,66 @@
+"""channel.json: "Channels" in docs/wire.md. Bindings replay "names" and "matches" through their API."""
+
+from messages import Row, invalid, valid
+
+BAD = "INVALID_ARGUMENT"
+# The text, the error of publish, the error of subscribe.
+NAMES: list[tuple[str, str | None, str | None]] = [
+    *((text, None, None) for text in ["a", "sensors/7/temp", "a.b-c_d:e", "städte/東京", "n" * 255]),
+    *((text, BAD, None) for text in ["*", ">", "a/*/c", "*/*/>"]),
+    *((text, BAD, BAD) for text in ["", "/", "/a", "a/", "a//b", "a b", "a\n", "\x1b[2J"]),
+    *((text, BAD, BAD) for text in ["a*", "a.>", "a/**", "a/>/b", ">/>"]),
+    *((text, "LIMIT_EXCEEDED", "LIMIT_EXCEEDED") for text in ["n" * 256, "ä" * 128]),
+]
+# The pattern, channels that it matches, channels that it does not.
+MATCHES: list[tuple[str, list[str], list[str]]] = [
+    ("a/b", ["a/b"], ["a", "a/bc", "a/b/c", "A/b", "a.b"]),
+    ("*", ["a", "a.b"], ["a/b"]),
+    (">", ["a", "a/b/c"], []),
+    ("a/*/c", ["a/b/c", "a/東京/c"], ["a/c", "a/b/b/c", "a/b/d"]),
+    ("a/>", ["a/b", "a/b/c"], ["a", "ab/c"]),
+    ("*/b/>", ["a/b/c", "x/b/c/d"], ["a/b", "b/c"]),
+]
+
+
+def batch(delivery: Row) -> Row:
+    return {"message": 2, "messages": [delivery]}
+
+
+def ack(receipt: Row) -> Row:
+    return {"message": 3, "receipts": [receipt]}
+
+
+def channel() -> Row:
+    target: Row = {"subscription": 1, "position": 300, "base": 298, "overrun": False}
+    targets = [target, target | {"subscription": 2, "overrun": True}]
+    delivery: Row = {"channel": "städte/7", "sequence": 301, "data": b"\0\xff", "targets": targets}
+    receipt: Row = {"subscription": 1, "position": 3, "credit": 2**24, "state": 0}
+    terms: Row = {"message": 6, "subscription": 1, "window": 2**24}
+    good: dict[str, Row] = {
+        "open": {"message": 1, "publisher_session": 2**64 - 1, "subscriber_session": 7},
+        "batch": batch(delivery),
+        "ack": ack(receipt),
+        "ack_closed": ack(receipt | {"position": 0, "credit": 0, "state": 2}),
+        "tail_request": {"message": 4, "subscription": 1},
+        "tail": {"message": 5, "position": 300},
+        "terms": terms,
+    }
+    bad: list[tuple[str, Row, str]] = [
+        ("kind 7", {"message": 7}, "unknown kind"),
+        ("sequence 0", batch(delivery | {"sequence": 0}), "out of range"),
+        ("position 0", batch(delivery | {"targets": [target | {"position": 0}]}), "out of range"),
+        ("a long channel", batch(delivery | {"channel": "n" * 256}), "over the limit"),
+        ("a binary channel", batch(delivery | {"channel": b"\xff"}), "not UTF-8"),
+        ("state 3", ack(receipt | {"state": 3}), "out of range"),
+        ("too much credit", ack(receipt | {"credit": 2**24 + 1}), "out of range"),
+        ("window 0", terms | {"window": 0}, "out of range"),
+    ]
+    return {
+        "valid": [valid("message", name, value) for name, value in good.items()],
+        "invalid": [invalid("message", *row) for row in bad],
+        "names": [
+            {"name": name, "publish_error": publish, "subscribe_error": subscribe}
+            for name, publish, subscribe in NAMES
+        ],
+        "matches": [{"pattern": pattern, "matching": yes, "other": no} for pattern, yes, no in MATCHES],
+    }
