@@ -8,7 +8,7 @@ void Inbox::receive(const Origin& origin, const Target& target, std::shared_ptr<
                     TimeNs now) {
   Source& source = sources_.try_emplace(origin, origin, target.base).first->second;
   source.forgotten = false;
-  if (target.position <= source.position) return;
+  if (target.position <= source.position && !ASPEN_MUTANT("channel-delivers-resent")) return;
   const uint64_t missed = target.position - std::exchange(source.position, target.position) - 1;
   if (!payload) return;
 
@@ -88,7 +88,8 @@ std::vector<Message> Inbox::read(size_t count_max, TimeNs now) {
                      item.missed});
   }
   unreported_bytes_ += bytes_before - bytes_;
-  unread_since_ = read_at_ = now;
+  if (!ASPEN_MUTANT("channel-slow-is-frozen")) unread_since_ = now;
+  read_at_ = now;
   read_count_ = batch.size();
   return batch;
 }

@@ -12,6 +12,7 @@
 #include "core/lab/exploration/cancel_injection.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/backup_drill.h"
+#include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
 #include "core/lab/workloads/group_load.h"
@@ -322,6 +323,15 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 250 * kMillisecond,
        .load = load<MeshLoad>},
+      {.info = {"channel", "fast, slow and frozen subscribers; order holds and every loss is reported"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 3, .clients_fail = true},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 120 * kMillisecond,
+       .happens = isolate_machine,
+       .load = load<ChannelLoad>},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
