@@ -2,7 +2,7 @@
 'use strict';
 
 const native = require('./native.js');
-const { AspenError } = require('./error.js');
+const { AspenError, errorClass } = require('./error.js');
 
 const MS_MAX = 9e12;  // as nanoseconds within 63 bits
 
@@ -117,7 +117,7 @@ async function run(start, signal) {
   } catch (failure) {
     if (failure instanceof Error) throw failure;
     // Made here, not where the promise was rejected: this stack still shows who called.
-    throw new AspenError(failure, signal?.aborted ? { cause: signal.reason } : undefined);
+    throw new (errorClass(failure.number))(failure, signal?.aborted ? { cause: signal.reason } : undefined);
   } finally {
     if (signal !== undefined) unwatch(signal, tag);
   }

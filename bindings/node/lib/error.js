@@ -43,4 +43,10 @@ Object.defineProperty(ConflictError.prototype, 'name', {
   writable: true,
 });
 
-module.exports = { AspenError, ConflictError, errors: table };
+// A handler or a daemon failed.
+class RemoteError extends AspenError {}
+Object.defineProperty(RemoteError.prototype, 'name', { value: 'RemoteError', configurable: true, writable: true });
+
+const errorClass = (number) => (names.get(number) === 'REMOTE_ERROR' ? RemoteError : AspenError);
+
+module.exports = { AspenError, ConflictError, RemoteError, errorClass, errors: table };

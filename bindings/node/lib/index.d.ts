@@ -22,6 +22,10 @@ import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
 import type { Branch, TransactOptions, Transaction } from './transaction.js';
+import type { ChannelMethods } from './types/channel.js';
+import type { Daemons } from './types/daemon.js';
+import type { Mesh } from './types/mesh.js';
+import type { RpcMethods } from './types/rpc.js';
 
 export {
   Batch, type BatchResult, type ChangeResult, type Check, type Compared, type Conditional, type DeleteRangeResult,
@@ -36,6 +40,11 @@ export { type BackupManifest, type Verification } from './keeping.js';
 export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
 export { Branch, type Draft, type TransactOptions, Transaction } from './transaction.js';
+export * from './types/channel.js';
+export * from './types/daemon.js';
+export * from './types/handle.js';
+export * from './types/mesh.js';
+export * from './types/rpc.js';
 
 /** Bytes: a string is taken as UTF-8. */
 export type Bytes = string | Uint8Array;
@@ -49,7 +58,7 @@ export const errors: readonly ErrorInfo[];
 /** A failed operation. */
 export class AspenError extends Error {
   protected constructor();
-  readonly name: 'AspenError' | 'ConflictError';
+  readonly name: 'AspenError' | 'ConflictError' | 'RemoteError';
   /** What went wrong; `message` says which thing, which limit, what to do. */
   readonly code: ErrorCode | 'CONFLICT' | 'UNKNOWN';
   /** The code as a number, the same in every language. */
@@ -79,6 +88,12 @@ export class ConflictError extends AspenError {
   readonly code: 'CONFLICT';
   /** Of a branch: all that others changed of what it read or changed. */
   readonly conflicts: readonly Conflict[];
+}
+
+/** A handler or a daemon failed. The message includes its error as "Type: message". */
+export class RemoteError extends AspenError {
+  private constructor();
+  readonly code: 'REMOTE_ERROR';
 }
 
 /** Options every operation takes. */
@@ -271,6 +286,8 @@ export interface MemberStatus {
   readonly reachable: boolean;
   /** Entries of the log that the leader does not know it to have; null where the leader was not asked. */
   readonly lag: number | null;
+  /** The newest cluster version it supports; null when it is unreachable. */
+  readonly version: number | null;
   /** Why it had better not lead, as far as the one that was asked knows; '' when all is well. */
   readonly trouble: string;
 }
@@ -304,6 +321,8 @@ export interface NodeStatus {
   readonly commit: bigint;
   readonly applied: bigint;
   readonly members: readonly MemberStatus[];
+  /** The version of commands that the members have agreed on. */
+  readonly clusterVersion: number;
   readonly groups: readonly GroupStatus[];
 }
 
@@ -379,6 +398,23 @@ export class Node {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+export interface Node extends ChannelMethods, RpcMethods {
+  readonly mesh: Mesh;
+  readonly daemons: Daemons;
+}
+
+/** How a client appears in the mesh. */
+export interface ClientOptions extends CallOptions {
+  /** Labels that `mesh.find` selects by. */
+  tags?: readonly string[] | undefined;
+  /** "host:port" to accept peers on; port 0: any. Default: chosen when the client enters the mesh. */
+  listen?: string | undefined;
+  /** "host:port" that peers dial. Default: the address listened on. */
+  advertise?: string | undefined;
+  /** Keeps the node id across restarts; created when absent. Default: a new id each time. */
+  keyFile?: string | undefined;
+}
+
 /** How a node goes about its work. */
 export interface NodeOptions extends CallOptions {
   /** The leader forgets earlier revisions when more than so many are kept and ... Default: 10,000. */
@@ -389,6 +425,8 @@ export interface NodeOptions extends CallOptions {
   journalSegmentBytes?: number | undefined;
   /** Of memory, for what is read from the store's files. Default: 512 MiB. */
   cacheBytes?: number | undefined;
+  /** Labels that `mesh.find` selects by. */
+  tags?: readonly string[] | undefined;
 }
 
 /** Of a node that is new. */
@@ -429,8 +467,8 @@ export function join(options: MemberOptions & { ticket: string }): Promise<Node>
  * the result. Fails with NOT_FOUND (it is neither), IN_USE.
  */
 export function verify(dir: string, options?: { signal?: AbortSignal | undefined }): Promise<Verification>;
-/** A client: uses the network, stores nothing. */
-export function connect(ticket: string, options?: CallOptions): Promise<Node>;
+/** A client: uses the network, stores nothing. The default ticket is $ASPEN_TICKET. */
+export function connect(ticket?: string, options?: ClientOptions): Promise<Node>;
 
 /**
  * Keys of typed values, in the order of the values: packed, `['user', 9]` is below `['user', 10]`. The bytes are

@@ -8,5 +8,7 @@ export const {
   Directory,
   Group,
   verify,
+  Daemon,
+  RemoteError,
 } = aspen;
 export default aspen;

@@ -2,9 +2,15 @@
 
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
+const channels = require('./channel.js');
+const { Daemons } = require('./daemon.js');
 const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
+const { Mesh } = require('./mesh.js');
+const { tagList } = require('./operation.js');
+const rpc = require('./rpc.js');
+const { serve } = require('./service.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -25,16 +31,20 @@ function roleMask(roles) {
 // An open node. See index.d.ts.
 class Node {
   #handle;
+  #owner;
   #closing;
   #loops = new Set();  // of the state machines of its groups
 
   constructor(handle, mode) {
     this.#handle = handle;
+    this.#owner = { handle, closed: false };
     const [id, address] = native.identity(handle);
     Object.defineProperties(this, {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
       kv: { value: new KV(handle) },
+      mesh: { value: new Mesh(this.#owner) },
+      daemons: { value: new Daemons(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.
     if (mode === FOUND || mode === JOIN) this.ref();
@@ -53,6 +63,7 @@ class Node {
       term: BigInt(document.term),
       commit: BigInt(document.commit),
       applied: BigInt(document.applied),
+      clusterVersion: document.cluster_version,
       members: document.members.map((member) => ({
         nodeId: member.node_id,
         address: member.address,
@@ -61,6 +72,7 @@ class Node {
         reachable: member.reachable,
         lag: member.lag,
         trouble: member.trouble,
+        version: member.version,
       })),
       groups: document.groups.map((group) => ({
         id: BigInt(group.id),
@@ -97,6 +109,38 @@ class Node {
     return backup(this.#handle, target, options);
   }
 
+  publish(channel, data, options) {
+    return channels.publish(this.#owner, channel, data, options);
+  }
+
+  publishMany(channel, messages, options) {
+    return channels.publishMany(this.#owner, channel, messages, options);
+  }
+
+  flush(options) {
+    return channels.flush(this.#owner, options);
+  }
+
+  subscribe(pattern, options) {
+    return channels.subscribe(this.#owner, pattern, options);
+  }
+
+  serve(name, handlers, options) {
+    return serve(this.#owner, name, handlers, options);
+  }
+
+  call(target, request, options) {
+    return rpc.call(this.#owner, target, request, options);
+  }
+
+  callStream(target, request, options) {
+    return rpc.callStream(this.#owner, target, request, options);
+  }
+
+  services(options) {
+    return rpc.services(this.#owner, options);
+  }
+
   // Idempotent: every call gets the promise of the first.
   close() {
     this.#closing ??= this.#close();
@@ -104,6 +148,7 @@ class Node {
   }
 
   async #close() {
+    this.#owner.closed = true;
     await run((tag) => native.close(this.#handle, tag));
     await Promise.all(Array.from(this.#loops, (loop) => loop.end()));
   }
@@ -151,15 +196,23 @@ async function openNode(mode, names, options) {
     clockDriftPpmMax: count(options.clockDriftPpm, 'clockDriftPpm'),
     leaseReads: options.leaseReads === true,
     memberReads: options.memberReads === true,
+    tags: tagList(options.tags),
   });
   for (const name of names) request[name] = text(options[name], name);
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');
+  if (options.keyFile !== undefined) request.keyFile = text(options.keyFile, 'keyFile');
+  if (mode === CLIENT && options.listen !== undefined) request.listen = text(options.listen, 'listen');
   return new Node(await run((tag) => native.open(request, tag), options.signal), mode);
 }
 
 const open = async (dir, options) => openNode(EMBEDDED, ['dir'], { ...checkOptions(options), dir });
 const found = async (options) => openNode(FOUND, ['dir', 'listen'], checkOptions(options));
 const join = async (options) => openNode(JOIN, ['dir', 'listen', 'ticket'], checkOptions(options));
-const connect = async (ticket, options) => openNode(CLIENT, ['ticket'], { ...checkOptions(options), ticket });
+
+async function connect(ticket, options) {
+  ticket ??= process.env.ASPEN_TICKET?.trim() || undefined;
+  if (ticket === undefined) throw new TypeError('connect needs a ticket: pass one or set ASPEN_TICKET');
+  return openNode(CLIENT, ['ticket'], { ...checkOptions(options), ticket });
+}
 
 module.exports = { Node, open, found, join, connect };

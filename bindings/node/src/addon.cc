@@ -10,6 +10,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "api.h"
 #include "arguments.h"
@@ -29,7 +30,7 @@ namespace {
 
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
-// memberReads}, tag)
+// memberReads, tags, keyFile}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -58,6 +59,18 @@ Napi::Value open(Info info) {
   options.clock_drift_ppm_max = static_cast<uint32_t>(get_integer(object.Get("clockDriftPpmMax")));
   options.lease_reads = get_flag(object.Get("leaseReads")) ? 1 : 0;
   options.member_reads = get_flag(object.Get("memberReads")) ? 1 : 0;
+  auto key_file = get_text(object.Get("keyFile"));
+  options.key_file = key_file ? key_file->c_str() : nullptr;
+  if (!object.Get("tags").IsArray()) return type_error(env, "open: tags");
+  auto given_tags = object.Get("tags").As<Napi::Array>();
+  std::vector<std::string> tags(given_tags.Length());
+  std::vector<const char*> tag_pointers;
+  for (uint32_t i = 0; i < tags.size(); ++i) {
+    tags[i] = get_text(given_tags.Get(i)).value_or("");
+    tag_pointers.push_back(tags[i].c_str());
+  }
+  options.tags = tag_pointers.data();
+  options.tags_count = tag_pointers.size();
   return Instance::of(env).promise(static_cast<uint64_t>(get_integer(info[1])), convert_node,
                                    [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
                                      return aspen_node_open(&options, queue, tag, op);

@@ -1,0 +1,52 @@
+// The peers of a node. See types/mesh.d.ts.
+'use strict';
+
+const api = require('./api_gen.js');
+const { invoke, knownOptions, tagList } = require('./operation.js');
+const { Reader } = require('./reader.js');
+
+/** @import * as aspen from './index.js' */
+
+/** @type {Record<number, aspen.PeerState>} */
+const STATES = {
+  [api.PEER_STATE_ALIVE]: 'alive',
+  [api.PEER_STATE_SUSPECT]: 'suspect',
+  [api.PEER_STATE_FAILED]: 'failed',
+  [api.PEER_STATE_LEFT]: 'left',
+};
+
+/** @type {(peers: api.Peer[]) => aspen.Peer[]} */
+const withStateNames = (peers) => peers.map((peer) => ({ ...peer, state: STATES[peer.state] }));
+
+/** @implements {aspen.Mesh} */
+class Mesh {
+  #owner;
+
+  /** @param {import('./operation.js').Owner} owner */
+  constructor(owner) {
+    this.#owner = owner;
+  }
+
+  /** @type {aspen.Mesh['peers']} */
+  async peers(options) {
+    return withStateNames(await invoke(api.meshPeers, this.#owner.handle, options));
+  }
+
+  /** @type {aspen.Mesh['find']} */
+  async find(options) {
+    const { tags, ...call } = knownOptions(options, 'tags');
+    return withStateNames(await invoke(api.meshFind, this.#owner.handle, call, tagList(tags)));
+  }
+
+  /** @type {aspen.Mesh['watch']} */
+  async watch(options) {
+    const watch = await invoke(api.meshWatchOpen, this.#owner.handle, options);
+    return new Reader(
+      this.#owner,
+      async (read) => withStateNames(await invoke(api.meshWatchNext, watch, read)),
+      () => api.meshWatchClose(watch),
+      options?.signal);
+  }
+}
+
+module.exports = { Mesh };

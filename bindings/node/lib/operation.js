@@ -1,0 +1,77 @@
+// Runs the generated operations (api_gen.js) with a caller's options.
+'use strict';
+
+const { setTimeout: sleep } = require('node:timers/promises');
+const { checkOptions, nanoseconds, run, text } = require('./call.js');
+const { AspenError } = require('./error.js');
+
+/** @import { CallOptions } from './index.js' */
+
+/**
+ * The node that a handle belongs to. Holding it keeps the garbage collector from closing the node.
+ * @typedef {{ handle: import('./api_gen.js').NodeHandle, closed: boolean }} Owner
+ */
+
+const OVERLOAD_RETRY_MS = 5;
+
+/**
+ * Checks that `options` has only `timeoutMs`, `signal` and `names`, so that a misspelt option is not ignored.
+ * @template {CallOptions} T
+ * @param {T | undefined} options
+ * @param {string[]} names
+ * @returns {Partial<T>}
+ */
+function knownOptions(options, ...names) {
+  const given = checkOptions(options);
+  if (given instanceof AbortSignal) throw new TypeError('pass the signal as an option: { signal }');
+  for (const name of Object.keys(given)) {
+    if (name === 'timeoutMs' || name === 'signal' || names.includes(name)) continue;
+    const known = [...names, 'timeoutMs', 'signal'].join(', ');
+    throw new TypeError(`unknown option ${JSON.stringify(name)}; the options are ${known}`);
+  }
+  return given;
+}
+
+/**
+ * Submits the operation before it returns, so operations keep the order of the calls.
+ * @template Handle, Result
+ * @template {unknown[]} Args
+ * @param {(handle: Handle, tag: number, timeoutNs: number, ...args: Args) => Promise<Result>} operation
+ * @param {Handle} handle
+ * @param {CallOptions | undefined} options
+ * @param {Args} args
+ * @returns {Promise<Result>}
+ */
+function invoke(operation, handle, options, ...args) {
+  const { timeoutMs, signal } = knownOptions(options);
+  const timeoutNs = nanoseconds(timeoutMs, 'timeoutMs');
+  return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
+}
+
+/**
+ * Repeats `attempt` while the node has too many operations in flight: a burst of calls must not end a reader.
+ * @template T
+ * @param {() => Promise<T>} attempt
+ * @returns {Promise<T>}
+ */
+async function whenAdmitted(attempt) {
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof AspenError && error.code === 'OVERLOADED' && error.applied === 'no')) throw error;
+    }
+    await sleep(OVERLOAD_RETRY_MS);
+  }
+}
+
+/**
+ * @param {unknown} tags
+ * @returns {string[]}
+ */
+function tagList(tags = []) {
+  if (!Array.isArray(tags)) throw new TypeError('tags must be an array of strings');
+  return Array.from(tags, (tag) => text(tag, 'a tag'));
+}
+
+module.exports = { invoke, knownOptions, tagList, whenAdmitted };
