@@ -81,7 +81,7 @@ static aspen_call_options_t call_options(int32_t consistency, int64_t timeout_ns
 
 aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char* dir, const char* listen,
                                  const char* advertise, const char* ticket, const char* restore_from,
-                                 aspen_cq_t* queue, uint64_t tag) {
+                                 const char* const* tags, aspen_cq_t* queue, uint64_t tag) {
   aspen_node_options_t options = *numbers;
   options.struct_size = sizeof options;
   options.dir = dir;
@@ -89,6 +89,7 @@ aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char
   options.advertise = advertise;
   options.ticket = ticket;
   options.restore_from = restore_from;
+  options.tags = tags;
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_node_open(&options, queue, tag, &started.op);
   return started;

@@ -60,7 +60,7 @@ void aspen_go_leases(const aspen_op_t* op, size_t first, aspen_lease_t* leases, 
 // `numbers` has what is no text.
 aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char* dir, const char* listen,
                                  const char* advertise, const char* ticket, const char* restore_from,
-                                 aspen_cq_t* queue, uint64_t tag);
+                                 const char* const* tags, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_t roles,
                                    const uint8_t* prefix, size_t prefix_size, int64_t timeout_ns,

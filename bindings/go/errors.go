@@ -38,6 +38,7 @@ var (
 	ErrInternal         = codeNamed("INTERNAL")
 	ErrCompacted        = codeNamed("COMPACTED")
 	ErrQuotaExceeded    = codeNamed("QUOTA_EXCEEDED")
+	ErrRemote           = codeNamed("REMOTE_ERROR")
 )
 
 // String is the code's name, such as "NOT_LEADER"; "UNKNOWN" of a code this package does not know.

@@ -7,6 +7,7 @@ import "C"
 import (
 	"context"
 	"encoding/json"
+	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -40,6 +41,15 @@ type NodeOptions struct {
 	ClockDriftPPM       uint32        // what a monotonic clock gains or loses at most, for leases; 0: 1,000
 	LeaseReads          bool          // promises the leader not to vote for another, which is what ByLease needs of most members
 	MemberReads         bool          // reads at this node are served by it also when another one leads, and see as much
+	Tags                []string      // labels that Mesh.Find selects by
+}
+
+// ClientOptions are how a client appears in the mesh.
+type ClientOptions struct {
+	Tags      []string // labels that Mesh.Find selects by
+	Listen    string   // "host:port" to accept peers on; port 0: any; empty: chosen when the client enters the mesh
+	Advertise string   // "host:port" that peers dial; empty: the address listened on
+	KeyFile   string   // keeps the node id across restarts, created when absent; empty: a new id each time
 }
 
 // MemberOptions are what Found and Join need.
@@ -57,29 +67,44 @@ func Open(ctx context.Context, dir string, options ...NodeOptions) (*Node, error
 	given := MemberOptions{Dir: dir}
 	for _, given.NodeOptions = range options {
 	}
-	return open(ctx, C.ASPEN_MODE_EMBEDDED, given, "")
+	return open(ctx, C.ASPEN_MODE_EMBEDDED, given, "", "")
 }
 
 // Found opens the first member of a new network; Node.Ticket invites others. A directory that already holds a
 // member is reopened as that member.
 func Found(ctx context.Context, options MemberOptions) (*Node, error) {
-	return open(ctx, C.ASPEN_MODE_FOUND, options, "")
+	return open(ctx, C.ASPEN_MODE_FOUND, options, "", "")
 }
 
 // Join opens a further member of the ticket's network, and returns when it is one and has caught up. A directory
 // that already holds a member of that network is reopened as that member.
 func Join(ctx context.Context, options MemberOptions, ticket string) (*Node, error) {
-	return open(ctx, C.ASPEN_MODE_JOIN, options, ticket)
+	return open(ctx, C.ASPEN_MODE_JOIN, options, ticket, "")
 }
 
-// Connect opens a client: it uses the ticket's network and stores nothing.
-func Connect(ctx context.Context, ticket string) (*Node, error) {
-	return open(ctx, C.ASPEN_MODE_CLIENT, MemberOptions{}, ticket)
+// Connect opens a client: it uses the ticket's network and stores nothing. An empty ticket means $ASPEN_TICKET. At most
+// one ClientOptions.
+func Connect(ctx context.Context, ticket string, options ...ClientOptions) (*Node, error) {
+	if ticket == "" {
+		ticket = strings.TrimSpace(os.Getenv("ASPEN_TICKET"))
+	}
+	if ticket == "" {
+		return nil, localError(ErrInvalidArgument, "Connect needs a ticket: pass one or set ASPEN_TICKET")
+	}
+	if len(options) > 1 {
+		return nil, localError(ErrInvalidArgument, "Connect takes at most one ClientOptions")
+	}
+	var client ClientOptions
+	if len(options) == 1 {
+		client = options[0]
+	}
+	given := MemberOptions{NodeOptions: NodeOptions{Tags: client.Tags}, Listen: client.Listen, Advertise: client.Advertise}
+	return open(ctx, C.ASPEN_MODE_CLIENT, given, ticket, client.KeyFile)
 }
 
-func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket string) (*Node, error) {
-	var texts [5]*C.char
-	for i, text := range []string{options.Dir, options.Listen, options.Advertise, ticket, options.RestoreFrom} {
+func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, keyFile string) (*Node, error) {
+	var texts [6]*C.char
+	for i, text := range []string{options.Dir, options.Listen, options.Advertise, ticket, options.RestoreFrom, keyFile} {
 		if strings.IndexByte(text, 0) >= 0 {
 			return nil, localError(ErrInvalidArgument, "text with a NUL in it")
 		}
@@ -90,6 +115,12 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket str
 	}
 	if options.Heartbeat < 0 || options.Election < 0 {
 		return nil, localError(ErrInvalidArgument, "a heartbeat or election time is negative")
+	}
+	var in apiInputs
+	defer in.release(nil)
+	tags := in.textList("a tag", options.Tags)
+	if in.err != nil {
+		return nil, in.err
 	}
 	op, err := run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		numbers := C.aspen_node_options_t{
@@ -105,8 +136,10 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket str
 			clock_drift_ppm_max:   C.uint32_t(options.ClockDriftPPM),
 			lease_reads:           flag(options.LeaseReads),
 			member_reads:          flag(options.MemberReads),
+			tags_count:            C.size_t(len(options.Tags)),
+			key_file:              texts[5],
 		}
-		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], queue, tag)
+		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], tags, queue, tag)
 	})
 	if err != nil {
 		return nil, err
@@ -143,6 +176,7 @@ type Member struct {
 	Reachable bool    `json:"reachable"`
 	Lag       *uint64 `json:"lag"`     // entries of the log that the leader does not know it to have; nil: the leader was not asked
 	Trouble   string  `json:"trouble"` // why it had better not lead, as far as the one that was asked knows; "": all is well
+	Version   *uint64 `json:"version"` // the newest cluster version it supports; nil: unreachable
 }
 
 // A GroupStatus is a consensus group beside the store's that a node has a part in (Node.OpenGroup).
@@ -159,18 +193,19 @@ type GroupStatus struct {
 
 // Status is how a node sees itself and its network; of a client: how the leader does.
 type Status struct {
-	NodeID    string        `json:"node_id"`
-	NetworkID string        `json:"network_id"`
-	Mode      string        `json:"mode"`    // embedded, member or client
-	Role      string        `json:"role"`    // leader, follower, learner, candidate, client, removed, or failed: see Trouble
-	Trouble   string        `json:"trouble"` // why it has failed, or had better not lead; empty: all is well
-	Address   string        `json:"address"`
-	Leader    string        `json:"leader"` // its node id; empty when none is known
-	Term      uint64        `json:"term"`
-	Commit    uint64        `json:"commit"`  // the newest revision known to be durable on a majority
-	Applied   uint64        `json:"applied"` // the newest revision this node's reads can see
-	Members   []Member      `json:"members"`
-	Groups    []GroupStatus `json:"groups"`
+	NodeID         string        `json:"node_id"`
+	NetworkID      string        `json:"network_id"`
+	Mode           string        `json:"mode"`    // embedded, member or client
+	Role           string        `json:"role"`    // leader, follower, learner, candidate, client, removed, or failed: see Trouble
+	Trouble        string        `json:"trouble"` // why it has failed, or had better not lead; empty: all is well
+	Address        string        `json:"address"`
+	Leader         string        `json:"leader"` // its node id; empty when none is known
+	Term           uint64        `json:"term"`
+	Commit         uint64        `json:"commit"`          // the newest revision known to be durable on a majority
+	Applied        uint64        `json:"applied"`         // the newest revision this node's reads can see
+	ClusterVersion uint64        `json:"cluster_version"` // the version of commands that the members have agreed on
+	Members        []Member      `json:"members"`
+	Groups         []GroupStatus `json:"groups"`
 }
 
 // Status asks the node how it is.

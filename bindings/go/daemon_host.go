@@ -1,0 +1,149 @@
+package aspen
+
+import (
+	"context"
+	"errors"
+	"sync"
+)
+
+// A Daemon is a stateful event processor. The methods of one instance run one at a time, so they need no locks.
+type Daemon interface {
+	// Process handles an event and returns the reply. It must be deterministic, because events are replayed after a
+	// crash. An error or a panic reaches the caller as ErrRemote, and the daemon keeps running. The context is
+	// cancelled when this instance is discarded.
+	Process(ctx context.Context, event DaemonEvent) ([]byte, error)
+	// Snapshot returns the whole state, in a format that every host of the kind can restore.
+	Snapshot() ([]byte, error)
+	// Restore loads a snapshot into a new instance.
+	Restore(state []byte) error
+}
+
+// A DaemonEvent is one input of a daemon.
+type DaemonEvent struct {
+	Daemon   string // the name of the daemon that receives it
+	Data     []byte
+	Channel  string // empty unless the event came from a subscription
+	Position uint64 // counts the daemon's events, from 1
+	Missed   uint64 // channel messages that were lost just before this one
+}
+
+// A DaemonHost is this node's registration as a host of one kind.
+type DaemonHost struct {
+	kind   string
+	handle *apiDaemonHost
+	create func() Daemon
+}
+
+// Register hosts kind until the registration or the node is closed; ctx applies only to announcing it. The function
+// create returns a new instance, and may be called concurrently.
+func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemon) (*DaemonHost, error) {
+	if create == nil {
+		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
+	}
+	handle, err := apiDaemonRegister(ctx, d.node, kind)
+	if err != nil {
+		return nil, err
+	}
+	host := &DaemonHost{kind: kind, handle: handle, create: create}
+	go host.serve()
+	return host, nil
+}
+
+// Kind is the registered kind.
+func (h *DaemonHost) Kind() string { return h.kind }
+
+// Close ends the registration without waiting; its daemons restart on other hosts. It may be called again.
+func (h *DaemonHost) Close() { h.handle.close() }
+
+func (h *DaemonHost) serve() {
+	ctx, cancelAll := context.WithCancel(context.Background())
+	defer cancelAll()
+	defer h.Close()
+	instances := map[uint64]*daemonInstance{}
+	receive("host of "+h.kind, h.handle, apiDaemonHostNext, func(work apiDaemonWork) {
+		instance := instances[work.instance]
+		if instance == nil {
+			instance = &daemonInstance{host: h}
+			instance.ctx, instance.discard = context.WithCancel(ctx)
+			instances[work.instance] = instance
+		}
+		if work.kind == apiWorkKindDestroy {
+			instance.discard()
+			delete(instances, work.instance)
+		} else {
+			instance.enqueue(work)
+		}
+	})
+}
+
+// A daemonInstance runs the work of one daemon in order. It has a goroutine only while it has work.
+type daemonInstance struct {
+	host    *DaemonHost
+	ctx     context.Context
+	discard context.CancelFunc
+	daemon  Daemon
+
+	mu      sync.Mutex
+	backlog []apiDaemonWork // bounded by the engine's limit on unanswered work
+	busy    bool
+}
+
+func (i *daemonInstance) enqueue(work apiDaemonWork) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.backlog = append(i.backlog, work)
+	if !i.busy {
+		i.busy = true
+		go i.drain()
+	}
+}
+
+func (i *daemonInstance) take() (work apiDaemonWork, ok bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if len(i.backlog) == 0 || i.ctx.Err() != nil {
+		i.backlog, i.busy = nil, false
+		return work, false
+	}
+	work, i.backlog[0] = i.backlog[0], work
+	i.backlog = i.backlog[1:]
+	return work, true
+}
+
+func (i *daemonInstance) drain() {
+	work, ok := i.take()
+	defer func() {
+		if ok { // the program called runtime.Goexit
+			go i.drain()
+		}
+	}()
+	for ; ok; work, ok = i.take() {
+		contain(func() error { return i.perform(work) }, func(message string) {
+			_ = apiDaemonHostFail(i.host.handle, work.id, message) // fails only when the node is closed
+		})
+	}
+}
+
+func (i *daemonInstance) perform(work apiDaemonWork) (err error) {
+	if work.kind == apiWorkKindCreate {
+		i.daemon = i.host.create()
+	}
+	if i.daemon == nil {
+		return errors.New("the function given to Register returned no daemon")
+	}
+	var answer []byte
+	switch work.kind {
+	case apiWorkKindRestore:
+		err = i.daemon.Restore(work.data)
+	case apiWorkKindSnapshot:
+		answer, err = i.daemon.Snapshot()
+	case apiWorkKindProcess:
+		answer, err = i.daemon.Process(i.ctx, DaemonEvent{
+			Daemon: work.name, Data: work.data, Channel: work.channel, Position: work.position, Missed: work.missed,
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return apiDaemonHostAnswer(i.host.handle, work.id, answer)
+}

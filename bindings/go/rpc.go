@@ -1,0 +1,143 @@
+package aspen
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// A Body is an encoded request, reply or part of a reply. Given as a request or a reply, it is sent unchanged.
+type Body struct {
+	Data []byte
+	JSON bool // false: raw bytes
+}
+
+// Decode stores the body in the value that into points to. A *[]byte or a *Body takes any body unchanged, a *any takes
+// raw bytes as []byte, and every other pointer needs JSON. Error: ErrInvalidArgument.
+func (b Body) Decode(into any) error {
+	if err := checkPointer(into); err != nil {
+		return err
+	}
+	switch into := into.(type) {
+	case *Body:
+		*into = b
+		return nil
+	case *[]byte:
+		*into = b.Data
+		return nil
+	case *any:
+		if !b.JSON {
+			*into = b.Data
+			return nil
+		}
+	}
+	if !b.JSON {
+		return undecodable(fmt.Errorf("it is raw bytes, but %T needs JSON", into))
+	}
+	if err := json.Unmarshal(b.Data, into); err != nil {
+		return undecodable(err)
+	}
+	return nil
+}
+
+// undecodable is maybe applied, because a reply that does not decode comes from a handler that ran.
+func undecodable(cause error) error {
+	err := localError(ErrInvalidArgument, "cannot decode the body: "+cause.Error())
+	err.Applied = AppliedMaybe
+	return err
+}
+
+func checkPointer(into any) error {
+	if value := reflect.ValueOf(into); value.Kind() != reflect.Pointer || value.IsNil() {
+		return localError(ErrInvalidArgument, fmt.Sprintf("cannot decode into %T; pass a pointer that is not nil", into))
+	}
+	return nil
+}
+
+func toBody(b apiRpcBody) Body { return Body{Data: b.data, JSON: b.encoding == apiEncodingJson} }
+
+func encodeBody(value any) (apiRpcBody, error) {
+	switch value := value.(type) {
+	case []byte:
+		return apiRpcBody{value, apiEncodingRaw}, nil
+	case Body:
+		if value.JSON {
+			return apiRpcBody{value.Data, apiEncodingJson}, nil
+		}
+		return apiRpcBody{value.Data, apiEncodingRaw}, nil
+	}
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // as in the other languages
+	if err := encoder.Encode(value); err != nil {
+		return apiRpcBody{}, localError(ErrInvalidArgument, "cannot encode the body: "+err.Error())
+	}
+	return apiRpcBody{bytes.TrimSuffix(text.Bytes(), []byte("\n")), apiEncodingJson}, nil
+}
+
+// Call calls "service.method" and stores the result in reply as Body.Decode does; a nil reply discards it. A []byte
+// request travels raw, anything else as JSON. Call waits for a provider until the deadline (10 s without one), and
+// the deadline and cancellation of ctx reach the handler.
+//
+// Errors: ErrRemote from the handler, ErrNotFound for an unknown method. Error.Applied says whether it may have run.
+func (n *Node) Call(ctx context.Context, target string, request, reply any) error {
+	body, err := encodeBody(request)
+	if err == nil && reply != nil {
+		err = checkPointer(reply)
+	}
+	if err != nil {
+		return err
+	}
+	body, err = apiRpcCall(ctx, n, target, body.data, body.encoding)
+	if err != nil || reply == nil {
+		return err
+	}
+	return toBody(body).Decode(reply)
+}
+
+// CallStream calls a method that replies in parts, and returns when a provider has accepted the call. The context
+// governs the whole call; without a deadline only the wait for a provider is limited.
+func (n *Node) CallStream(ctx context.Context, target string, request any) (*Stream[Body], error) {
+	body, err := encodeBody(request)
+	if err != nil {
+		return nil, err
+	}
+	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, time.Duration(timeout(ctx)))
+	if err != nil {
+		return nil, err
+	}
+	stream := newStream(func(ctx context.Context) ([]Body, error) {
+		parts, err := apiRpcStreamNext(ctx, handle)
+		return convertAll(parts, toBody), err
+	}, handle.close)
+	stream.isCall = true
+	if ctx.Done() != nil {
+		go func() {
+			select {
+			case <-ctx.Done():
+				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)))
+			case <-stream.closed:
+			case <-n.closed:
+			}
+		}()
+	}
+	return stream, nil
+}
+
+// ServiceInfo describes a service of the mesh.
+type ServiceInfo struct {
+	Name      string
+	Methods   []string
+	Providers []string // the ids of the live nodes that provide it
+}
+
+// Services lists the services of the mesh.
+func (n *Node) Services(ctx context.Context) ([]ServiceInfo, error) {
+	services, err := apiRpcServices(ctx, n)
+	return convertAll(services, func(s apiServiceInfo) ServiceInfo {
+		return ServiceInfo{Name: s.name, Methods: s.methods, Providers: s.providers}
+	}), err
+}

@@ -1,0 +1,133 @@
+package aspen
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+)
+
+const overloadRetryDelay = 5 * time.Millisecond
+
+// A Stream is a sequence of messages, peers or parts of a reply. Several goroutines may read it; each item goes to one
+// of them. Close it when done.
+type Stream[T any] struct {
+	fetch   func(context.Context) ([]T, error) // an empty batch is the end
+	release func()
+	isCall  bool
+
+	reading chan struct{} // guards unread; a channel, so that waiting for it honours the context
+	unread  []T
+
+	once   sync.Once
+	closed chan struct{}
+	end    error // what Next returns once closed
+}
+
+func newStream[T any](fetch func(context.Context) ([]T, error), release func()) *Stream[T] {
+	return &Stream[T]{fetch: fetch, release: release, reading: make(chan struct{}, 1), closed: make(chan struct{})}
+}
+
+// Next waits for an item until ctx is done, which loses nothing. It returns io.EOF at the end of the stream and after
+// Close. Closing the node ends a subscription or a watch with io.EOF, and an unfinished call with ErrShutdown.
+func (s *Stream[T]) Next(ctx context.Context) (T, error) {
+	var item T
+	select {
+	case s.reading <- struct{}{}:
+		defer func() { <-s.reading }()
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		return item, s.failure(contextError(ctx, "while reading the stream"))
+	}
+	var err error
+	if len(s.unread) == 0 && !s.isClosed() {
+		err = whenAdmitted(func() (err error) {
+			s.unread, err = s.fetch(ctx)
+			return err
+		})
+		if err == nil && len(s.unread) == 0 || !s.isCall && errors.Is(err, ErrShutdown) {
+			s.Close()
+		}
+	}
+	if s.isClosed() {
+		s.unread = nil
+		return item, s.end
+	}
+	if err != nil {
+		return item, s.failure(err)
+	}
+	item, s.unread = s.unread[0], s.unread[1:]
+	return item, nil
+}
+
+// All yields the items until the stream ends, for a range statement of Go 1.23 or newer:
+//
+//	for message, err := range subscription.All(ctx) {
+//
+// An error other than io.EOF comes last. Leaving the loop cancels a call; a subscription or a watch stays open.
+func (s *Stream[T]) All(ctx context.Context) func(yield func(T, error) bool) {
+	return func(yield func(T, error) bool) {
+		if s.isCall {
+			defer s.Close()
+		}
+		for {
+			item, err := s.Next(ctx)
+			if err == io.EOF || !yield(item, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// Close ends the stream and any Next that waits, and cancels an unfinished call. It may be called again.
+func (s *Stream[T]) Close() { s.closeWith(io.EOF) }
+
+func (s *Stream[T]) closeWith(end error) {
+	s.once.Do(func() {
+		s.end = end
+		close(s.closed)
+		s.release()
+	})
+}
+
+func (s *Stream[T]) isClosed() bool {
+	select {
+	case <-s.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+// failure marks the errors of a call, which a provider has accepted, as maybe applied.
+func (s *Stream[T]) failure(err error) error {
+	var failed *Error
+	if s.isCall && errors.As(err, &failed) {
+		failed.Applied = AppliedMaybe
+	}
+	return err
+}
+
+// whenAdmitted repeats attempt while the node has too many operations in flight: a burst of calls must not end a reader.
+func whenAdmitted(attempt func() error) error {
+	for {
+		var failed *Error
+		if err := attempt(); !errors.As(err, &failed) || failed.Code != ErrOverloaded || failed.Applied != AppliedNo {
+			return err
+		}
+		time.Sleep(overloadRetryDelay)
+	}
+}
+
+func convertAll[From, To any](items []From, convert func(From) To) []To {
+	if items == nil {
+		return nil
+	}
+	converted := make([]To, len(items))
+	for i, item := range items {
+		converted[i] = convert(item)
+	}
+	return converted
+}
