@@ -3,6 +3,8 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "tools/bytes_text.h"
+
 namespace aspen::tools {
 namespace {
 
@@ -81,14 +83,15 @@ void print_failure(const Failure& failure, Format format) {
     fmt::print(stderr, "{}\n", nlohmann::ordered_json{{"error", error}}.dump(-1, ' ', false, replace));
     return;
   }
-  fmt::print(stderr, "error: {}\n", failure.message);
+  fmt::print(stderr, "error: {}\n",
+             failure.code == ASPEN_REMOTE_ERROR ? display(failure.message, 0) : failure.message);
   if (failure.code > 0) {
     fmt::print(stderr, "  code     {}, {}{}\n", code_name(failure.code), aspen_error_text(failure.code),
                retryable ? " (a retry may succeed)" : "");
   }
   if (failure.maybe_applied) {
     fmt::print(stderr, "  applied  {}\n",
-               *failure.maybe_applied ? "maybe: it may take effect, now or later; read the key to know"
+               *failure.maybe_applied ? "maybe: it may take effect, now or later; check before you repeat it"
                                       : "no: nothing was changed");
   }
   if (!hint.empty()) fmt::print(stderr, "  hint     {}\n", hint);

@@ -32,6 +32,7 @@ Examples:
 
 struct NodeArguments {
   std::string dir, listen, advertise, join, ticket_file, restore_from;
+  std::vector<std::string> tags;
   bool bootstrap = false;
   NodeOptions options;  // those that need no second thought
 };
@@ -40,6 +41,7 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
   NodeOptions options = arguments.options;
   options.dir = arguments.dir;
   options.listen = arguments.listen;
+  options.tags = arguments.tags;
   options.advertise = arguments.advertise;
   options.timeout_ns = common.timeout_ns;
   options.restore_from = arguments.restore_from;
@@ -188,6 +190,8 @@ void add_node(Program& program) {
   command->add_option("--listen", arguments->listen, "address to serve on, HOST:PORT; port 0: any")
       ->option_text("ADDRESS")
       ->required();
+  command->add_option("--tag", arguments->tags, "a label that peers can search for; may be repeated")
+      ->option_text("TAG");
   command->add_option("--advertise", arguments->advertise, "address others dial, when it is another one")
       ->option_text("ADDRESS");
   CLI::Option* bootstrap =

@@ -12,7 +12,8 @@
 namespace aspen::tools {
 namespace {
 
-constexpr const char* kDescription = "Encrypted nodes, one replicated key-value store, no server to install";
+constexpr const char* kDescription =
+    "Channels, RPC, daemons and a replicated key-value store on an encrypted mesh";
 
 constexpr const char* kFooter = R"(First steps:
   aspen up --nodes 3                 start three nodes; prints a ticket and runs until Ctrl-C
@@ -75,6 +76,10 @@ Program::Program(void (*add_sim_command)(Program&)) : app_(kDescription, "aspen"
   add_node(*this);
   add_status(*this);
   add_member(*this);
+  add_peers(*this);
+  add_channel(*this);
+  add_rpc(*this);
+  add_daemon(*this);
   add_kv(*this);
   add_index(*this);
   add_dir(*this);

@@ -35,6 +35,10 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.mode = one.mode;
     options.dir = one.dir.c_str();
     options.listen = one.listen.c_str();
+    std::vector<const char*> tags;
+    for (const std::string& tag : one.tags) tags.push_back(tag.c_str());
+    options.tags = tags.data();
+    options.tags_count = tags.size();
     options.advertise = one.advertise.empty() ? nullptr : one.advertise.c_str();
     options.ticket = one.ticket.empty() ? nullptr : one.ticket.c_str();
     options.restore_from = one.restore_from.empty() ? nullptr : one.restore_from.c_str();

@@ -27,6 +27,7 @@ struct NodeOptions {
   bool lease_reads = false;
   bool member_reads = false;
   std::string restore_from = {};  // a backup that a new network begins with
+  std::vector<std::string> tags = {};
 };
 
 // True when a node was made in `dir` before.
