@@ -1,6 +1,7 @@
 #include "core/node/modules.h"
 
 #include "core/channel/channels.h"
+#include "core/daemon/daemons.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
 #include "core/rpc/rpc.h"
@@ -13,8 +14,9 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   ASPEN_TRY(auto made,
             mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
   mesh::Mesh& mesh = modules.add(std::move(made));
-  modules.add(channel::Channels::make(context, mesh));
+  channel::Channels& channels = modules.add(channel::Channels::make(context, mesh));
   modules.add(rpc::Rpc::make(context, mesh));
+  modules.add(daemon::Daemons::make(context, mesh, channels));
   return {};
 }
 

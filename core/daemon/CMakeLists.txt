@@ -1,0 +1,1 @@
+aspen_module(daemon aspen_channel TEST_LINKS aspen_node)

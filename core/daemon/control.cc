@@ -1,0 +1,156 @@
+#include "core/daemon/control.h"
+
+#include "core/base/utf8.h"
+#include "core/channel/pattern.h"
+#include "core/daemon/sender.h"
+
+namespace aspen::daemon {
+namespace {
+
+// The host gives up a little before the caller, so that its error, which names the cause, arrives in time.
+DurationNs time_for_host(const rt::Cx& cx) {
+  const DurationNs left = std::clamp<DurationNs>(cx.deadline() - cx.now(), 0, kControlTimeMax);
+  return left - std::min(left / 4, kSecond);
+}
+
+Result<> can_host(const mesh::Peer& peer, const std::string& name, const Record& record) {
+  ASPEN_CHECK(check_daemon(peer.membership, name));
+  for (const std::string& pattern : record.subscriptions) {
+    ASPEN_CHECK(module::authorize(peer.membership, module::Action::subscribe, pattern));
+  }
+  return {};
+}
+
+// Losing a race against another writer means: read again.
+Result<> ignore_fenced(const Result<>& result) {
+  return !result && result.error().code == kFenced ? Result<>() : result;
+}
+
+}  // namespace
+
+Info describe(const std::string& name, const Stored& stored) {
+  const Record& record = stored.record;
+  return {.name = name,
+          .kind = record.kind,
+          .host = stored.owner ? std::optional(record.host) : std::nullopt,
+          .epoch = record.epoch,
+          .phase = to_string(stored.owner ? record.phase : Phase::recovering),
+          .subscriptions = record.subscriptions};
+}
+
+rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, std::string kind, std::optional<NodeId> on) {
+  ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
+  const Record record{.kind = kind, .nonce = cx.env().random_u64()};
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.read(cx)));
+    if (stored.life != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
+    if (stored.exists())
+      co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
+    if (stored.life != 0) ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
+    ASPEN_CO_TRY(const NodeId host, overall(co_await choose_host(cx, record, on)));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{kind, record.nonce, time_for_host(cx)}));
+    if (const auto* started = std::get_if<Moved>(&answer)) {
+      co_return Info{name_, kind, host, started->epoch, to_string(Phase::running), {}};
+    }
+  }
+}
+
+rt::Task<Result<>> Control::subscribe(rt::Cx& cx, std::string pattern) {
+  ASPEN_CO_CHECK(channel::check_pattern(pattern));
+  ASPEN_CO_CHECK(module::authorize(services_.node.identity.membership, module::Action::subscribe, pattern));
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Subscribe{pattern}));
+    if (std::holds_alternative<Reply>(answer)) co_return Result<>();
+  }
+}
+
+rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    NodeId target = stored.record.host;
+    if (to != target) {
+      ASPEN_CO_TRY(target, overall(co_await choose_host(cx, stored.record, to)));
+    }
+    to = target;  // a retry must not move the daemon a second time
+    ASPEN_CO_TRY(const Answer answer,
+                 co_await ask(cx, stored.record.host, Migrate{target, time_for_host(cx)}));
+    if (const auto* moved = std::get_if<Moved>(&answer))
+      co_return Migrated{target, moved->epoch, moved->pause};
+  }
+}
+
+// Needs no host: removing the owner fences the instance, and its host then destroys it.
+rt::Task<Result<>> Control::stop(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
+  if (stored.life == 0) co_return fail(Code::NOT_FOUND, "{} does not exist", label(name_));
+  for (const uint64_t life = stored.life; stored.life == life;) {
+    const bool marked = std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping;
+    auto step = marked ? storage_.erase(cx, stored.revision) : storage_.release(cx, stored);
+    ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
+    maybe_applied_ = true;
+    ASPEN_CO_TRY(stored, overall(co_await storage_.read(cx)));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(Stored stored, overall(co_await storage_.find(cx)));
+    if (stored.hosted()) co_return stored;
+    ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
+  }
+}
+
+rt::Task<Result<NodeId>> Control::choose_host(rt::Cx& cx, Record record, std::optional<NodeId> wanted) {
+  if (auto known = choose_from_catalog(record, wanted)) co_return known;
+  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  co_return choose_from_catalog(record, wanted);
+}
+
+// A new daemon prefers this node. Otherwise the choice is random, with suspected nodes last.
+Result<NodeId> Control::choose_from_catalog(const Record& record, const std::optional<NodeId>& wanted) const {
+  const bool is_new = record.epoch == 0;
+  std::map<mesh::State, std::vector<NodeId>> candidates;
+  Result<> refusal;
+  for (const mesh::Peer* peer : services_.mesh.providers(mesh::OfferKind::daemon_kind, record.kind)) {
+    if (wanted ? peer->id() != *wanted : peer->id() == record.host) continue;
+    if (const Result<> able = can_host(*peer, name_, record); !able) {
+      refusal = fail(able.error().code, "host {} {}", peer->id().short_string(), able.error().message);
+    } else if (is_new && peer->id() == services_.id()) {
+      return peer->id();
+    } else {
+      candidates[peer->state].push_back(peer->id());
+    }
+  }
+  if (!candidates.empty()) {
+    const std::vector<NodeId>& best = candidates.begin()->second;
+    return best[services_.node.executor.env().random_u64() % best.size()];
+  }
+  ASPEN_CHECK(refusal);
+  const std::string kind = aspen::quoted(record.kind, module::kNameBytesMax);
+  if (wanted)
+    return fail(Code::NOT_FOUND, "node {} is not running or has not registered the daemon kind {}",
+                wanted->short_string(), kind);
+  return fail(Code::NOT_FOUND, "no {}running node has registered the daemon kind {}", is_new ? "" : "other ",
+              kind);
+}
+
+rt::Task<Result<Answer>> Control::ask(rt::Cx& cx, NodeId host, Command command) {
+  ASPEN_CO_TRY(Answer answer, overall(co_await services_.links.ask(cx, host, name_, std::move(command))));
+  if (const auto* retry = std::get_if<Retry>(&answer)) {
+    maybe_applied_ = maybe_applied_ || retry->maybe_applied;
+    ASPEN_CO_CHECK(co_await back_off(cx, retry->reason));
+  }
+  co_return answer;
+}
+
+rt::Task<Result<>> Control::back_off(rt::Cx& cx, std::string reason) {
+  const Result<> slept = co_await cx.sleep(backoff_.next());
+  if (slept) co_return slept;
+  co_return std::unexpected(
+      Error(slept.error().code, maybe_applied_ ? Applied::MAYBE : Applied::NO,
+            fmt::format("{}, waiting for {}: {}", slept.error().message, label(name_), reason)));
+}
+
+}  // namespace aspen::daemon

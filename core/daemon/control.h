@@ -1,0 +1,47 @@
+// The caller's side of one operation on a daemon: spawn, subscribe, migrate or stop.
+//
+// Each can be repeated safely, so it reads the record, asks the host, and starts over if the host has
+// changed.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/daemon/daemons.h"
+#include "core/daemon/services.h"
+
+namespace aspen::daemon {
+
+Info describe(const std::string& name, const Stored& stored);
+
+class Control {
+ public:
+  Control(Services& services, const std::string& name)
+      : services_(services), name_(name), storage_(services.storage(name)) {}
+
+  rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::optional<NodeId> on);
+  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern);
+  rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::optional<NodeId> to);
+  rt::Task<Result<>> stop(rt::Cx& cx);
+
+ private:
+  rt::Task<Result<Stored>> locate(rt::Cx& cx);
+  rt::Task<Result<NodeId>> choose_host(rt::Cx& cx, Record record, std::optional<NodeId> wanted);
+  Result<NodeId> choose_from_catalog(const Record& record, const std::optional<NodeId>& wanted) const;
+  // A Retry is returned after a delay.
+  rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId host, Command command);
+  rt::Task<Result<>> back_off(rt::Cx& cx, std::string reason);
+  // Corrects an error for the attempts before it.
+  template <typename T>
+  Result<T> overall(Result<T> result) const {
+    if (!result && maybe_applied_) result.error().applied = Applied::MAYBE;
+    return result;
+  }
+
+  Services& services_;
+  std::string name_;
+  Storage storage_;
+  Backoff backoff_;
+  bool maybe_applied_ = false;
+};
+
+}  // namespace aspen::daemon

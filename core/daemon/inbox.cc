@@ -1,0 +1,117 @@
+#include "core/daemon/inbox.h"
+
+#include "core/base/assert.h"
+#include "core/base/mutant.h"
+
+namespace aspen::daemon {
+
+void Inbox::restore(const Checkpoint& checkpoint) {
+  ASPEN_ASSERT(accepted() == 0);
+  durable_ = processed_ = checkpoint.position;
+  accepted_senders_ = processed_senders_ = SenderTable(checkpoint);
+  for (const KeptReply& kept : checkpoint.replies) processed_senders_.keep(kept);
+}
+
+Checkpoint Inbox::save() const {
+  Checkpoint checkpoint = processed_senders_.save();
+  checkpoint.position = processed_;
+  return checkpoint;
+}
+
+Result<> Inbox::replay(const Batch& batch) {
+  if (batch.first != accepted() + 1 || batch.inputs.empty()) {
+    return fail(Code::CORRUPT, "input {} is missing from its log", accepted() + 1);
+  }
+  for (const Input& input : batch.inputs) accept(input, batch.epoch, nullptr);
+  commit(batch);
+  return {};
+}
+
+void Inbox::offer(const NodeId& sender, Event event, Respond respond) {
+  const Origin origin{.node = sender, .session = event.session, .since = event.since};
+  if (event.since > durable_ || accepted_senders_.expired(origin)) return respond(Expired{durable_});
+  const Mark* latest = accepted_senders_.find(origin);
+  const uint64_t last = latest != nullptr ? latest->sequence : 0;
+  if (event.sequence <= last && !ASPEN_MUTANT("daemon-applies-duplicates")) {
+    return answer_duplicate({origin, event.sequence}, event.wants_reply, std::move(respond));
+  }
+  if (full()) return respond(Retry{fmt::format("it has {} unprocessed events", backlog())});
+  if (event.previous > last) return respond(Retry{"an earlier event has to be sent again"});
+  unsealed_.push_back({.origin = origin,
+                       .sequence = event.sequence,
+                       .floor = event.floor,
+                       .wants_reply = event.wants_reply,
+                       .data = std::move(event.data)});
+  accept(unsealed_.back(), epoch_, std::move(respond));
+}
+
+void Inbox::answer_duplicate(const InputId& id, bool wants_reply, Respond respond) {
+  const auto found = positions_.find(id);
+  if (found != positions_.end() && (wants_reply || found->second > durable_)) {
+    Respond earlier = std::exchange(at(found->second).respond, std::move(respond));
+    if (earlier) earlier(Retry{"the event was sent again", true});
+  } else if (!wants_reply) {
+    respond(Reply{});
+  } else if (const Reply* kept = processed_senders_.reply(id)) {
+    respond(*kept);
+  } else {
+    respond(Reply{.error = Error(Code::LIMIT_EXCEEDED, Applied::MAYBE,
+                                 fmt::format("the event was applied but its reply was lost; a daemon keeps "
+                                             "{} bytes of replies, so make fewer calls at once",
+                                             kRepliesBytesMax))});
+  }
+}
+
+void Inbox::offer_message(Input message, uint64_t restart_epoch) {
+  if (const Mark* latest = accepted_senders_.find(message.origin)) {
+    if (message.sequence <= latest->sequence) return;
+    const uint64_t between = message.sequence - latest->sequence - 1;
+    message.missed = latest->epoch < restart_epoch ? between : std::min(message.missed, between);
+  }
+  accept(unsealed_.emplace_back(std::move(message)), epoch_, nullptr);
+}
+
+void Inbox::accept(const Input& input, uint64_t epoch, Respond respond) {
+  const Mark mark{input.origin, input.sequence, accepted() + 1, epoch};
+  accepted_senders_.record(mark);
+  if (input.origin.subscription == 0) positions_[{input.origin, input.sequence}] = mark.position;
+  backlog_.push_back({mark, input.floor, input.wants_reply, input.cost(), std::move(respond)});
+  backlog_bytes_ += input.cost();
+}
+
+Batch Inbox::seal() {
+  ASPEN_ASSERT(durable_ + unsealed_.size() == accepted());
+  Batch batch{.epoch = epoch_, .first = durable_ + 1};
+  for (size_t bytes = 0; bytes < kBatchBytes && !unsealed_.empty(); unsealed_.pop_front()) {
+    bytes += batch.inputs.emplace_back(std::move(unsealed_.front())).cost();
+  }
+  return batch;
+}
+
+void Inbox::commit(const Batch& batch) {
+  ASPEN_ASSERT(batch.first == durable_ + 1);
+  for (size_t i = 0; i < batch.inputs.size(); ++i) {
+    Entry& entry = at(++durable_);
+    if (entry.respond && !entry.wants_reply) std::exchange(entry.respond, nullptr)(Reply{});
+  }
+}
+
+void Inbox::finish(Reply reply) {
+  ASPEN_ASSERT(processed_ != durable_);
+  Entry entry = std::move(backlog_.front());
+  backlog_.pop_front();
+  ++processed_;
+  backlog_bytes_ -= entry.cost;
+  positions_.erase({entry.mark.origin, entry.mark.sequence});
+  processed_senders_.record(entry.mark, entry.floor);
+  if (entry.wants_reply) processed_senders_.keep({entry.mark, reply});
+  if (entry.respond) entry.respond(std::move(reply));
+}
+
+void Inbox::abandon(const std::string& reason) {
+  for (Entry& entry : backlog_) {
+    if (entry.respond) std::exchange(entry.respond, nullptr)(Retry{reason, true});
+  }
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,60 @@
+// The limits of daemons. docs/daemons.md lists those that a user can meet.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::daemon {
+
+// Exceeding these is LIMIT_EXCEEDED.
+inline constexpr size_t kEventBytesMax = 4U << 20;  // also of a reply
+inline constexpr size_t kStateBytesMax = 256U << 20;
+inline constexpr size_t kSubscriptionsMax = 64;  // of one daemon
+inline constexpr size_t kKindsMax = 256;         // of one host
+inline constexpr size_t kInstancesMax = 10'000;  // of one host: the keys that one lease can hold
+
+// From one node to one daemon. Events beyond the window wait in the outbox; a full outbox is OVERLOADED.
+inline constexpr size_t kWindowEvents = 1024;
+inline constexpr size_t kWindowBytes = 8U << 20;
+inline constexpr size_t kOutboxBytesMax = 256U << 20;
+inline constexpr DurationNs kSenderIdleTime = 30 * kSecond;  // then its session ends
+
+// Events that a daemon has accepted and not processed. Beyond this, senders retry and subscriptions slow
+// down.
+inline constexpr size_t kBacklogEventsMax = 4096;
+inline constexpr size_t kBacklogBytesMax = 32U << 20;
+inline constexpr size_t kFeedBacklogEvents = 512;
+inline constexpr size_t kFeedBufferBytesMax = 32U << 20;  // received before an instance serves
+
+// Deduplication, per daemon. The least recently used sender and the oldest reply are evicted.
+inline constexpr size_t kSendersMax = 4096;
+inline constexpr size_t kRepliesBytesMax = 32U << 20;
+inline constexpr size_t kItemOverheadBytes = 256;  // counted for each event or reply
+
+// Storage. A batch ends with the event that reaches kBatchBytes.
+inline constexpr size_t kBatchBytes = 1U << 20;
+inline constexpr size_t kChunkBytes = 1U << 20;
+inline constexpr size_t kPageRows = 256;
+
+// A checkpoint is due when the log since the last one reaches any of these.
+inline constexpr size_t kCheckpointEvents = 1000;
+inline constexpr size_t kCheckpointBytes = 8U << 20;
+inline constexpr DurationNs kCheckpointWorkTime = kSecond;
+
+// A new leader of the store restarts every lease, so failover can take an election plus kLeaseTtl.
+inline constexpr DurationNs kLeaseTtl = 4 * kSecond;
+inline constexpr DurationNs kRestoreTimeMax = 30 * kSecond;   // for the constructor and restore
+inline constexpr DurationNs kControlTimeMax = 600 * kSecond;  // for a spawn or a migration
+inline constexpr DurationNs kRestartDelayMin = 2 * kSecond;   // after a failed start on this host; doubles
+inline constexpr DurationNs kRestartDelayMax = 30 * kSecond;
+inline constexpr DurationNs kRecheckPeriod = 500 * kMillisecond;  // of a record, while a peer is silent
+inline constexpr DurationNs kRetryDelayMin = 2 * kMillisecond;
+inline constexpr DurationNs kRetryDelayMax = 200 * kMillisecond;
+
+inline constexpr size_t kControlRequestsMax = 1024;       // that a host runs at once; more are retried
+inline constexpr size_t kLinkQueueBytesMax = 256U << 20;  // unsent on one stream; then it is reset
+inline constexpr size_t kWorkBatchItems = 256;
+inline constexpr size_t kReasonBytesMax = 4096;
+
+}  // namespace aspen::daemon

@@ -1,0 +1,103 @@
+#include "core/daemon/migration.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr DurationNs kCaughtUpTime = 20 * kMillisecond;
+
+}  // namespace
+
+Migration::Migration(Services& services, Instance& source, const Migrate& request)
+    : services_(services),
+      source_(source),
+      storage_(services.storage(source.name())),
+      request_(request),
+      id_(services.node.executor.env().random_u64() | 1U) {}
+
+rt::Task<Result<Answer>> Migration::run(rt::Cx& cx) {
+  const uint64_t epoch = source_.owner().epoch;
+  if (request_.target == services_.id()) co_return Moved{epoch, 0};
+  const Result<> outcome =
+      co_await within(cx, request_.timeout, [this](rt::Cx& task) { return run_phases(task); });
+  if (outcome) {
+    source_.end({kFenced, "it has migrated"});
+    co_return moved_;
+  }
+  const Result<> abandoned = co_await storage_.update(cx, source_.owner(), [](Record& record) {
+    record.phase = Phase::running;
+    record.migration = 0;
+  });
+  if (abandoned) co_return std::unexpected(explain(outcome.error()));
+
+  source_.end(abandoned.error());
+  const auto stored = co_await storage_.read(cx);
+  if (stored && stored->record.epoch == epoch + 1 && stored->record.restart_epoch <= epoch) {
+    co_return Moved{epoch + 1, cx.now() - phase_began_};
+  }
+  co_return Retry{abandoned.error().message, true};
+}
+
+rt::Task<Result<>> Migration::run_phases(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await enter(cx, Phase::snapshot));
+  ASPEN_CO_CHECK(co_await source_.snapshot(cx));
+  ASPEN_CO_CHECK(co_await enter(cx, Phase::transfer));
+  ASPEN_CO_CHECK(co_await source_.wait_checkpoint(cx));
+  ASPEN_CO_CHECK(co_await enter(cx, Phase::restore));
+  ASPEN_CO_CHECK(co_await step_target(cx));
+  ASPEN_CO_CHECK(co_await enter(cx, Phase::replay));
+  // Messages from before the target subscribed can reach it only through the log.
+  ASPEN_CO_CHECK(co_await source_.drain_subscriptions(cx));
+  ASPEN_CO_CHECK(co_await catch_up(cx));
+  ASPEN_CO_CHECK(co_await enter(cx, Phase::cutover));
+  co_return co_await step_target(cx);
+}
+
+rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
+  phase_ = phase;
+  phase_began_ = cx.now();
+  return storage_.update(cx, source_.owner(), [this](Record& record) {
+    record.phase = phase_;
+    record.migration = id_;
+  });
+}
+
+// Steps may be repeated, so a lost connection is retried while the target seems alive.
+rt::Task<Result<>> Migration::step_target(rt::Cx& cx) {
+  const TimeNs give_up = cx.after(limits::kHandshakeTimeout);
+  for (Backoff backoff;;) {
+    ASPEN_CO_TRY(const Answer answer, co_await services_.links.ask(cx, request_.target, source_.name(),
+                                                                   Step{phase_, id_, source_.processed()}));
+    if (const auto* moved = std::get_if<Moved>(&answer)) {
+      moved_ = *moved;
+      co_return Result<>();
+    }
+    const auto* retry = std::get_if<Retry>(&answer);
+    if (retry == nullptr) co_return fail(Code::PROTOCOL, "the target gave an unexpected answer");
+    const mesh::Peer* target = services_.mesh.peer(request_.target);
+    if (cx.now() >= give_up || (target != nullptr && !target->live()))
+      co_return fail(Code::UNAVAILABLE, "{}", retry->reason);
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+  }
+}
+
+// Each round replays what the source processed during the round before, for as long as that halves the lag.
+rt::Task<Result<>> Migration::catch_up(rt::Cx& cx) {
+  for (DurationNs previous = kNever;;) {
+    const TimeNs began = cx.now();
+    ASPEN_CO_CHECK(co_await step_target(cx));
+    const DurationNs took = cx.now() - began;
+    if (took <= kCaughtUpTime || took > previous / 2) co_return Result<>();
+    previous = took;
+  }
+}
+
+Error Migration::explain(const Error& cause) const {
+  return {
+      cause.code, Applied::NO,
+      fmt::format(
+          "{} stays on node {}: its migration to node {} failed in the {} phase: {}", label(source_.name()),
+          services_.id().short_string(), request_.target.short_string(), to_string(phase_),
+          cause.code == Code::DEADLINE_EXCEEDED ? "it did not finish before the deadline" : cause.message)};
+}
+
+}  // namespace aspen::daemon

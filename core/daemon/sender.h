@@ -1,0 +1,46 @@
+// Drives an Outbox: finds the daemon's host, transmits, and follows the daemon when it moves.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/daemon/outbox.h"
+#include "core/daemon/services.h"
+
+namespace aspen::daemon {
+
+// Why a daemon takes no requests, for messages. Requires: !stored.hosted().
+std::string why_unhosted(const Stored& stored);
+
+class Sender : public std::enable_shared_from_this<Sender> {
+ public:
+  Sender(Services& services, const std::string& name);
+
+  module::Ordered<Bytes> submit(Bytes data, bool wants_reply);
+  // Returns once the sender is no longer needed.
+  rt::Task<void> run(rt::Cx& cx);
+
+ private:
+  struct Submission;
+
+  rt::Task<Result<>> locate(rt::Cx& cx);
+  rt::Task<void> recheck(rt::Cx& cx);
+  void transmit();
+  void answered(uint64_t sequence, Answer answer);
+  void abandon(uint64_t sequence, const Error& why);
+  void stall();
+
+  Services& services_;
+  std::string name_;
+  Storage storage_;
+  Outbox outbox_;
+  Owner host_;
+  std::map<uint64_t, uint64_t> requests_;  // in flight, by sequence number
+  std::string obstacle_;                   // why the outbox is stalled
+  TimeNs active_at_ = 0;
+  uint64_t failure_revision_ = 0;  // of a record that reports a failed restart
+  TimeNs failure_seen_at_ = 0;
+  Backoff backoff_;
+  rt::Notify changed_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,93 @@
+#include "core/daemon/server.h"
+
+#include "core/daemon/migration.h"
+
+namespace aspen::daemon {
+
+Retry Server::not_here() const {
+  return {fmt::format("node {} no longer hosts it", services_.id().short_string())};
+}
+
+void Server::handle(const net::Connection& from, Request request, Respond respond) {
+  Result<> allowed = check_daemon(from.membership(), request.name);
+  if (const auto* subscribe = std::get_if<Subscribe>(&request.command); allowed && subscribe != nullptr) {
+    allowed = module::authorize(from.membership(), module::Action::subscribe, subscribe->pattern);
+  }
+  if (!allowed) return respond(Reply{.error = allowed.error()});
+
+  if (auto* event = std::get_if<Event>(&request.command)) {
+    const std::shared_ptr<Instance> instance = host_.find(request.name);
+    if (!instance) return respond(not_here());
+    return instance->offer(from.peer(), std::move(*event), std::move(respond));
+  }
+  if (services_.tasks.cancelled()) return respond(not_here());
+  if (running_ >= kControlRequestsMax) return respond(Retry{"its host has too many requests"});
+  ++running_;
+  auto task = [this, peer = from.peer(), request = std::move(request),
+               respond = std::move(respond)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+    Result<Answer> answer = co_await control(cx, peer, std::move(request));
+    --running_;
+    if (!answer && cx.cancelled())
+      answer = Retry{fmt::format("node {} is closing", services_.id().short_string()), true};
+    respond(answer ? std::move(*answer) : Reply{.error = answer.error()});
+    co_return Result<>();
+  };
+  services_.tasks.spawn("daemon request", std::move(task));
+}
+
+rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request request) {
+  ASPEN_CO_CHECK(cx.checkpoint());
+  if (const auto* command = std::get_if<Spawn>(&request.command))
+    co_return co_await spawn(cx, request.name, *command);
+  if (const auto* step = std::get_if<Step>(&request.command))
+    co_return co_await follow(cx, from, request.name, *step);
+
+  const std::shared_ptr<Instance> instance = host_.find(request.name);
+  if (!instance) co_return not_here();
+  if (!instance->reserve()) co_return Retry{"it is restarting, migrating or subscribing"};
+  Result<Answer> answer = Reply{};
+  if (const auto* migrate = std::get_if<Migrate>(&request.command)) {
+    answer = co_await Migration(services_, *instance, *migrate).run(cx);
+  } else if (auto done = co_await instance->subscribe(cx, std::get<Subscribe>(request.command).pattern);
+             !done) {
+    answer = done.error().code == kFenced ? Answer(Retry{done.error().message, true})
+                                          : Reply{.error = done.error()};
+  }
+  instance->unreserve();
+  co_return answer;
+}
+
+rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn request) {
+  if (host_.find(name)) co_return Retry{"another daemon of that name is starting or stopping"};
+  ASPEN_CO_TRY(const auto instance,
+               host_.start(Instance::Start::spawn, name, {{.kind = request.kind, .nonce = request.nonce}}));
+  rt::Timer timeout(cx.executor(), [&] {
+    if (instance->stage() != Instance::Stage::preparing) return;
+    instance->end({Code::DEADLINE_EXCEEDED, Applied::NO,
+                   fmt::format("the constructor of {} did not return before the deadline", label(name))});
+  });
+  timeout.arm(cx.after(request.timeout));
+  const Result<> running = co_await instance->wait_running(cx);
+  if (running) co_return Moved{instance->owner().epoch, 0};
+  if (running.error().code == kFenced) co_return Retry{running.error().message, true};
+  co_return std::unexpected(running.error());
+}
+
+rt::Task<Result<Answer>> Server::follow(rt::Cx& cx, NodeId source, std::string name, Step step) {
+  std::shared_ptr<Instance> instance = host_.find(name);
+  if (!instance || instance->migration() != step.migration) {
+    if (step.phase != Phase::restore)
+      co_return fail(Code::UNAVAILABLE, "the target has restarted or unregistered the kind");
+    ASPEN_CO_TRY(Stored stored, co_await services_.storage(name).find(cx));
+    if (!stored.hosted() || stored.record.host != source || stored.record.migration != step.migration) {
+      co_return fail(Code::UNAVAILABLE, "the migration was abandoned");
+    }
+    if (host_.find(name) != instance) co_return Retry{"the target is starting another instance"};
+    // It is left over from an earlier epoch or an abandoned migration.
+    if (instance) instance->end({kFenced, "it has moved"});
+    ASPEN_CO_TRY(instance, host_.start(Instance::Start::standby, name, std::move(stored)));
+  }
+  co_return co_await instance->follow(cx, step);
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,257 @@
+#include "core/daemon/storage.h"
+
+#include "core/base/utf8.h"
+#include "core/daemon/tasks.h"
+
+namespace aspen::daemon {
+
+using module::Area;
+
+namespace {
+
+// The last byte of an input row's key.
+constexpr char kMoreChunks = 0;
+constexpr char kLastChunk = 1;
+
+template <typename T>
+Result<T> decode_row(BytesView value, std::string_view name) {
+  Result<T> row = codec::decode<T>(value, "stored row");
+  if (row) return row;
+  return fail(Code::CORRUPT, "{} is damaged or was stored by a newer version: {}", label(name),
+              row.error().message);
+}
+
+Result<Stored> stored_from(const kv::Record& row, std::string_view name) {
+  ASPEN_TRY(Record record, decode_row<Record>(row.value, name));
+  return Stored{std::move(record), row.create_revision, row.mod_revision};
+}
+
+Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
+  ASPEN_TRY(stored.owner, decode_row<Owner>(row.value, name));
+  stored.owner_revision = row.mod_revision;
+  return {};
+}
+
+kv::Op store_op(kv::Op::Kind kind, Bytes key, Bytes value = {}, kv::LeaseId lease = 0) {
+  return {.kind = kind, .key = std::move(key), .value = std::move(value), .lease = lease, .nested = {}};
+}
+
+std::unexpected<Error> fenced_error() {
+  return fail(kFenced, "it has moved, restarted or stopped");
+}
+
+// Reads the next page of `range` and advances it. A page is empty only at the end.
+rt::Task<Result<kv::RangeReply>> next_page(rt::Cx& cx, module::SystemStore& store, kv::RangeRequest& range) {
+  kv::RangeReply page;
+  while (page.entries.empty() && range.start < range.end) {
+    ASPEN_CO_TRY(page, co_await store.range(cx, range));
+    range.start = page.more ? page.continuation : range.end;
+  }
+  co_return page;
+}
+
+}  // namespace
+
+std::string label(std::string_view name) {
+  return "daemon " + aspen::quoted(name, module::kNameBytesMax);
+}
+
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
+                                      std::string after) {
+  const Bytes start = std::max(prefix, after + '\0');
+  kv::RangeRequest records{module::system_key(Area::daemon_record, start),
+                           prefix_end(module::system_key(Area::daemon_record, prefix)), kPageRows};
+  Listing listing;
+  while (listing.empty() && records.start < records.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, records));
+    // An unreadable row must not hide the other daemons; using it by name reports the error.
+    for (const auto& [key, row] : page.entries) {
+      if (auto stored = stored_from(row, key)) listing.emplace(key.substr(1), std::move(*stored));
+    }
+  }
+  if (listing.empty()) co_return listing;
+  kv::RangeRequest owners{module::system_key(Area::daemon_owner, start),
+                          module::system_key(Area::daemon_owner, listing.rbegin()->first + '\0')};
+  while (owners.start < owners.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, owners));
+    for (const auto& [key, row] : page.entries) {
+      const auto found = listing.find(key.substr(1));
+      if (found != listing.end()) std::ignore = add_owner(found->second, row, key);
+    }
+  }
+  co_return listing;
+}
+
+// Names contain no NUL, so one daemon's rows are contiguous. Big-endian numbers sort numerically.
+Bytes Storage::key(Area area, std::initializer_list<uint64_t> numbers) const {
+  Bytes bytes = key(area) + '\0';
+  for (const uint64_t number : numbers) {
+    for (int shift = 56; shift >= 0; shift -= 8) bytes += static_cast<char>(number >> shift);
+  }
+  return bytes;
+}
+
+kv::Compare Storage::owned_by(const std::optional<Owner>& owner) const {
+  if (!owner) return kv::key_absent(key(Area::daemon_owner));
+  return kv::value_is(key(Area::daemon_owner), codec::encode(*owner));
+}
+
+kv::Transaction Storage::replace_record(const Stored& from) const {
+  return {.compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
+          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), codec::encode(from.record))}};
+}
+
+rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_record)}));
+  co_return got.record ? stored_from(*got.record, name_) : Stored{};
+}
+
+rt::Task<Result<Stored>> Storage::read(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
+  if (!stored.exists()) co_return stored;
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_owner)}));
+  if (got.record) ASPEN_CO_CHECK(add_owner(stored, *got.record, name_));
+  co_return stored;
+}
+
+rt::Task<Result<Stored>> Storage::find(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await read(cx));
+  if (stored.exists()) co_return stored;
+  co_return fail(Code::NOT_FOUND, "{} does not exist; check the name or spawn it", label(name_));
+}
+
+rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t first) {
+  kv::RangeRequest range{key(Area::daemon_input, {first}), prefix_end(key(Area::daemon_input, {})),
+                         kPageRows};
+  std::vector<Batch> batches;
+  Bytes encoded;
+  while (batches.empty() && range.start < range.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    for (const kv::KeyRecord& chunk : page.entries) {
+      encoded += chunk.record.value;
+      if (chunk.key.back() == kMoreChunks && encoded.size() <= limits::kTransactionBytesMax) continue;
+      ASPEN_CO_TRY(batches.emplace_back(), decode_row<Batch>(std::exchange(encoded, {}), name_));
+    }
+  }
+  co_return batches;
+}
+
+rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId id) {
+  const Bytes prefix = key(Area::daemon_checkpoint, {id.epoch, id.number});
+  kv::RangeRequest range{prefix, prefix_end(prefix)};
+  Bytes encoded;
+  while (range.start < range.end && encoded.size() <= kStateBytesMax + (2 * kRepliesBytesMax)) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    for (const kv::KeyRecord& chunk : page.entries) encoded += chunk.record.value;
+  }
+  co_return decode_row<Checkpoint>(encoded, name_);
+}
+
+rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction) {
+  for (Backoff backoff;;) {
+    auto reply = co_await store_.write(cx, transaction);
+    if (reply && ASPEN_BUGGIFY("daemon-write-outcome-lost")) reply = co_await store_.write(cx, transaction);
+    if (reply || cx.cancelled()) co_return reply;
+    if (!reply.error().retryable() && reply.error().applied == Applied::NO) co_return reply;
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+  }
+}
+
+rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction) {
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, std::move(transaction)));
+  co_return reply.succeeded ? Result<>() : fenced_error();
+}
+
+rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease) {
+  kv::Transaction take = replace_record(from);
+  take.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_owner), codec::encode(owner), lease));
+  auto reply = co_await resolve(cx, std::move(take));
+  if (!reply && reply.error().code == Code::NOT_FOUND) co_return fail(kFenced, "the host's lease expired");
+  ASPEN_CO_CHECK(reply);
+  uint64_t revision = reply->revision;
+  if (!reply->succeeded) {
+    // The compare also fails when an earlier transmission succeeded.
+    const std::optional<kv::KeyRecord>& current = reply->current;
+    if (!current || current->record.value != codec::encode(owner)) co_return fenced_error();
+    revision = current->record.mod_revision;
+  }
+  co_return from.life != 0 ? from.life : revision;
+}
+
+rt::Task<Result<>> Storage::release(rt::Cx& cx, Stored from) {
+  from.record.migration = 0;
+  kv::Transaction transaction = replace_record(from);
+  transaction.then.push_back(store_op(kv::Op::Kind::erase, key(Area::daemon_owner)));
+  return commit(cx, std::move(transaction));
+}
+
+rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change) {
+  for (std::optional<Bytes> written;;) {
+    ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
+    if (written == codec::encode(stored.record)) co_return Result<>();
+    change(stored.record);
+    stored.owner = owner;
+    written = codec::encode(stored.record);
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, replace_record(stored)));
+    if (reply.succeeded) co_return Result<>();
+    if (reply.failed_compare == 0) co_return fenced_error();
+  }
+}
+
+// A batch can exceed the store's value limit, so it is several rows of one transaction.
+rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch) {
+  kv::Transaction transaction;
+  if (!ASPEN_MUTANT("daemon-appends-unfenced")) transaction.compares = {owned_by(owner)};
+  const Bytes encoded = codec::encode(batch);
+  for (size_t at = 0; at < encoded.size(); at += kChunkBytes) {
+    const char flag = at + kChunkBytes < encoded.size() ? kMoreChunks : kLastChunk;
+    transaction.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_input, {batch.first, at}) + flag,
+                                        encoded.substr(at, kChunkBytes)));
+  }
+  return commit(cx, std::move(transaction));
+}
+
+rt::Task<Result<>> Storage::write_checkpoint(rt::Cx& cx, Owner owner, CheckpointId id, Bytes encoded) {
+  for (size_t at = 0; at < encoded.size(); at += kChunkBytes) {
+    kv::Transaction chunk{.compares = {owned_by(owner)}};
+    chunk.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, at}),
+                                  encoded.substr(at, kChunkBytes)));
+    ASPEN_CO_CHECK(co_await commit(cx, std::move(chunk)));
+  }
+  co_return co_await update(cx, owner, [id](Record& record) { record.checkpoint = id; });
+}
+
+// Page by page, because a transaction may delete only so many keys and bytes.
+rt::Task<Result<>> Storage::erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end) {
+  kv::RangeRequest range{
+      .start = std::move(start), .end = std::move(end), .limit = 8 * kPageRows, .keys_only = true};
+  for (;;) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    if (page.entries.empty()) co_return Result<>();
+    kv::Transaction transaction{.compares = {condition}, .then = {store_op(kv::Op::Kind::erase_range, {})}};
+    transaction.then[0].range = {page.entries.front().key, page.entries.back().key + '\0'};
+    ASPEN_CO_CHECK(co_await commit(cx, std::move(transaction)));
+  }
+}
+
+rt::Task<Result<>> Storage::truncate(rt::Cx& cx, Owner owner, CheckpointId current) {
+  const kv::Compare owned = owned_by(owner);
+  const Bytes kept = key(Area::daemon_checkpoint, {current.epoch, current.number});
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, key(Area::daemon_checkpoint, {}), kept));
+  ASPEN_CO_CHECK(
+      co_await erase_range(cx, owned, prefix_end(kept), key(Area::daemon_checkpoint, {owner.epoch})));
+  co_return co_await erase_range(cx, owned, key(Area::daemon_input, {}),
+                                 key(Area::daemon_input, {current.position + 1}));
+}
+
+rt::Task<Result<>> Storage::erase(rt::Cx& cx, uint64_t record_revision) {
+  const kv::Compare stopping = kv::mod_revision_is(key(Area::daemon_record), record_revision);
+  for (const Area area : {Area::daemon_input, Area::daemon_checkpoint}) {
+    ASPEN_CO_CHECK(co_await erase_range(cx, stopping, key(area, {}), prefix_end(key(area, {}))));
+  }
+  kv::Transaction last{.compares = {stopping},
+                       .then = {store_op(kv::Op::Kind::erase, key(Area::daemon_record))}};
+  co_return co_await commit(cx, std::move(last));
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,48 @@
+// The work for one registered kind, between the engine and the program that hosts it.
+//
+// Invariants: the callbacks of one instance run in the order of submission, however the program answers.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <deque>
+
+#include "core/daemon/daemons.h"
+#include "core/rt/notify.h"
+
+namespace aspen::daemon {
+
+class WorkQueue {
+ public:
+  using Done = std::move_only_function<void(Result<Bytes>)>;
+
+  explicit WorkQueue(std::string kind) : kind_(std::move(kind)) {}
+  const std::string& kind() const { return kind_; }
+
+  // Assigns the work's id.
+  void submit(Work work, Done done);
+  // Drops the instance's work and callbacks. If the program knows the instance, tells it to destroy it.
+  void destroy(uint64_t instance, const std::string& name);
+  void close();
+
+  // Waits for work; empty once closed.
+  rt::Task<Result<std::vector<Work>>> next(rt::Cx& cx);
+  // Ignores unknown and repeated ids.
+  void answer(uint64_t work, Result<Bytes> result);
+
+ private:
+  struct Open {
+    Done done;
+    std::optional<Result<Bytes>> result = {};
+  };
+
+  std::string kind_;
+  std::deque<Work> ready_;
+  std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id
+  std::map<uint64_t, uint64_t> taken_;                  // the instance of each item that awaits an answer
+  std::set<uint64_t> created_;
+  uint64_t last_id_ = 0;
+  bool closed_ = false;
+  rt::Notify changed_;
+};
+
+}  // namespace aspen::daemon
