@@ -11,6 +11,7 @@
     with aspen.join("/var/lib/b", "10.0.0.2:7000", ticket) as node: ...   # a further one
     with aspen.connect(ticket) as node: ...                     # a client, which stores nothing
 
+Every node also has `mesh`, channels (`publish`, `subscribe`), RPC (`serve`, `call`) and `daemons`.
 `aspen.aio` has the same for asyncio, `aspen.errors` the errors, `aspen.tuple` keys of typed values. Durations are
 seconds. Keys and values are bytes; `str` is taken as UTF-8.
 """
@@ -28,6 +29,9 @@ from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
 from ._calls import NodeOptions, inspect_ticket
 from ._changes import Event, WatchBatch
+from ._channels import Message
+from ._daemon_host import Daemon, DaemonEvent
+from ._daemons import DaemonInfo, Migration
 from ._directory import Directory
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
@@ -37,6 +41,10 @@ from ._keys import KeyRange
 from ._lease import Lease
 from ._leases import LeaseInfo
 from ._machine import Command, StateMachine
+from ._mesh import MeshPeer
+from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Service, Stream, Subscription
+from ._rpc import ServiceInfo
+from ._rpc_server import CallContext, current_call
 from ._transaction import Branch, Transaction
 from ._types import (
     BatchResult,
@@ -82,6 +90,7 @@ from .errors import (
     PermissionDenied,
     Protocol,
     QuotaExceeded,
+    RemoteError,
     SessionExpired,
     Shutdown,
     TicketInvalid,
@@ -126,7 +135,25 @@ _KEEPING: Sequence[type] = (
     Verification,
     Quota,
 )
-for _class in (*_WRITES, *_READS, *_LONG_LIVED, *_KEEPING, Member, Node, Peer, Status, Subspace, TicketInfo):
+_MESSAGING: Sequence[type] = (
+    CallContext,
+    Daemon,
+    DaemonEvent,
+    DaemonHandle,
+    DaemonInfo,
+    Daemons,
+    Mesh,
+    MeshPeer,
+    MeshWatch,
+    Message,
+    Migration,
+    Registration,
+    Service,
+    ServiceInfo,
+    Stream,
+    Subscription,
+)
+for _class in (*_WRITES, *_READS, *_LONG_LIVED, *_KEEPING, *_MESSAGING, Member, Node, Peer, Status, Subspace, TicketInfo):
     _class.__module__ = __name__  # where users find them
 
 _LEVELS = {"debug": 0, "info": 1, "warn": 2, "error": 3}
@@ -170,6 +197,7 @@ __all__ = [
     "BatchResult",
     "Branch",
     "Bytes",
+    "CallContext",
     "Cancelled",
     "CasResult",
     "Change",
@@ -178,6 +206,11 @@ __all__ = [
     "Conflict",
     "ConnectionLost",
     "Corrupt",
+    "Daemon",
+    "DaemonEvent",
+    "DaemonHandle",
+    "DaemonInfo",
+    "Daemons",
     "DeadlineExceeded",
     "DeleteRangeResult",
     "DeleteResult",
@@ -201,6 +234,11 @@ __all__ = [
     "LeaseInfo",
     "LimitExceeded",
     "Member",
+    "Mesh",
+    "MeshPeer",
+    "MeshWatch",
+    "Message",
+    "Migration",
     "NestedBatch",
     "NestedResult",
     "Node",
@@ -218,11 +256,17 @@ __all__ = [
     "Quota",
     "QuotaExceeded",
     "RangeResult",
+    "Registration",
+    "RemoteError",
     "Revision",
+    "Service",
+    "ServiceInfo",
     "SessionExpired",
     "Shutdown",
     "StateMachine",
     "Status",
+    "Stream",
+    "Subscription",
     "Subspace",
     "TicketInfo",
     "TicketInvalid",
@@ -237,6 +281,7 @@ __all__ = [
     "__version__",
     "aio",
     "connect",
+    "current_call",
     "format_node_id",
     "found",
     "inspect_ticket",

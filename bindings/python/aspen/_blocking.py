@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Self, TypeVar
 from typing import Any
 
@@ -21,6 +21,7 @@ from ._keeping import Quota
 from ._keeping import Verification
 from ._leases import LeaseInfo
 from ._machine import StateMachine
+from ._messaging import Messaging
 from ._run import run, walk
 from ._transaction import Branch, Transaction, open_branch, transact
 from ._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult, Role, Status
@@ -325,7 +326,7 @@ class KeyValue:
         return run(_directory.remove(self._node, path, timeout))
 
 
-class Node(_lifetime.NodeBase):
+class Node(Messaging):
     """A node of this process: `aspen.open`, `found`, `join` or `connect`. Closed by `with` or `close`.
 
     Any thread may use it. It does not survive a fork: open or connect again in the child.
@@ -428,6 +429,7 @@ def open(
     dir: str | os.PathLike[str],
     *,
     restore_from: str | os.PathLike[str] | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -443,6 +445,7 @@ def open(
         _native.MODE_EMBEDDED,
         dir=dir,
         restore_from=restore_from,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
@@ -457,6 +460,7 @@ def found(
     heartbeat: float | None = None,
     election: float | None = None,
     restore_from: str | os.PathLike[str] | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -474,6 +478,7 @@ def found(
         heartbeat=heartbeat,
         election=election,
         restore_from=restore_from,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
@@ -488,6 +493,7 @@ def join(
     advertise: str | None = None,
     heartbeat: float | None = None,
     election: float | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -504,18 +510,29 @@ def join(
         advertise=advertise,
         heartbeat=heartbeat,
         election=election,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
     return Node(run(call))
 
 
-def connect(ticket: str, *, timeout: float | None = None) -> Node:
+def connect(
+    ticket: str | None = None,
+    *,
+    tags: Iterable[str] | None = None,
+    listen: str | None = None,
+    advertise: str | None = None,
+    key_file: str | os.PathLike[str] | None = None,
+    timeout: float | None = None,
+) -> Node:
     """A client: uses the network that `ticket` is for, stores nothing. `timeout` is in seconds (30 when None).
 
+    Without a ticket it reads $ASPEN_TICKET. Peers can find the node by its `tags`. `listen` is the "host:port" to bind,
+    and `advertise` the one that peers dial. `key_file` keeps the node's id across restarts and is created if absent.
     Errors: TicketInvalid, GrantExpired, Unavailable or DeadlineExceeded (no member answered).
     """
-    return Node(run(_calls.open_node(_native.MODE_CLIENT, ticket=ticket, timeout=timeout)))
+    return Node(run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout)))
 
 
 

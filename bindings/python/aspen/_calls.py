@@ -11,11 +11,12 @@ import json
 import math
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from . import _native
+from ._arguments import to_tags
 from ._keys import to_bounds, to_bytes, to_deleted
 from ._types import (
     Bytes,
@@ -176,7 +177,16 @@ def _status(op: _native.Op) -> Status:
         commit=document["commit"],
         applied=document["applied"],
         members=tuple(
-            Member(m["node_id"], m["address"], m["role"], m["leader"], m["reachable"], m["lag"], m["trouble"])
+            Member(
+                m["node_id"],
+                m["address"],
+                m["role"],
+                m["leader"],
+                m["reachable"],
+                m["lag"],
+                m["trouble"],
+                m.get("version"),
+            )
             for m in document["members"]
         ),
         groups=tuple(
@@ -192,6 +202,8 @@ def _status(op: _native.Op) -> Status:
             )
             for g in document["groups"]
         ),
+        cluster_version=document.get("cluster_version", 1),
+        modules=document.get("modules", {}),
     )
 
 
@@ -247,6 +259,8 @@ def open_node(
     heartbeat: float | None = None,
     election: float | None = None,
     restore_from: str | os.PathLike[str] | None = None,
+    tags: Iterable[str] | None = None,
+    key_file: str | os.PathLike[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Call[_native.Node]:
@@ -259,12 +273,35 @@ def open_node(
     given.advertise = to_optional_text(advertise, "advertise")
     given.ticket = None if ticket is None else to_text(ticket, "ticket").strip()
     given.restore_from = to_optional_text(restore_from, "restore_from")
+    given.tags = to_tags(tags)
+    given.key_file = to_optional_text(key_file, "key_file")
     given.open_timeout_ns = to_nanoseconds(timeout)
     given.heartbeat_ns = to_nanoseconds(heartbeat, "heartbeat")
     given.election_ns = to_nanoseconds(election, "election")
     if options is not None:
         options._set(given)
     return Call(lambda queue, tag: _native.node_open(given, queue, tag), _opened)
+
+
+def connect(
+    ticket: str | None,
+    tags: Iterable[str] | None,
+    listen: str | None,
+    advertise: str | None,
+    key_file: str | os.PathLike[str] | None,
+    timeout: float | None,
+) -> Call[_native.Node]:
+    if ticket is None and not (ticket := os.environ.get("ASPEN_TICKET", "").strip()):
+        raise InvalidArgument("no ticket: pass one to connect() or set ASPEN_TICKET")
+    return open_node(
+        _native.MODE_CLIENT,
+        ticket=ticket,
+        tags=tags,
+        listen=listen,
+        advertise=advertise,
+        key_file=key_file,
+        timeout=timeout,
+    )
 
 
 def close(node: _native.Node) -> Call[None]:

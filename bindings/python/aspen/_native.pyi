@@ -338,6 +338,8 @@ class NodeOptions:
     advertise: str | None
     ticket: str | None
     restore_from: str | None
+    tags: list[str]
+    key_file: str | None
     open_timeout_ns: int
     heartbeat_ns: int
     election_ns: int

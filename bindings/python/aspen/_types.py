@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal, NamedTuple, Self, TypeAlias
 
 #: Keys and values: bytes as they are, `str` as UTF-8. They always come back as `bytes`.
@@ -156,6 +156,8 @@ class Member:
     """How many committed entries of the log it is not known to have; None when the leader was not asked."""
     trouble: str
     """Why it had better not lead, as far as the one that was asked knows; "" when all is well."""
+    version: int | None = None
+    """The highest cluster version that it supports; None if unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +200,10 @@ class Status:
     """The newest revision that this node's reads can see."""
     members: tuple[Member, ...]
     groups: tuple[GroupStatus, ...]
+    cluster_version: int = 1
+    """Decides which commands the store accepts. It rises only when every member supports the new version."""
+    modules: dict[str, dict[str, int]] = field(default_factory=dict, compare=False)
+    """Counters of the mesh, channels, RPC and daemons, by module."""
 
 
 #: What a ticket lets its holder become: a client uses the store, a member holds its data, votes, and changes who the

@@ -11,7 +11,7 @@ end, which it does at once, before CancelledError goes on. A cancelled write may
 from __future__ import annotations
 
 import os
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from typing import Self, TypeVar
 from typing import Any
 
@@ -20,6 +20,7 @@ from . import _directory, _index
 from . import _leases
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
+from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Service, Stream, Subscription
 from ._aio_run import Items, Range, run
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
@@ -258,7 +259,7 @@ class KeyValue:
         return await run(_directory.remove(self._node, path, timeout))
 
 
-class Node(_lifetime.NodeBase):
+class Node(Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
 
     @property
@@ -323,6 +324,7 @@ async def open(
     dir: str | os.PathLike[str],
     *,
     restore_from: str | os.PathLike[str] | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -331,6 +333,7 @@ async def open(
         _native.MODE_EMBEDDED,
         dir=dir,
         restore_from=restore_from,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
@@ -345,6 +348,7 @@ async def found(
     heartbeat: float | None = None,
     election: float | None = None,
     restore_from: str | os.PathLike[str] | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -357,6 +361,7 @@ async def found(
         heartbeat=heartbeat,
         election=election,
         restore_from=restore_from,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
@@ -371,6 +376,7 @@ async def join(
     advertise: str | None = None,
     heartbeat: float | None = None,
     election: float | None = None,
+    tags: Iterable[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -383,15 +389,24 @@ async def join(
         advertise=advertise,
         heartbeat=heartbeat,
         election=election,
+        tags=tags,
         options=options,
         timeout=timeout,
     )
     return Node(await run(call))
 
 
-async def connect(ticket: str, *, timeout: float | None = None) -> Node:
+async def connect(
+    ticket: str | None = None,
+    *,
+    tags: Iterable[str] | None = None,
+    listen: str | None = None,
+    advertise: str | None = None,
+    key_file: str | os.PathLike[str] | None = None,
+    timeout: float | None = None,
+) -> Node:
     """As `aspen.connect`."""
-    return Node(await run(_calls.open_node(_native.MODE_CLIENT, ticket=ticket, timeout=timeout)))
+    return Node(await run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout)))
 
 
 async def verify(dir: str | os.PathLike[str]) -> Verification:
@@ -402,12 +417,20 @@ async def verify(dir: str | os.PathLike[str]) -> Verification:
 __all__ = [
     "Batch",
     "Branch",
+    "DaemonHandle",
+    "Daemons",
     "Group",
     "Items",
     "KeyValue",
     "Lease",
+    "Mesh",
+    "MeshWatch",
     "Node",
     "Range",
+    "Registration",
+    "Service",
+    "Stream",
+    "Subscription",
     "Transaction",
     "Watch",
     "connect",
@@ -425,5 +448,13 @@ for _class in (
     Range,
     Transaction,
     Watch,
+    DaemonHandle,
+    Daemons,
+    Mesh,
+    MeshWatch,
+    Registration,
+    Service,
+    Stream,
+    Subscription,
 ):
     _class.__module__ = __name__  # where users find them

@@ -189,6 +189,10 @@ class QuotaExceeded(AspenError):
     """The change would take more than the quota of its prefix."""
 
 
+class RemoteError(AspenError):
+    """An RPC handler or a daemon raised an error. The message has its type and text."""
+
+
 class Conflict(AspenError):
     """Others changed what a transaction or branch goes by; nothing was changed. Not of the engine's table."""
 

@@ -227,6 +227,11 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.heartbeat_ns = options.heartbeat_ns;
   out.election_ns = options.election_ns;
   if (options.restore_from) out.restore_from = options.restore_from->c_str();
+  if (options.key_file) out.key_file = options.key_file->c_str();
+  std::vector<const char*> tags;
+  for (const std::string& tag : options.tags) tags.push_back(tag.c_str());
+  out.tags = tags.data();
+  out.tags_count = tags.size();
   out.history_revisions = options.history_revisions;
   out.history_ns = options.history_ns;
   out.dead_voter_ns = options.dead_voter_ns;

@@ -13,6 +13,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "handle.h"
 
@@ -62,7 +63,8 @@ class Op {
 struct NodeOptions {
   int32_t mode = ASPEN_MODE_EMBEDDED;
   std::optional<std::string> dir, listen, advertise, ticket;
-  std::optional<std::string> restore_from;
+  std::optional<std::string> restore_from, key_file;
+  std::vector<std::string> tags;
   int64_t open_timeout_ns = 0, heartbeat_ns = 0, election_ns = 0;
   uint64_t history_revisions = 0;
   int64_t history_ns = 0, dead_voter_ns = 0;

@@ -1,0 +1,168 @@
+"""The asyncio API of the mesh, channels, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
+
+from __future__ import annotations
+
+from asyncio import get_running_loop
+from collections.abc import Iterable
+from typing import Any
+
+from . import _channels, _daemon_host, _daemons, _mesh, _rpc, _rpc_server
+from ._aio_run import Items, run
+from ._channels import Message
+from ._daemon_host import Factory
+from ._daemons import DaemonInfo, Migration
+from ._dispatcher import AsyncServing
+from ._handles import AsyncHandle, opening
+from ._lifetime import NodeBase
+from ._mesh import MeshPeer
+from ._reader import AsyncReader
+from ._rpc import ServiceInfo
+from ._rpc_server import Handlers
+from ._types import Bytes
+
+
+class MeshWatch(AsyncReader[MeshPeer]):
+    """As `aspen.MeshWatch`, for asyncio."""
+
+
+class Subscription(AsyncReader[Message]):
+    """As `aspen.Subscription`, for asyncio."""
+
+
+class Stream(AsyncReader[Any]):
+    """As `aspen.Stream`, for asyncio."""
+
+
+class Service(AsyncServing):
+    """As `aspen.Service`, for asyncio."""
+
+
+class Registration(AsyncServing):
+    """As `aspen.Registration`, for asyncio."""
+
+
+class Mesh:
+    """As `aspen.Mesh`, for asyncio."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    async def peers(self, *, timeout: float | None = None) -> list[MeshPeer]:
+        """As `aspen.Mesh.peers`."""
+        return await run(_mesh.peers(self._node, timeout))
+
+    async def find(self, tags: Iterable[str] | None = None, *, timeout: float | None = None) -> list[MeshPeer]:
+        """As `aspen.Mesh.find`."""
+        return await run(_mesh.find(self._node, tags, timeout))
+
+    @opening
+    async def watch(self, *, timeout: float | None = None) -> MeshWatch:
+        """As `aspen.Mesh.watch`."""
+        return MeshWatch(await run(_mesh.watch(self._node, timeout)))
+
+
+class DaemonHandle(_daemons.Reference, AsyncHandle):
+    """As `aspen.DaemonHandle`, for asyncio."""
+
+    async def call(self, data: Bytes = b"", *, timeout: float | None = None) -> bytes:
+        """As `aspen.DaemonHandle.call`."""
+        return await run(_daemons.call(self._node, self.name, data, timeout))
+
+    async def send(self, data: Bytes = b"", *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.send`."""
+        await run(_daemons.send(self._node, self.name, data, timeout))
+
+    async def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.subscribe`."""
+        await run(_daemons.subscribe(self._node, self.name, pattern, timeout))
+
+    async def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
+        """As `aspen.DaemonHandle.migrate`."""
+        return await run(_daemons.migrate(self._node, self.name, to, timeout))
+
+    async def info(self, *, timeout: float | None = None) -> DaemonInfo:
+        """As `aspen.DaemonHandle.info`."""
+        return await run(_daemons.info(self._node, self.name, timeout))
+
+    async def stop(self, *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.stop`."""
+        await run(_daemons.stop(self._node, self.name, timeout))
+
+
+class Daemons:
+    """As `aspen.Daemons`, for asyncio."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    @opening
+    async def register(self, kind: str, factory: Factory, *, timeout: float | None = None) -> Registration:
+        """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
+        return Registration(await run(_daemon_host.register(self._node, kind, factory, get_running_loop(), timeout)))
+
+    @opening
+    async def spawn(self, kind: str, name: str, on: str | None = None, *, timeout: float | None = None) -> DaemonHandle:
+        """As `aspen.Daemons.spawn`."""
+        return DaemonHandle(self._node, await run(_daemons.spawn(self._node, kind, name, on, timeout)))
+
+    @opening
+    async def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
+        """As `aspen.Daemons.get`."""
+        return DaemonHandle(self._node, await run(_daemons.info(self._node, name, timeout)))
+
+    async def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
+        """As `aspen.Daemons.list`."""
+        return [info async for info in Items(self._node, _daemons.Listing(self._node, timeout))]
+
+
+class Messaging(NodeBase):
+    """The methods of `aspen.aio.Node` that reach other programs."""
+
+    @property
+    def mesh(self) -> Mesh:
+        """The nodes of the network."""
+        return Mesh(self)
+
+    @property
+    def daemons(self) -> Daemons:
+        """The daemons of the network."""
+        return Daemons(self)
+
+    async def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.publish`."""
+        await run(_channels.publish(self, channel, data, timeout))
+
+    async def publish_many(self, channel: str, messages: Iterable[Bytes], *, timeout: float | None = None) -> None:
+        """As `aspen.Node.publish_many`."""
+        await run(_channels.publish_many(self, channel, messages, timeout))
+
+    async def flush(self, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.flush`."""
+        await run(_channels.flush(self, timeout))
+
+    @opening
+    async def subscribe(self, pattern: str, group: None = None, *, timeout: float | None = None) -> Subscription:
+        """As `aspen.Node.subscribe`."""
+        return Subscription(await run(_channels.subscribe(self, pattern, group, timeout)))
+
+    @opening
+    async def serve(self, name: str, handlers: Handlers, *, timeout: float | None = None) -> Service:
+        """As `aspen.Node.serve`.
+
+        An `async def` handler runs as a task on this event loop and is cancelled with its call. A plain function runs
+        on a thread. The service closes when the loop cancels its tasks.
+        """
+        return Service(await run(_rpc_server.serve(self, name, handlers, get_running_loop(), timeout)))
+
+    async def call(self, target: str, request: object = None, *, timeout: float | None = None) -> Any:
+        """As `aspen.Node.call`."""
+        return await run(_rpc.call(self, target, request, timeout))
+
+    @opening
+    async def call_stream(self, target: str, request: object = None, *, timeout: float | None = None) -> Stream:
+        """As `aspen.Node.call_stream`."""
+        return Stream(await run(_rpc.call_stream(self, target, request, timeout)))
+
+    async def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
+        """As `aspen.Node.services`."""
+        return await run(_rpc.services(self, timeout))

@@ -1,0 +1,213 @@
+"""Runs the daemons of one kind that this node hosts."""
+
+from __future__ import annotations
+
+import inspect
+import threading
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Awaitable, Callable
+from concurrent.futures import CancelledError, Future
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, NamedTuple
+
+from . import _native
+from ._arguments import to_name
+from ._calls import Call, to_nanoseconds
+from ._dispatcher import Dispatcher, Loop, check_function, describe, log
+from ._keys import to_bytes
+from ._lifetime import NodeBase
+from ._pool import Pool
+from ._types import Bytes
+
+KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
+
+
+class DaemonEvent(NamedTuple):
+    """An input of a daemon."""
+
+    data: bytes
+    channel: str | None
+    """None unless the event came from a subscription."""
+    position: int
+    """Counts the daemon's events, from 1."""
+    missed: int
+    """How many channel messages were lost just before this event."""
+    daemon: str
+    """The daemon's name."""
+
+
+class Daemon(ABC):
+    """The base class of a daemon kind: `node.daemons.register("counter", Counter)`.
+
+    An instance runs one method at a time, not always on the same thread. With `aspen.aio`, any of the three may be
+    `async def`. Events are replayed after a crash and during a migration, so `process` must be deterministic, and its
+    side effects can repeat.
+    """
+
+    @abstractmethod
+    def process(self, event: DaemonEvent) -> Bytes | None | Awaitable[Bytes | None]:
+        """Handles one event and returns the reply.
+
+        If it raises, the caller gets RemoteError and the daemon keeps running. Changes made before that stay.
+        """
+
+    @abstractmethod
+    def snapshot(self) -> Bytes | Awaitable[Bytes]:
+        """Returns the whole state, in a format that every host of the kind can restore."""
+
+    @abstractmethod
+    def restore(self, state: bytes) -> None | Awaitable[None]:
+        """Loads a snapshot into a new instance."""
+
+
+Factory = Callable[[], Daemon]
+
+
+class _Work(NamedTuple):
+    id: int
+    kind: int
+    instance: int
+    name: str
+    data: bytes
+    channel: str
+    position: int
+    missed: int
+
+
+@dataclass
+class _Instance:
+    daemon: Daemon | None = None
+    queue: deque[_Work] = field(default_factory=deque)
+    scheduled: bool = False  # a job in the pool will empty the queue
+    destroyed: bool = False
+    warned: bool = False
+    task: Future[None] | None = None
+
+
+def _check_methods(daemon: object, name: str, loop: Loop) -> None:
+    for method in ("process", "snapshot", "restore"):
+        function = getattr(daemon, method, None)
+        if function is None or getattr(function, "__isabstractmethod__", False):
+            raise TypeError(f"{name} has no {method}(); a daemon needs process, snapshot and restore")
+        check_function(function, f"{name}.{method}", loop)
+
+
+class Host(Dispatcher):
+    def __init__(self, node: NodeBase, kind: str, handle: _native.DaemonHost, factory: Factory, loop: Loop) -> None:
+        super().__init__(node, kind, handle, loop)
+        self._handle = handle
+        self._factory = factory
+        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX)
+        self._instances: dict[int, _Instance] = {}
+        self._lock = threading.Lock()  # guards each instance's `queue` and `scheduled`
+
+    def _fetch(self) -> Call[bool]:
+        return Call(partial(_native.daemon_host_next, self._handle, 0), self._dispatch)
+
+    def _dispatch(self, op: _native.Op) -> bool:
+        batch = _native.read_daemon_work_list(op)
+        for work in map(_Work._make, batch):
+            if work.kind == _native.WORK_KIND_DESTROY:
+                self._destroy(work.instance)
+                continue
+            if work.instance not in self._instances:
+                self._instances[work.instance] = _Instance()
+            instance = self._instances[work.instance]
+            with self._lock:
+                instance.queue.append(work)
+                scheduled, instance.scheduled = instance.scheduled, True
+            if not scheduled:
+                self._pool.submit(work.instance, partial(self._work_off, instance))
+        return bool(batch)
+
+    def _abandon(self) -> None:
+        self._pool.close()
+        for id in list(self._instances):
+            self._destroy(id)
+
+    def _destroy(self, id: int) -> None:
+        """Skips the queue: the engine no longer wants those answers, and the instance may be hung."""
+        if instance := self._instances.pop(id, None):
+            instance.destroyed = True
+            with self._lock:
+                instance.queue.clear()
+            self._pool.discard(id)
+            if instance.task is not None:
+                instance.task.cancel()
+
+    def _work_off(self, instance: _Instance) -> None:
+        while True:
+            with self._lock:
+                if instance.destroyed or not instance.queue:
+                    instance.scheduled = False
+                    return
+                work = instance.queue.popleft()
+            try:
+                result = self._invoke(instance, work)
+                if inspect.isawaitable(result):
+                    self._answer_from_loop(instance, work, result)
+                else:
+                    self._answer(instance, work, result)
+            except BaseException as error:
+                self._fail(instance, work, error)
+
+    def _invoke(self, instance: _Instance, work: _Work) -> object:
+        if work.kind == _native.WORK_KIND_CREATE:
+            return self._factory()
+        if instance.daemon is None:
+            raise RuntimeError("the daemon's constructor failed")
+        if work.kind == _native.WORK_KIND_RESTORE:
+            return instance.daemon.restore(work.data)
+        if work.kind == _native.WORK_KIND_SNAPSHOT:
+            return instance.daemon.snapshot()
+        event = DaemonEvent(work.data, work.channel or None, work.position, work.missed, work.name)
+        return instance.daemon.process(event)
+
+    def _answer_from_loop(self, instance: _Instance, work: _Work, result: Awaitable[object]) -> None:
+        async def answer() -> None:
+            self._answer(instance, work, await result)
+
+        instance.task = self._start_task(answer, partial(self._fail, instance, work))
+        if instance.destroyed:  # before _destroy could see the task
+            instance.task.cancel()
+        try:
+            instance.task.result()
+        except (CancelledError, KeyboardInterrupt):
+            # The event is half applied, so this state must never be used again. Another host replays the event.
+            if not instance.destroyed:
+                instance.destroyed = True
+                self.close()
+
+    def _answer(self, instance: _Instance, work: _Work, result: Any) -> None:
+        answer = b""
+        if work.kind == _native.WORK_KIND_CREATE:
+            _check_methods(result, type(result).__name__, self._loop)
+            instance.daemon = result
+        elif work.kind == _native.WORK_KIND_SNAPSHOT:
+            answer = to_bytes(result, "the result of snapshot()")
+        elif work.kind == _native.WORK_KIND_PROCESS and result is not None:
+            answer = to_bytes(result, "the result of process()")
+        _native.daemon_host_answer(self._handle, work.id, answer)
+
+    def _fail(self, instance: _Instance, work: _Work, error: BaseException) -> None:
+        message = describe(error)
+        if not instance.warned and not self.node.closed:
+            # No caller sees the failure of a checkpoint, a sent event or a channel message.
+            instance.warned = True
+            log.warning("daemon %r raised %.300r; tracebacks and later errors are logged at DEBUG", work.name, message)
+        log.debug("daemon %r failed", work.name, exc_info=error)
+        _native.daemon_host_fail(self._handle, work.id, message)
+
+
+def register(node: NodeBase, kind: str, factory: Factory, loop: Loop, timeout: float | None) -> Call[Host]:
+    if isinstance(factory, Daemon):
+        raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")
+    check_function(factory, "the daemon factory", loop)
+    if isinstance(factory, type):
+        _check_methods(factory, factory.__name__, loop)
+    return Call(
+        partial(_native.daemon_register, node._native, to_name(kind, "kind"), to_nanoseconds(timeout)),
+        lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
+    )

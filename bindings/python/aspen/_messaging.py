@@ -1,0 +1,194 @@
+"""The blocking API of the mesh, channels, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from . import _channels, _daemon_host, _daemons, _mesh, _rpc, _rpc_server
+from ._channels import Message
+from ._daemon_host import Factory
+from ._daemons import DaemonInfo, Migration
+from ._dispatcher import Serving
+from ._handles import Handle
+from ._lifetime import NodeBase
+from ._mesh import MeshPeer
+from ._reader import Reader
+from ._rpc import ServiceInfo
+from ._rpc_server import Handlers
+from ._run import run, walk
+from ._types import Bytes
+
+
+class MeshWatch(Reader[MeshPeer]):
+    """Yields each peer that changes, until the watch or its node closes. A slow reader gets only the latest states."""
+
+
+class Subscription(Reader[Message]):
+    """Yields each publisher's messages in order, until the subscription or its node closes.
+
+    A reader that stops for 3 s can lose messages; `Message.missed` then counts them.
+    """
+
+
+class Stream(Reader[Any]):
+    """Yields the parts of a streamed reply. Closing or dropping it cancels the call.
+
+    An error of the call is raised after the parts sent before it. `next` raises EOFError after the last part.
+    """
+
+
+class Service(Serving):
+    """A service that runs until it or its node is closed. After `close`, running calls have 5 s to finish."""
+
+
+class Registration(Serving):
+    """Keeps a node hosting a daemon kind until it or the node is closed. The daemons then restart on other hosts."""
+
+
+class Mesh:
+    """The nodes of the network: `node.mesh`."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def peers(self, *, timeout: float | None = None) -> list[MeshPeer]:
+        """The known peers in every state, including this node."""
+        return run(_mesh.peers(self._node, timeout))
+
+    def find(self, tags: Iterable[str] | None = None, *, timeout: float | None = None) -> list[MeshPeer]:
+        """The live peers, including this node, that have all of `tags`."""
+        return run(_mesh.find(self._node, tags, timeout))
+
+    def watch(self, *, timeout: float | None = None) -> MeshWatch:
+        """Starts watching peers' states, tags and addresses. `timeout` limits only this call."""
+        return MeshWatch(run(_mesh.watch(self._node, timeout)))
+
+
+class DaemonHandle(_daemons.Reference, Handle):
+    """Reaches a daemon wherever it runs. Closing the handle does not stop the daemon.
+
+    Every method raises NotFound once the daemon is stopped.
+    """
+
+    def call(self, data: Bytes = b"", *, timeout: float | None = None) -> bytes:
+        """Sends an event and returns the reply. Errors: RemoteError (`process` raised), LimitExceeded.
+
+        A node's events arrive in order, and each acknowledged event is applied exactly once.
+        """
+        return run(_daemons.call(self._node, self.name, data, timeout))
+
+    def send(self, data: Bytes = b"", *, timeout: float | None = None) -> None:
+        """Sends an event and returns when it is durable, without waiting for the reply."""
+        run(_daemons.send(self._node, self.name, data, timeout))
+
+    def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
+        """Delivers the messages of the channels that match `pattern` to the daemon, as events."""
+        run(_daemons.subscribe(self._node, self.name, pattern, timeout))
+
+    def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
+        """Moves the running daemon to the node with id `to`, or to any other host of its kind.
+
+        Errors: NotFound (no such host), RemoteError (`snapshot` or `restore` raised). The daemon then stays put.
+        """
+        return run(_daemons.migrate(self._node, self.name, to, timeout))
+
+    def info(self, *, timeout: float | None = None) -> DaemonInfo:
+        """The daemon's current host, epoch, phase and subscriptions."""
+        return run(_daemons.info(self._node, self.name, timeout))
+
+    def stop(self, *, timeout: float | None = None) -> None:
+        """Stops the daemon and deletes its state."""
+        run(_daemons.stop(self._node, self.name, timeout))
+
+
+class Daemons:
+    """Named, stateful event processors that survive their host: `node.daemons`."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def register(self, kind: str, factory: Factory, *, timeout: float | None = None) -> Registration:
+        """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
+
+        Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
+        """
+        return Registration(run(_daemon_host.register(self._node, kind, factory, None, timeout)))
+
+    def spawn(self, kind: str, name: str, on: str | None = None, *, timeout: float | None = None) -> DaemonHandle:
+        """Starts a daemon on the node with id `on`, or on any host of `kind`.
+
+        Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
+        """
+        return DaemonHandle(self._node, run(_daemons.spawn(self._node, kind, name, on, timeout)))
+
+    def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
+        """A handle to an existing daemon. Errors: NotFound."""
+        return DaemonHandle(self._node, run(_daemons.info(self._node, name, timeout)))
+
+    def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
+        """All daemons, sorted by name."""
+        return list(walk(_daemons.Listing(self._node, timeout)))
+
+
+class Messaging(NodeBase):
+    """The methods of `aspen.Node` that reach other programs."""
+
+    @property
+    def mesh(self) -> Mesh:
+        """The nodes of the network."""
+        return Mesh(self)
+
+    @property
+    def daemons(self) -> Daemons:
+        """The daemons of the network."""
+        return Daemons(self)
+
+    def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
+        """Queues a message of up to 4 MiB for every subscriber, waiting if one is far behind.
+
+        Errors: InvalidArgument (the name), LimitExceeded, PermissionDenied. After an error nothing is queued.
+        """
+        run(_channels.publish(self, channel, data, timeout))
+
+    def publish_many(self, channel: str, messages: Iterable[Bytes], *, timeout: float | None = None) -> None:
+        """Publishes up to 128 MiB of messages in order: all of them, or none. Faster than repeated `publish`."""
+        run(_channels.publish_many(self, channel, messages, timeout))
+
+    def flush(self, *, timeout: float | None = None) -> None:
+        """Waits until the subscribers' nodes have everything published so far. Skips nodes that are silent for 3 s."""
+        run(_channels.flush(self, timeout))
+
+    def subscribe(self, pattern: str, group: None = None, *, timeout: float | None = None) -> Subscription:
+        """Subscribes to the channels that match `pattern`, and returns once the known publishers know.
+
+        `*` matches one segment and a final `>` one or more. `group` is reserved. `timeout` limits only this call.
+        """
+        return Subscription(run(_channels.subscribe(self, pattern, group, timeout)))
+
+    def serve(self, name: str, handlers: Handlers, *, timeout: float | None = None) -> Service:
+        """Provides a service. `handlers` maps each method name to a function from request to reply.
+
+        A generator streams its reply. Handlers run on up to 256 threads per method, may use the node, and can inspect
+        `aspen.current_call()`. Errors: AlreadyExists (this node serves the name), InvalidArgument, PermissionDenied.
+        """
+        return Service(run(_rpc_server.serve(self, name, handlers, None, timeout)))
+
+    def call(self, target: str, request: object = None, *, timeout: float | None = None) -> Any:
+        """Calls "service.method" and returns the reply. Bytes travel raw, and anything else as JSON.
+
+        Waits for a provider until `timeout` (10 s when None). Errors: RemoteError (the handler raised), NotFound (the
+        method), DeadlineExceeded, ConnectionLost. The error's `applied` says whether the handler may have run.
+        """
+        return run(_rpc.call(self, target, request, timeout))
+
+    def call_stream(self, target: str, request: object = None, *, timeout: float | None = None) -> Stream:
+        """Like `call`, for a method that replies in parts.
+
+        `timeout` is the deadline of the whole stream. With None it has none, but must find a provider within 10 s.
+        """
+        return Stream(run(_rpc.call_stream(self, target, request, timeout)))
+
+    def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
+        """The services that live nodes provide."""
+        return run(_rpc.services(self, timeout))
