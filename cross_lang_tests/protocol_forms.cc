@@ -233,7 +233,7 @@ Json spell(const kv::Transaction& transaction) {
 
 Json spell(const kv::Command& command) {
   using enum kv::Command::Kind;
-  Json out{{"kind", number(static_cast<uint64_t>(command.kind))}};
+  Json out{{"kind", number(kv::encoded_kind(command.kind, command.keyspace))}};
   if (command.kind != open_session) out["session"] = number(command.session);
   if (command.owner != NodeId()) out["owner"] = hex(command.owner.view());
   if (command.kind != open_session && command.kind != close_session) {
@@ -241,6 +241,7 @@ Json spell(const kv::Command& command) {
     out["acknowledged_below"] = number(command.acknowledged_below);
   }
   if (command.kind == write) out["transaction"] = spell(command.transaction);
+  if (command.kind == raise_version) out["cluster_version"] = number(command.cluster_version);
   if (command.kind == compact) out["revision"] = number(command.revision);
   if (command.kind == lease_grant)
     out.update({{"ttl", time_of(command.ttl)}, {"prefix", hex(command.prefix)}});
@@ -381,7 +382,7 @@ Json spell(const kv::GetReply& reply) {
 
 Result<Read> read_request(BytesView bytes) {
   ASPEN_TRY(node::IdentifiedRequest read, node::decode_request(bytes));
-  return Read{{{"kind", number(static_cast<uint64_t>(read.request.kind))},
+  return Read{{{"kind", number(kv::encoded_kind(read.request.kind, read.request.keyspace))},
                {"id", number(read.id)},
                {"freshness", number(static_cast<uint64_t>(read.request.freshness.kind))},
                {"age_max", number(static_cast<uint64_t>(read.request.freshness.age_max))},
@@ -498,13 +499,19 @@ Json spell_session(kv::SessionId id, const kv::layout::SessionRow& row) {
 
 Result<Json> spell_row(BytesView key, BytesView value) {
   ASPEN_TRY(kv::layout::RowName name, kv::layout::parse_row_name(key));
+  if (name.keyspace == kv::Keyspace::system) {
+    ASPEN_TRY(Json row, spell_row(Bytes(1, static_cast<char>(name.kind)).append(key.substr(1)), value));
+    return Json{{"system", row}};
+  }
   switch (name.kind) {
     case kv::layout::RowKind::progress: {
       ASPEN_TRY(kv::layout::Progress progress, kv::layout::decode_progress(value));
-      return Json{{"progress",
-                   {{"applied", number(progress.applied)},
-                    {"time", time_of(progress.time)},
-                    {"compacted", number(progress.compacted)}}}};
+      Json out{{"progress",
+                {{"applied", number(progress.applied)},
+                 {"time", time_of(progress.time)},
+                 {"compacted", number(progress.compacted)}}}};
+      if (progress.cluster_version > 1) out["cluster_version"] = number(progress.cluster_version);
+      return out;
     }
     case kv::layout::RowKind::record: {
       ASPEN_TRY(kv::RecordView record, kv::layout::decode_record(value));

@@ -223,7 +223,7 @@ TEST(Opening, RefusesOtherVersionsAndOtherData) {
   newer[0] = layout::kFormatVersion + 1;
   auto refused = with(layout::head_key(), newer);
   EXPECT_EQ(code_of(refused), Code::UNSUPPORTED);
-  EXPECT_NE(refused.error().message.find("version 7"), std::string::npos);
+  EXPECT_NE(refused.error().message.find("version 8"), std::string::npos);
   EXPECT_NE(refused.error().message.find("reads 2 to 7"), std::string::npos);
 }
 

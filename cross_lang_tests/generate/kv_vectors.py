@@ -55,6 +55,7 @@ COMMAND_BODIES = {
     10: lambda row: text(row["name"]),
     11: rows_max,
     12: rows_max,
+    32: lambda row: varint(row["cluster_version"]),
 }
 
 
@@ -64,7 +65,7 @@ def command_fields(row):
     if row["kind"] == 3:
         return varint(row["session"])
     out = varint(row["session"]) + varint(row["sequence"]) + varint(row["acknowledged_below"])
-    return out + COMMAND_BODIES[row["kind"]](row)
+    return out + COMMAND_BODIES[row["kind"] % 64](row)
 
 
 def command(row):
@@ -264,6 +265,11 @@ SCANNED = {"entries": [FOUND_BY], "continuation": None, "revision": 300}
 LISTED = {"id": 200, "row": {"name": b"i", "prefix": b"k", "extractor": b"value", "state": 2, "cursor": b"", "records": 3}}
 
 KV_VALID = [
+    ("command", "raise the cluster version", numbered(32, cluster_version=2)),
+    ("command", "system write", write([PUT], [ABSENT], 300, 7, 5) | {"kind": 66}),
+    ("command", "system lease grant", numbered(69, ttl=10**9, prefix=b"p")),
+    ("command", "system lease revoke", numbered(70, lease=300, prefix=b"")),
+    ("command", "system leases expire", numbered(71, leases=[7, 300])),
     ("record", "put three times", RECORD),
     ("record", "with a lease", LEASED),
     ("record", "an empty value", BARE),
@@ -345,6 +351,8 @@ KV_INVALID = [
     ("record", "bytes after it", record(RECORD) + b"\0", "left_over"),
     ("command", "kind 0", message(0, b""), "kind"),
     ("command", "kind 13", message(13, b""), "kind"),
+    ("command", "system compact", numbered(68, revision=1), "kind"),
+    ("command", "an unknown cluster version", numbered(32, cluster_version=3), "limit"),
     ("command", "an index's name over the limit", CREATE | {"name": b"n" * 256}, "limit"),
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),
     ("command", "a field too many in index_step", message(11, bytes(3) + b"\1\0"), "left_over"),
@@ -457,6 +465,12 @@ def change_item(row):
 
 def snapshot_row(row):
     """A row's key and value; `row` as the fixtures spell it."""
+    if "system" in row:
+        key, value = snapshot_row(row["system"])
+        return bytes([64 + key[0]]) + key[1:], value
+    if "cluster_version" in row:
+        key, value = snapshot_row({"progress": row["progress"]})
+        return key, value + varint(row["cluster_version"])
     if "progress" in row:
         progress = row["progress"]
         return b"\0", varint(progress["applied"]) + signed(progress["time"]) + varint(progress["compacted"])
@@ -558,10 +572,13 @@ def snapshots():
     long_key = [PROGRESS, {"key": b"\xff" * 4096, "record": BARE}]
     long_key.append({"history": b"\0" * 4096, "until": 300, "record": BARE})
     long_key.append({"entry_of": 200, "entry": b"\2" + b"v" * 1022 + b"\0\1" + b"\0\xff" * 4096 + b"\0"})
+    system = [PROGRESS | {"cluster_version": 2}, RECORDS[0]]
+    system += [{"system": row} for row in (*RECORDS, HISTORY[0], CHANGES[0], *LEASES)]
     whole = [
         ("nothing yet", 0, fresh, bodies(pairs(fresh))),
         ("rows of every kind", 300, ROWS, bodies(rows)),
         ("the longest key", 300, long_key, bodies(pairs(long_key))),
+        ("the system keyspace", 300, system, bodies(pairs(system))),
     ]
     # No engine cuts so early, but every one reads it.
     cut = ("cut into three", 300, ROWS, bodies(rows[:1], rows[1:6], rows[6:]))
@@ -611,6 +628,7 @@ def invalid_snapshots():
         ("rows descending", bodies([rows[0], rows[2], rows[1], *rows[3:]])),
         ("rows descending over chunks", bodies([rows[0], rows[2]], [rows[1], *rows[3:]])),
         ("a row twice", bodies([rows[0], rows[1], rows[1]])),
+        ("a system quota", bodies(pairs([PROGRESS | {"cluster_version": 2}, {"system": QUOTAS[0]}]))),
         ("no progress", bodies(rows[1:])),
         ("nothing at all", bodies([])),
         ("of another index", bodies(pairs([{"progress": {"applied": 299, "time": 0, "compacted": 0}}]))),

@@ -110,6 +110,8 @@ VALID = [
     ("request", "write", ask(1, body=command(write([PUT], [ABSENT], 300, 7, 5)))),
     ("request", "get", ask(2, body=GET_KEY)),
     ("request", "stale get", ask(2, freshness=1, body=GET_KEY)),
+    ("request", "system write", ask(65, body=command(write([PUT]) | {"kind": 66}))),
+    ("request", "system get", ask(66, body=GET_KEY)),
     ("request", "get of an age", ask(2, freshness=1, age_max=2**63 - 1, body=GET_KEY)),
     ("request", "get by lease", ask(2, freshness=2, body=GET_KEY)),
     ("request", "range", ask(3, id=2**64 - 1, body=range_request(ASK))),
@@ -157,6 +159,7 @@ VALID = [
 LONG_BODY = varint(2**24 + 1) + bytes(8)
 INVALID = [
     ("request", "kind 0", message(0, request_fields(ask(1))), "kind"),
+    ("request", "system status", ask(68), "kind"),
     ("request", "kind 16", message(16, request_fields(ask(1))), "kind"),
     ("request", "freshness 3", ask(2, freshness=3), "limit"),
     ("request", "an age over the limit", ask(2, freshness=1, age_max=2**63), "limit"),

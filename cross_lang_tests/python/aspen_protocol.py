@@ -379,7 +379,9 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
     12: numbered(rows_max),
+    32: numbered(lambda d: {"cluster_version": d.limited(2)}),
 }
+COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7)})
 
 
 def command(d: Decoder) -> Row:
@@ -501,8 +503,8 @@ def get_reply(d: Decoder) -> Row:
 
 def request(d: Decoder) -> Row:
     form = lambda d: fields(d, id="u64", freshness={"u64": {"max": 2}}, age_max={"u64": {"max": 2**63 - 1}}, body=FRAME)
-    row = message(d, {kind: form for kind in range(1, 16)})
-    require(row["kind"] in (2, 3) or row["freshness"] == 0)
+    row = message(d, {kind: form for kind in (*range(1, 16), 65, 66, 67, 74)})
+    require(row["kind"] in (2, 3, 66, 67) or row["freshness"] == 0)
     require(row["freshness"] == 1 or row["age_max"] == 0)
     require(row["kind"] not in (4, 5, 7, 9) or row["body"] == b"")
     return row
@@ -677,11 +679,16 @@ def number(rest: bytes) -> int:
 
 
 def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
+    if key and key[0] - 64 in (1, 3, 4, 5, 6):
+        return {"system": snapshot_row(bytes([key[0] - 64]) + key[1:], value, compacted)}
     decoder = Decoder(value)
     row: Row
     if key == b"\0":
         row = {"progress": fields(decoder, applied="u64", time="i64", compacted="u64")}
         require(row["progress"]["compacted"] <= row["progress"]["applied"])
+        if decoder.position != decoder.end:
+            row["cluster_version"] = decoder.u64()
+            require(row["cluster_version"] == 2)
     elif key[:1] == b"\3":
         row = history_row(key[1:], decoder, compacted)
     elif key[:1] == b"\4":
