@@ -21,6 +21,7 @@
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/mesh_load.h"
 #include "core/lab/workloads/quota_load.h"
+#include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scripts.h"
 #include "core/lab/workloads/watch_load.h"
 
@@ -315,6 +316,14 @@ const std::vector<Scenario>& table() {
                        Fault::partition, Fault::one_way, Fault::crash, Fault::pause, Fault::buggify}),
        .cluster = {.transport = Machine::Transport::quic},
        .script = mixed},
+      {.info = {"rpc", "providers come, go and crash; each call ends once and runs at most once"},
+       .clients = 1,
+       .duration = 15 * kSecond,
+       .cluster = {.client_machines = 3, .clients_fail = true},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 80 * kMillisecond,
+       .load = load<RpcLoad>},
       {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
        .clients = 1,
        .duration = 15 * kSecond,

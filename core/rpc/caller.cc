@@ -95,7 +95,7 @@ void Caller::enter(Link& link, Phase phase, DurationNs duration) {
 
 void Caller::set_down(Link& link, const Error& why) {
   link.fault = fmt::format("provider {} is unreachable ({})", link.node.short_string(), why.to_string());
-  enter(link, Phase::down, kRedialDelay);
+  enter(link, Phase::down, ASPEN_MUTANT("rpc-never-redials") ? kNever : kRedialDelay);
 }
 
 DurationNs Caller::stretched(const Link& link, DurationNs duration) {

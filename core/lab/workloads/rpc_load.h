@@ -1,0 +1,57 @@
+// Nodes open and close a service and call it while members and storeless nodes fail. Handlers reply, stream,
+// fail or hang, as each call's plan says.
+//
+// Oracle "each call ends once": a call ends by its deadline with its own answer and runs at most once; one
+// that failed as not applied never runs; every hanging handler is cancelled and no call stays in memory.
+// Oracle "calls recover": soon after the faults end, every node's calls succeed and reach every provider.
+#pragma once
+
+#include <deque>
+
+#include "core/lab/workloads/load.h"
+#include "core/lab/workloads/visit.h"
+#include "core/rpc/rpc.h"
+
+namespace aspen::lab {
+
+class RpcLoad final : public Load {
+ public:
+  RpcLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
+  void visit(Random& random) override;
+  void finish() override;
+
+ private:
+  enum class Plan : uint8_t { reply, fail, hang, stream, stream_and_fail, count };
+  struct Call {
+    Plan plan;
+    std::optional<uint64_t> ran_on = {};  // a machine
+    std::optional<Result<>> outcome = {};
+  };
+  struct Service {
+    uint64_t incarnation = 0;
+    uint64_t id = 0;
+    std::set<uint64_t> hanging = {};
+  };
+
+  // Null unless the machine's current incarnation serves, or is about to.
+  Service* service_of(const Machine& machine);
+  void open_service(Machine& machine, Random& random);
+  rt::Task<Result<>> serve(rt::Cx& cx, Visit at);
+  void dispatch(Visit& at, uint64_t service, const rpc::Request& request);
+  static rt::Task<Result<>> handle(rt::Cx& cx, Visit at, uint64_t service, rpc::Request request, Plan plan);
+
+  void start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout);
+  rt::Task<Result<>> call(rt::Cx& cx, Visit at, size_t number);
+  void check(size_t number);
+  // Each node calls once for each provider. Empty when all were reached.
+  std::string try_all_pairs(Random& random);
+  // Empty when no node keeps a call.
+  std::string leftover();
+
+  World& world_;
+  Cluster& cluster_;
+  std::deque<Call> calls_;
+  std::map<uint64_t, Service> services_;  // by machine
+};
+
+}  // namespace aspen::lab
