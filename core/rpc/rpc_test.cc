@@ -2,6 +2,10 @@
 #include "core/rpc/rpc.h"
 
 #include <gmock/gmock.h>
+#include <spawn.h>
+#include <sys/wait.h>
+
+#include <csignal>
 
 #include "core/node/test_cluster.h"
 #include "core/rpc/limits.h"
@@ -161,6 +165,43 @@ TEST_F(RpcNodes, AnOrderlyExitFailsOnlyRunningCalls) {
   staying.echo(10);
   for (Pending& one : queued) EXPECT_TRUE(one.get());
   EXPECT_EQ(error_of(std::move(running)).code, Code::CONNECTION_LOST);
+}
+
+// The second process of the next test. It takes one call and, while handling it, calls "parent".
+TEST_F(RpcNodes, DISABLED_ChildProcess) {
+  const char* ticket = std::getenv("ASPEN_TEST_TICKET");
+  if (ticket == nullptr) GTEST_SKIP();
+  TestNode node = open(options(Mode::client, "", ticket));
+  TestService(node, "s").take();
+  call(node, "parent.echo").wait();
+}
+
+TEST_F(RpcNodes, AKilledProcessCostsOnlyTheCallsItHad) {
+  auto members = cluster(1);
+  TestService parent(members[0], "parent");
+  std::string command[] = {"/proc/self/exe", "--gtest_also_run_disabled_tests",
+                           "--gtest_filter=*ChildProcess", "ASPEN_TEST_TICKET=" + ticket_,
+                           "TMPDIR=" + root_.path("")};
+  char* const arguments[] = {command[0].data(), command[1].data(), command[2].data(), nullptr};
+  char* const environment[] = {command[3].data(), command[4].data(), nullptr};
+  pid_t child = 0;
+  ASSERT_EQ(posix_spawn(&child, arguments[0], nullptr, nullptr, arguments, environment), 0);
+  Pending lost = call(members[0], "s.echo");
+  const Request orphan = parent.take().at(0);
+  kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
+
+  TestService spare(members[0], "s");
+  std::this_thread::sleep_for(std::chrono::nanoseconds(10 * kIdleTime));
+  auto later = calls(members[0], 6);
+  spare.echo(later.size());
+  for (Pending& one : later) EXPECT_TRUE(one.get());
+  const Error error = error_of(std::move(lost));
+  EXPECT_EQ(error.code, Code::CONNECTION_LOST);
+  EXPECT_EQ(error.applied, Applied::MAYBE);
+  const Request notice = parent.take().at(0);
+  EXPECT_EQ(notice.kind, RequestKind::cancel);
+  EXPECT_EQ(notice.call, orphan.call);
 }
 
 TEST_F(RpcNodes, LargeCallsWaitForBuffersAndQueues) {
