@@ -89,7 +89,10 @@ rt::Task<Result<std::vector<Body>>> Client::next_parts(rt::Cx& cx, uint64_t stre
     if (!call.parts.empty()) co_return caller_.take_parts(call);
     if (call.outcome && !*call.outcome) co_return std::unexpected(call.outcome->error());
     if (call.outcome) break;
-    ASPEN_CO_CHECK(co_await call.changed.wait(cx));
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && streams_.contains(stream)) {
+      co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE, "no part arrived"));
+    }
   }
   co_return std::vector<Body>();
 }
