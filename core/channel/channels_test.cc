@@ -3,7 +3,8 @@
 
 #include <gmock/gmock.h>
 
-#include "core/channel/limits.h"
+#include "core/channel/protocol.h"
+#include "core/module/loopback.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::channel {
@@ -210,6 +211,35 @@ TEST_F(ChannelsTest, APrefixTicketLimitsPatternsAndChannels) {
   ASSERT_TRUE(flush(members[0]));
   EXPECT_THAT(read(app, id, 1), ElementsAre("x"));
   EXPECT_EQ(counter(star, "unread_bytes") + counter(star, "refused"), 0u);
+}
+
+TEST_F(ChannelsTest, ASubscriberChecksWhatAPublisherSends) {
+  TestNode node = embedded();
+  const uint64_t id = subscribe(node, "*/a").value();
+  ASSERT_TRUE(publish(node, "own/a", {""}));
+  const uint64_t session = next(node, id, 1).value().at(0).session;
+  // A mock publisher with a prefix ticket, which skips its own checks.
+  const Result<> closed = node.with<Channels>([&](Channels& channels, rt::Cx& cx) -> rt::Task<Result<>> {
+    const crypto::KeyPair key = crypto::KeyPair::from_seed({});
+    const module::Identity identity{key, {}, {}, {.roles = crypto::kRoleClient, .scope = "app/"}};
+    module::Loopback connection(cx.executor(), identity, channels.subprotocols());
+    net::Stream& stream = *connection.open_stream(module::kChannel).value();
+    Result<> outcome;
+    stream.on_close([&](const Error& why) { outcome = std::unexpected(why); });
+    EXPECT_TRUE(stream.send(codec::encode(Open{1, session})));
+    uint64_t position = 0;
+    for (const char* channel : {"", "secret/a", "app/b", "app/a/", "app/a"}) {
+      ++position;
+      EXPECT_TRUE(stream.send(codec::encode(Batch{{{channel, position, channel, {{id, position}}}}})));
+    }
+    EXPECT_TRUE(stream.send("not a frame"));
+    while (outcome && !cx.cancelled()) EXPECT_TRUE(co_await cx.sleep(kMillisecond));
+    connection.shut_down();
+    co_return outcome;
+  });
+  EXPECT_THAT(error_of(closed), HasSubstr("PROTOCOL"));
+  EXPECT_THAT(read(node, id, 1), ElementsAre("app/a"));
+  EXPECT_EQ(counter(node, "refused"), 4u);
 }
 
 TEST_F(ChannelsTest, ABarrierWaitsUntilEarlierMessagesAreRead) {
