@@ -29,8 +29,11 @@ lint: ## run the linters and type checkers
 	@scripts/setup --lint
 	@scripts/lint
 
-demo: command ## channels, RPC and daemons across languages
-	@scripts/demo
+demo: setup ## count words in four languages through a live migration and a crash (INPUT=FILE)
+	@scripts/demo --check-input $${INPUT:+"$$INPUT"}
+	@$(MAKE) --no-print-directory configure
+	@cmake --build --preset release --target aspen_command example_print_counts
+	@scripts/demo $${INPUT:+"$$INPUT"}
 
 demo-kv: command ## three nodes, five languages, a killed leader, and no lost write
 	@cmake --build --preset release --target example_c example_cpp
