@@ -87,8 +87,8 @@ func (h *apiRpcStream) close() {
 
 func (h *apiRpcStream) free() { C.aspen_rpc_stream_free(h.pointer) }
 
-// A service that this node provides. Closing it withdraws the service. Only its finalizer frees it, so
-// close may race with any call.
+// A service that this node provides. After it is closed, calls already received can be answered for 5 s.
+// Only its finalizer frees it, so close may race with any call.
 type apiService struct {
 	node    *Node
 	pointer *C.aspen_service_t

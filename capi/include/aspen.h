@@ -1232,6 +1232,13 @@ enum { ASPEN_LIMIT_ARGUMENT_BYTES = 32 };
  * `*` matches one segment and a final `>` one or more. A subscription gets each publisher's messages in
  * order. */
 
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES = 36, /* size of one message */
+  ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES = 37, /* size of one batch, with a small overhead per message */
+  ASPEN_LIMIT_CHANNEL_WINDOW_BYTES = 38   /* unread bytes per subscription and publisher */
+};
+
 /* A message that a subscription received. */
 typedef struct aspen_channel_message {
   const char* channel;
@@ -1257,14 +1264,14 @@ typedef struct aspen_publish_options {
 } aspen_publish_options_t;
 ASPEN_API void aspen_publish_options_init(aspen_publish_options_t* options, size_t struct_size);
 
-/* Publishes one message. Completes when it is queued for every subscriber. Errors: LIMIT_EXCEEDED,
- * PERMISSION_DENIED. */
+/* Publishes one message. Completes when it is queued for every subscriber. `message`: at most
+ * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_channel_publish(aspen_node_t* node, const char* channel, const void* message,
                                         size_t message_size, const aspen_publish_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Publishes messages in order. Completes when they are queued for every subscriber. Errors:
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+/* Publishes messages in order. Completes when they are queued for every subscriber. `messages`: at most
+ * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_channel_publish_many(aspen_node_t* node, const char* channel,
                                              const aspen_bytes_t* messages, size_t messages_count,
                                              const aspen_publish_options_t* options, aspen_cq_t* queue,
@@ -1309,13 +1316,21 @@ ASPEN_API int32_t aspen_subscription_next(aspen_subscription_t* subscription,
 /* Named, stateful event processors that survive their host and migrate while they run. Events are
  * replayed after a crash, so processing must be deterministic. */
 
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_DAEMON_EVENT_BYTES = 43,   /* size of an event or a reply */
+  ASPEN_LIMIT_DAEMON_STATE_BYTES = 44,   /* size of a snapshot */
+  ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS = 45, /* subscriptions of one daemon */
+  ASPEN_LIMIT_DAEMON_INSTANCES = 46      /* daemons on one host */
+};
+
 /* What a work item asks of a host. */
 enum {
   ASPEN_WORK_KIND_CREATE = 1,   /* make a new object for `instance`; the answer is empty */
   ASPEN_WORK_KIND_RESTORE = 2,  /* load the state in `data`; the answer is empty */
   ASPEN_WORK_KIND_PROCESS = 3,  /* handle the event in `data`; the answer is the reply */
   ASPEN_WORK_KIND_SNAPSHOT = 4, /* the answer is the state */
-  ASPEN_WORK_KIND_DESTROY = 5,  /* drop the object for `instance`; needs no answer */
+  ASPEN_WORK_KIND_DESTROY = 5   /* drop the object for `instance`; needs no answer */
 };
 
 /* One step that a host runs for a daemon. */
@@ -1424,14 +1439,14 @@ typedef struct aspen_daemon_event_options {
 ASPEN_API void aspen_daemon_event_options_init(aspen_daemon_event_options_t* options, size_t struct_size);
 
 /* Sends an event and waits for the reply. A node's events reach a daemon in order, and each acknowledged
- * event is applied exactly once. Result: aspen_op_reply. Errors: NOT_FOUND, REMOTE_ERROR, LIMIT_EXCEEDED,
- * PERMISSION_DENIED. */
+ * event is applied exactly once. `event`: at most ASPEN_LIMIT_DAEMON_EVENT_BYTES. Result: aspen_op_reply.
+ * Errors: NOT_FOUND, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_call(aspen_node_t* node, const char* name, const void* event,
                                     size_t event_size, const aspen_daemon_event_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Sends an event. Completes when it is durable, without waiting for the reply. Errors: NOT_FOUND,
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+/* Sends an event. Completes when it is durable, without waiting for the reply. `event`: at most
+ * ASPEN_LIMIT_DAEMON_EVENT_BYTES. Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_send(aspen_node_t* node, const char* name, const void* event,
                                     size_t event_size, const aspen_daemon_event_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -1464,12 +1479,19 @@ ASPEN_API int32_t aspen_daemon_stop(aspen_node_t* node, const char* name,
 
 /* The nodes of a network, their addresses, tags and liveness. A client enters the mesh at its first use. */
 
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_MESH_TAGS = 33,   /* tags of one node */
+  ASPEN_LIMIT_MESH_PEERS = 34,  /* peers that one node knows */
+  ASPEN_LIMIT_MESH_WATCHES = 35 /* open watches on one node */
+};
+
 /* What this node believes about a peer. */
 enum {
   ASPEN_PEER_STATE_ALIVE = 0,   /* answers probes */
   ASPEN_PEER_STATE_SUSPECT = 1, /* missed a probe; still counts as live */
   ASPEN_PEER_STATE_FAILED = 2,  /* stopped answering */
-  ASPEN_PEER_STATE_LEFT = 3,    /* announced its departure */
+  ASPEN_PEER_STATE_LEFT = 3     /* announced its departure */
 };
 
 /* A node of the mesh. */
@@ -1525,17 +1547,25 @@ ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const as
 /* Calls to services that are found through the mesh. A target is `service.method`. A call waits for a
  * provider until its timeout. After a failure, `aspen_op_applied` says whether the handler may have run. */
 
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_RPC_BODY_BYTES = 39,   /* size of a request, a reply or a part */
+  ASPEN_LIMIT_RPC_METHODS = 40,      /* methods of one service */
+  ASPEN_LIMIT_RPC_SERVICES = 41,     /* services that one node provides */
+  ASPEN_LIMIT_RPC_SERVICE_CALLS = 42 /* queued and running calls per service and node */
+};
+
 /* How the receiver should decode a body. */
 enum {
-  ASPEN_ENCODING_RAW = 0,  /* uninterpreted bytes */
-  ASPEN_ENCODING_JSON = 1, /* a JSON document in UTF-8 */
+  ASPEN_ENCODING_RAW = 0, /* uninterpreted bytes */
+  ASPEN_ENCODING_JSON = 1 /* a JSON document in UTF-8 */
 };
 
 /* What a request asks of a service. */
 enum {
   ASPEN_REQUEST_KIND_UNARY = 1,  /* answer with reply or fail */
   ASPEN_REQUEST_KIND_STREAM = 2, /* answer with any number of sends, then finish or fail */
-  ASPEN_REQUEST_KIND_CANCEL = 3, /* the caller no longer waits for `call`; needs no answer */
+  ASPEN_REQUEST_KIND_CANCEL = 3  /* the caller no longer waits for `call`; needs no answer */
 };
 
 /* A reply, or one part of a streamed reply. */
@@ -1576,7 +1606,7 @@ ASPEN_API aspen_rpc_stream_t* aspen_op_take_rpc_stream(aspen_op_t* op);
 ASPEN_API void aspen_rpc_stream_close(aspen_rpc_stream_t* rpc_stream);
 ASPEN_API void aspen_rpc_stream_free(aspen_rpc_stream_t* rpc_stream);
 
-/* A service that this node provides. Closing it withdraws the service. */
+/* A service that this node provides. After it is closed, calls already received can be answered for 5 s. */
 typedef struct aspen_service aspen_service_t;
 ASPEN_API aspen_service_t* aspen_op_take_service(aspen_op_t* op);
 ASPEN_API void aspen_service_close(aspen_service_t* service);
@@ -1588,9 +1618,9 @@ typedef struct aspen_rpc_call_options {
 } aspen_rpc_call_options_t;
 ASPEN_API void aspen_rpc_call_options_init(aspen_rpc_call_options_t* options, size_t struct_size);
 
-/* Calls a method and waits for its reply. The timeout and a cancellation reach the handler. `encoding`:
- * ASPEN_ENCODING_*. Result: aspen_op_rpc_body. Errors: REMOTE_ERROR, NOT_FOUND, CONNECTION_LOST,
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+/* Calls a method and waits for its reply. The timeout and a cancellation reach the handler. `request`: at
+ * most ASPEN_LIMIT_RPC_BODY_BYTES. `encoding`: ASPEN_ENCODING_*. Result: aspen_op_rpc_body. Errors:
+ * REMOTE_ERROR, NOT_FOUND, CONNECTION_LOST, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rpc_call(aspen_node_t* node, const char* target, const void* request,
                                  size_t request_size, int32_t encoding,
                                  const aspen_rpc_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
@@ -1603,9 +1633,9 @@ typedef struct aspen_rpc_stream_options {
 } aspen_rpc_stream_options_t;
 ASPEN_API void aspen_rpc_stream_options_init(aspen_rpc_stream_options_t* options, size_t struct_size);
 
-/* Calls a method that replies in parts. Completes when a provider has accepted the call. `encoding`:
- * ASPEN_ENCODING_*. Result: aspen_op_take_rpc_stream. Errors: NOT_FOUND, CONNECTION_LOST, LIMIT_EXCEEDED,
- * PERMISSION_DENIED. */
+/* Calls a method that replies in parts. Completes when a provider has accepted the call. `request`: at
+ * most ASPEN_LIMIT_RPC_BODY_BYTES. `encoding`: ASPEN_ENCODING_*. Result: aspen_op_take_rpc_stream.
+ * Errors: NOT_FOUND, CONNECTION_LOST, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void* request,
                                         size_t request_size, int32_t encoding,
                                         const aspen_rpc_stream_options_t* options, aspen_cq_t* queue,
@@ -1634,7 +1664,7 @@ typedef struct aspen_serve_options {
 ASPEN_API void aspen_serve_options_init(aspen_serve_options_t* options, size_t struct_size);
 
 /* Makes this node a provider of the service `name`. Result: aspen_op_take_service. Errors:
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * ALREADY_EXISTS, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const* methods,
                                   size_t methods_count, const aspen_serve_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);

@@ -69,7 +69,8 @@ def struct(name: str, fields: list[Field]) -> Iterator[str]:
 
 def enum(doc: str, prefix: str, values: list[Constant]) -> Iterator[str]:
     yield f"\n{block_comment(doc)}\nenum {{"
-    yield from (f"{prefix}{value.name} = {value.number}, /* {value.doc} */" for value in values)
+    for value in values:
+        yield f"{prefix}{value.name} = {value.number}{'' if value is values[-1] else ','} /* {value.doc} */"
     yield "};"
 
 

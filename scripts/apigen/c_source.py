@@ -83,7 +83,8 @@ def limit_table(modules: list[Module]) -> Iterator[str]:
     limits = sorted((limit for module in modules for limit in module.limits), key=lambda limit: limit.number)
     yield f"// {NOTICE}\n#pragma once\n"
     yield from (f'#include "{path}"' for module in modules for path in module.includes if path.endswith("limits.h"))
-    yield "\n#define ASPEN_MODULE_LIMITS(X) " + " ".join(f"X({limit.name}, {limit.engine})" for limit in limits)
+    rows = "".join(f" \\\n  X({limit.name}, {limit.engine})" for limit in limits)
+    yield f"\n// clang-format off\n#define ASPEN_MODULE_LIMITS(X){rows}\n// clang-format on"
 
 
 def files(modules: list[Module]) -> dict[str, str]:

@@ -172,6 +172,9 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
         module.options.append(model.Options(name, parse_fields(module, table, "fields", model.INPUT_TYPES)))
     for name, table in top.sections("operations", "doc shape engine on args options result errors read_only"):
         module.operations.append(parse_operation(module, name, table, errors))
+    for options in module.options:
+        if all(op.options is not options for op in module.operations):
+            top.fail(f"options.{options.name}: no operation uses it")
     return module
 
 

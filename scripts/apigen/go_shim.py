@@ -57,7 +57,9 @@ def read_result(result: Result | None, node: str) -> Iterator[str]:
 
 def operation(op: Operation) -> Iterator[str]:
     name = f"api{pascal(op.name)}"
-    target, kind, node = ("node", "Node", "node") if op.on == "node" else ("handle", f"api{pascal(op.on)}", "handle.node")
+    target, kind, node = "node", "Node", "node"
+    if op.on != "node":
+        target, kind, node = "handle", f"api{pascal(op.on)}", "handle.node"
     parameters = commas(f"{target} *{kind}", *(f"{go_name(field)} {TYPES[field.form][0]}" for field in op.inputs))
     returned = f"(result {result_type(op.result)}, err error)" if op.result else "error"
     yield "\n" + wrap(f"{name} {op.doc[0].lower()}{op.doc[1:]}", "// ")
@@ -107,7 +109,8 @@ def source(module: Module) -> str:
     body += [line for op in module.operations for line in operation(op)]
     uses = ("context.Context", "runtime.KeepAlive", "time.Duration", "unsafe.Pointer")
     imports = [f'\t"{use.partition(".")[0]}"' for use in uses if any(use in line for line in body)]
-    return text_of([f'// {NOTICE}\n\npackage aspen\n\n// #include <aspen.h>\nimport "C"\n\nimport (', *imports, ")", *body])
+    head = f'// {NOTICE}\n\npackage aspen\n\n// #include <aspen.h>\nimport "C"\n\nimport ('
+    return text_of([head, *imports, ")", *body])
 
 
 def files(modules: list[Module]) -> dict[str, str]:

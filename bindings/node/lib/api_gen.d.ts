@@ -234,7 +234,7 @@ export const REQUEST_KIND_CANCEL: 3;
 export interface RpcStreamHandle { readonly opaque: 'rpc_stream' }
 export function rpcStreamClose(handle: RpcStreamHandle): void;
 
-/** A service that this node provides. Closing it withdraws the service. */
+/** A service that this node provides. After it is closed, calls already received can be answered for 5 s. */
 export interface ServiceHandle { readonly opaque: 'service' }
 export function serviceClose(handle: ServiceHandle): void;
 

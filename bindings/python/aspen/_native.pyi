@@ -548,7 +548,8 @@ class RpcStream:
 def take_rpc_stream(op: Op, /) -> RpcStream: ...
 
 class Service:
-    """A service that this node provides. Closing it withdraws the service."""
+    """A service that this node provides. After it is closed, calls already received can be answered for 5
+    s."""
 
     def close(self) -> None: ...
 
