@@ -1,0 +1,113 @@
+"""Tests of scripts/gen_api: mistakes in a description are explained, and a description can grow."""
+
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from apigen import c_header, c_source, go_shim, node_shim, python_shim, reference
+from apigen.description import load
+from apigen.output import GeneratorError, with_region
+
+DESCRIPTION = """
+title = "Mail"
+doc = "Letters."
+class = "aspen::mail::Mail"
+includes = []
+
+[enums.speed]
+doc = "How fast."
+engine = "aspen::mail::Speed"
+values = [{ name = "slow", number = 0, doc = "by ship" }, { name = "fast", number = 1, doc = "by air" }]
+
+[records.letter]
+doc = "A letter."
+engine = "aspen::mail::Letter"
+fields = [{ name = "body", type = "bytes" }]
+
+[handles.inbox]
+doc = "An inbox."
+close = "close"
+
+[options.mail]
+
+[operations.inbox_next]
+doc = "Waits for letters."
+shape = "stream"
+on = "inbox"
+engine = "next"
+args = [{ name = "sender", type = "text" }]
+options = "mail"
+result = "letter_list"
+errors = ["NOT_FOUND"]
+"""
+
+# The text to replace, its replacement, and what the error must say.
+MISTAKES = [
+    ('title = "Mail"', "title = Mail", "mail.toml: Invalid value (at line 2"),
+    ("shape =", "shap =", "mail.toml: operations.inbox_next: unknown key 'shap'; expected one of: args, doc,"),
+    ('doc = "An inbox."', "", "mail.toml: handles.inbox: 'doc' is missing"),
+    ('["NOT_FOUND"]', '"NOT_FOUND"', "'errors' must be of type list"),
+    ('"NOT_FOUND"', '"LOST"', "unknown error 'LOST'"),
+    ('"text"', '"string"', "operations.inbox_next.args[0]: unknown type 'string'"),
+    ('"bytes"', '"bytes_list"', "records.letter.fields[0]: unknown type 'bytes_list'"),
+    ('"text"', '"duration"', "end in _ns"),
+    ('"text"', '"bytes", limit = "weight"', "unknown limit 'weight'"),
+    ('{ name = "sender", type = "text" }', '"sender"', "args[0]: must be a table"),
+    ('"sender"', '"Sender"', "'Sender' must be snake_case"),
+    ('"sender"', '"tag"', "generated code uses the name 'tag'"),
+    ('"bytes" }', '"bytes" }, { name = "body_size", type = "u64" }', "'body_size' is used 2 times"),
+    ("operations.inbox_next", "operations.inbox_close", "'inbox_close' is used 2 times"),
+    ('"letter_list"', '"parcel"', "unknown result 'parcel'; expected one of: bytes, inbox, letter, letter_list"),
+    ('"letter_list"', '"letter"', "needs a list of records"),
+    ('on = "inbox"', "", "needs a handle in 'on'"),
+    ('options = "mail"', "", "'options' is missing"),
+    ("[options.mail]", "[options.mail]\n[options.spare]", "options.spare: no operation uses it"),
+    ('"stream"', '"paged"', "needs an argument 'after'"),
+    ('"stream"', '"answer"', "an answer has no 'options'"),
+    ("number = 1", "number = 2", "consecutive numbers"),
+    ("A letter.", "Matches a/*/b.", "goes into C comments"),
+]
+
+
+def parse(text):
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, "mail.toml")
+        path.write_bytes(text.encode())
+        return load([path])
+
+
+class GeneratorTest(unittest.TestCase):
+    def test_mistakes_are_explained(self):
+        for old, new, expected in MISTAKES:
+            with self.subTest(expected):
+                with self.assertRaises(GeneratorError) as raised:
+                    parse(DESCRIPTION.replace(old, new))
+                self.assertIn(expected, str(raised.exception))
+
+    def test_a_file_saved_on_windows_reads_the_same(self):
+        self.assertEqual(parse("\ufeff" + DESCRIPTION.replace("\n", "\r\n")), parse(DESCRIPTION))
+
+    def test_a_file_without_markers_is_refused(self):
+        with self.assertRaisesRegex(GeneratorError, "LICENSE: needs a comment 'BEGIN generated"):
+            with_region("LICENSE", "")
+
+    def test_new_options_and_fields_reach_every_target_and_move_nothing(self):
+        grown = DESCRIPTION.replace("[options.mail]", '[options.mail]\nfields = [{ name = "haste", type = "speed" }]')
+        modules = parse(grown.replace('"bytes" }', '"bytes" }, { name = "postmark", type = "node" }'))
+        for target in (c_header, c_source, python_shim, node_shim, go_shim, reference):
+            text = "".join(target.files(modules).values())
+            self.assertTrue("haste" in text and "postmark" in text, target.__name__)
+        old_caller = """
+            int32_t (*next)(aspen_inbox_t*, const char*, const aspen_mail_options_t*, aspen_cq_t*, uint64_t,
+                            aspen_op_t**) = aspen_inbox_next;
+            typedef char timeout_stays[offsetof(aspen_mail_options_t, timeout_ns) == 8 ? 1 : -1];
+            typedef char size_stays[offsetof(aspen_letter_t, body_size) == 8 ? 1 : -1];
+        """
+        command = ["cc", "-xc", "-std=c99", "-pedantic", "-Werror", "-fsyntax-only", "-"]
+        for version in (parse(DESCRIPTION), modules):
+            subprocess.run(command, input=c_header.files(version)[c_header.PATH] + old_caller, text=True, check=True)
+
+
+if __name__ == "__main__":
+    unittest.main()
