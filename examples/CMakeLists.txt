@@ -7,3 +7,13 @@ foreach(program example_print_counts example_c example_cpp)
   target_compile_options(${program} PRIVATE -Wall -Wextra -Werror)
   set_target_properties(${program} PROPERTIES BUILD_RPATH "$ORIGIN/../lib" C_EXTENSIONS ON)
 endforeach()
+
+foreach(name channel call daemon)
+  add_executable(example_${name} c/${name}.c)
+  target_link_libraries(example_${name} PRIVATE aspen aspen_options Threads::Threads)
+endforeach()
+if(ASPEN_SANITIZE)  # the sanitizers' C++ parts live in the executable
+  set_target_properties(example_channel example_call example_daemon PROPERTIES LINKER_LANGUAGE CXX)
+endif()
+add_test(NAME examples_c COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/c/test.sh $<TARGET_FILE_DIR:example_call>)
+set_tests_properties(examples_c PROPERTIES TIMEOUT 120)
