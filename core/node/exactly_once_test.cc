@@ -119,6 +119,15 @@ TEST_F(ExactlyOnce, AWriteWhoseReplyWasLostIsSentAgainUnderTheSameNumber) {
   EXPECT_EQ(next.acknowledged_below, next.sequence) << "the reply to the first need not be kept";
 }
 
+TEST_F(ExactlyOnce, ASystemWriteIsNotSentToAnOldLeader) {
+  FakeMember member([](uint64_t, const kv::Command&, net::Stream&) {});
+  TestNode client = client_of(member);
+  auto refused = client.write({.keyspace = kv::Keyspace::system});
+  EXPECT_EQ(refused.error().code, Code::UNSUPPORTED);
+  EXPECT_EQ(refused.error().applied, Applied::NO);
+  EXPECT_TRUE(member.writes().empty());
+}
+
 TEST_F(ExactlyOnce, AWriteThatIsNotAnsweredMayHaveBeenApplied) {
   FakeMember member([](uint64_t, const kv::Command&, net::Stream&) {});
   TestNode client = client_of(member);

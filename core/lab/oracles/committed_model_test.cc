@@ -138,5 +138,18 @@ TEST_F(CheckWriteTest, ARefusalIsTheCommittedOne) {
   EXPECT_EQ(check(committed_reply()), "");
 }
 
+TEST_F(CommittedModelTest, SystemCommandsShareOnlyCompactionWithUsers) {
+  using enum kv::Command::Kind;
+  constexpr auto kSystem = kv::Keyspace::system;
+  put("1a", "user");
+  run({.kind = raise_version, .cluster_version = 2});
+  const uint64_t lease = run({.kind = lease_grant, .ttl = kSecond, .prefix = "a", .keyspace = kSystem});
+  run({.transaction = {.then = {{.key = "1a", .lease = lease}}}, .keyspace = kSystem});
+  const uint64_t last = run({.kind = leases_expire, .leases = {lease}, .forgets = true, .keyspace = kSystem});
+  EXPECT_EQ(committed_.failure(), "");
+  EXPECT_EQ(committed_.compacted_at(last), last);
+  EXPECT_EQ(record("1a").value, "user");
+}
+
 }  // namespace
 }  // namespace aspen::lab
