@@ -384,6 +384,7 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     hops = 0;
     auto slept = co_await cx.sleep(backoff);
     if (!slept) co_return fail(slept.error().code, "{}{}", slept.error().message, why());
+    ASPEN_CO_CHECK(may_retry());
     backoff = std::min(backoff * 2, kBackoffMax);
   }
 }

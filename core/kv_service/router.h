@@ -40,6 +40,8 @@ class Router {
   ~Router();
 
   void attach(net::Endpoint* endpoint, Service* local);
+  // Asked before a retry. An error, such as that this node's ticket was revoked, ends the call.
+  std::function<Result<>()> may_retry = [] { return Result<>(); };
   // Linearizable reads try the local replica first, whoever leads.
   void read_here() { reads_here_ = true; }
   // Adds or updates where a member is reached; a member long idle makes room for one too many.

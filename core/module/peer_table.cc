@@ -30,6 +30,10 @@ net::Connection* PeerTable::find(const NodeId& node) {
   return endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
 }
 
+std::vector<net::Connection*> PeerTable::connections() {
+  return endpoint_ != nullptr ? endpoint_->connections() : std::vector<net::Connection*>();
+}
+
 std::vector<crypto::TicketPeer> PeerTable::members() const {
   std::vector<crypto::TicketPeer> others = members_();
   std::erase_if(others, [this](const crypto::TicketPeer& one) { return one.node == identity_.id(); });

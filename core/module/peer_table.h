@@ -26,6 +26,8 @@ class PeerTable {
 
   // Null unless connected. Do not keep the pointer across a suspension.
   net::Connection* find(const NodeId& node);
+  // The established connections to other nodes, by id.
+  std::vector<net::Connection*> connections();
   // Starts to connect; Module::on_connected or on_disconnected follows. After a failure the next dial uses
   // the node's next address. Requires: find(node) is null. Errors: UNAVAILABLE (no address is known), and
   // those of Endpoint::connect.

@@ -63,6 +63,8 @@ struct EndpointOptions {
   std::string listen;             // "host:port", port 0: any; empty: dial only
   std::vector<Subprotocol> subprotocols;
 
+  // Asked once a peer's chain is verified; an error refuses the connection. Must not change the endpoint.
+  std::function<Result<>(const NodeId& peer, const crypto::Membership&, bool dialed)> admit;
   // Both sides' membership was accepted. For every connection, dialed or accepted.
   std::function<void(Connection&)> on_connected;
   // The connection ended, or a dial failed (then on_connected never ran).

@@ -161,6 +161,10 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   Hello ours = own_hello(link);
   Result<Acceptance> acceptance = accept_hello(ours, *hello, *link.peer(), executor_.env().wall_now());
   if (!acceptance) return refuse(link, acceptance.error());
+  if (options_.admit) {
+    const Result<> admitted = options_.admit(*link.peer(), acceptance->membership, link.dialed());
+    if (!admitted) return refuse(link, admitted.error());
+  }
   ConnectionState* state = link.dialed() ? link.connection : claim(link);
   if (state == nullptr) return;
   state->acceptance = *std::move(acceptance);

@@ -120,6 +120,10 @@ void SimulatedEndpoint::link_hello(SimulatedLink& link, const net::Hello& hello)
       net::accept_hello(own_hello(), hello, link.peer(), executor_.env().wall_now());
   if (!acceptance && ASPEN_MUTANT("lab-net-hello-unchecked")) acceptance.emplace();
   if (!acceptance) return refuse(link, acceptance.error());
+  if (options_.admit) {
+    const Result<> admitted = options_.admit(link.peer(), acceptance->membership, link.dialed());
+    if (!admitted) return refuse(link, admitted.error());
+  }
   SimulatedConnection* connection = link.dialed() ? link.connection : claim(link);
   if (connection == nullptr) return;
   connection->acceptance = *std::move(acceptance);
