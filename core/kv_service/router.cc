@@ -179,7 +179,7 @@ void Router::on_disconnected(net::Connection& connection, const Error& why) {
   for (auto* waiting : std::exchange(it->second.connecting, {})) waiting->set(std::unexpected(why));
 }
 
-rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node) {
+rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool /*or_any*/) {
   if (endpoint_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node has no network");
   auto known = peers_.find(node);
   if (known == peers_.end()) co_return fail(Code::UNAVAILABLE, "{} was forgotten", node.short_string());

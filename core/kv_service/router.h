@@ -73,8 +73,8 @@ class Router {
                                           kv::Keyspace keyspace = kv::Keyspace::user);
   rt::Task<Result<LeaseInfo>> lease(rt::Cx& cx, LeaseRequest request);
   rt::Task<Result<LeaseList>> leases(rt::Cx& cx, LeaseListRequest request);
-  // For other subprotocols: the members that were learnt and can probably be reached, in the order they were
-  // learnt; and the connection to one of them, which may end at any time.
+  // For other subprotocols: the members that were learnt and can probably be reached, the connected ones
+  // first; and the connection to one of them, which may end at any time.
   std::vector<NodeId> reachable() const;
   rt::Task<Result<net::Connection*>> connection(rt::Cx& cx, NodeId node);
   // One question to one member, sent once. Errors: any of the table; of what did not leave this node, with
@@ -115,7 +115,11 @@ class Router {
   rt::Task<Result<Bytes>> route(rt::Cx& cx, Request request, bool& maybe_applied);
   rt::Task<Response> ask(rt::Cx& cx, const NodeId& node, const Request& request, DurationNs patience,
                          bool& reached);
-  rt::Task<Result<>> connect(rt::Cx& cx, const NodeId& node);
+  // With `or_any`, also succeeds as soon as another member connects.
+  rt::Task<Result<>> connect(rt::Cx& cx, const NodeId& node, bool or_any = false);
+  // Dials all members and returns a connected one. Errors: those of the dial to `preferred`.
+  rt::Task<Result<NodeId>> race(rt::Cx& cx, NodeId preferred);
+  bool is_connected(const NodeId& node) const;
   rt::Task<Result<>> ensure_session(rt::Cx& cx);
   rt::Task<Result<>> look_for_leader(rt::Cx& cx, NodeId silent);
   Result<> open_stream(Peer& peer, net::Connection& connection);
@@ -136,6 +140,8 @@ class Router {
   bool reads_here_ = false;
   std::unordered_map<NodeId, Peer> peers_;
   std::vector<NodeId> order_;  // for rotation, in the order they were learnt
+  // Calls that wait for any member to connect.
+  std::vector<rt::Oneshot<Result<>>*> racing_;
   std::optional<NodeId> leader_;
   uint64_t next_id_ = 1;
   Session session_;

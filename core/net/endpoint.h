@@ -101,7 +101,8 @@ class Endpoint {
 
   // The connection to `peer`, connected or pending; dials `address` when there is none. Exactly one of
   // on_connected and on_disconnected follows for a new dial. A name is resolved on another thread; one that
-  // does not resolve ends the dial with INVALID_ARGUMENT.
+  // does not resolve ends the dial with UNAVAILABLE. All addresses of a name are raced, and so are the
+  // addresses of further calls while the dial is pending.
   // Errors: INVALID_ARGUMENT (address not "host:port", or our own id), OVERLOADED, SHUTDOWN.
   virtual Result<Connection*> connect(const NodeId& peer, const std::string& address) = 0;
   // The connection to `peer` if it is connected, else null.
