@@ -2,7 +2,6 @@
 'use strict';
 
 const { inspect, types } = require('node:util');
-const { whenAdmitted } = require('./operation.js');
 
 const FAILURE_CHARACTERS_MAX = 4096;
 
@@ -19,7 +18,7 @@ const FAILURE_CHARACTERS_MAX = 4096;
 async function receive(owner, what, fetch, dispatch) {
   try {
     for (;;) {
-      const items = await whenAdmitted(fetch);
+      const items = await fetch();
       if (items.length === 0 || owner.closed) return;
       for (const item of items) dispatch(item);
     }

@@ -407,7 +407,7 @@ export interface Node extends ChannelMethods, RpcMethods {
 export interface ClientOptions extends CallOptions {
   /** Labels that `mesh.find` selects by. */
   tags?: readonly string[] | undefined;
-  /** "host:port" to accept peers on; port 0: any. Default: chosen when the client enters the mesh. */
+  /** "host:port" to accept peers on; port 0: any. Default: any port, at the address that members see. */
   listen?: string | undefined;
   /** "host:port" that peers dial. Default: the address listened on. */
   advertise?: string | undefined;
@@ -605,6 +605,21 @@ export const limits: {
   readonly indexValues: number;
   readonly indexValueBytes: number;
   readonly indexDocumentBytes: number;
+  readonly argumentBytes: number;
+  readonly meshTags: number;
+  readonly meshPeers: number;
+  readonly meshWatches: number;
+  readonly channelMessageBytes: number;
+  readonly channelPublishBytes: number;
+  readonly channelWindowBytes: number;
+  readonly rpcBodyBytes: number;
+  readonly rpcMethods: number;
+  readonly rpcServices: number;
+  readonly rpcServiceCalls: number;
+  readonly daemonEventBytes: number;
+  readonly daemonStateBytes: number;
+  readonly daemonSubscriptions: number;
+  readonly daemonInstances: number;
 };
 
 /**

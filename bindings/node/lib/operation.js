@@ -1,9 +1,7 @@
 // Runs the generated operations (api_gen.js) with a caller's options.
 'use strict';
 
-const { setTimeout: sleep } = require('node:timers/promises');
 const { checkOptions, nanoseconds, run, text } = require('./call.js');
-const { AspenError } = require('./error.js');
 
 /** @import { CallOptions } from './index.js' */
 
@@ -11,8 +9,6 @@ const { AspenError } = require('./error.js');
  * The node that a handle belongs to. Holding it keeps the garbage collector from closing the node.
  * @typedef {{ handle: import('./api_gen.js').NodeHandle, closed: boolean }} Owner
  */
-
-const OVERLOAD_RETRY_MS = 5;
 
 /**
  * Checks that `options` has only `timeoutMs`, `signal` and `names`, so that a misspelt option is not ignored.
@@ -49,23 +45,6 @@ function invoke(operation, handle, options, ...args) {
 }
 
 /**
- * Repeats `attempt` while the node has too many operations in flight: a burst of calls must not end a reader.
- * @template T
- * @param {() => Promise<T>} attempt
- * @returns {Promise<T>}
- */
-async function whenAdmitted(attempt) {
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!(error instanceof AspenError && error.code === 'OVERLOADED' && error.applied === 'no')) throw error;
-    }
-    await sleep(OVERLOAD_RETRY_MS);
-  }
-}
-
-/**
  * @param {unknown} tags
  * @returns {string[]}
  */
@@ -74,4 +53,4 @@ function tagList(tags = []) {
   return Array.from(tags, (tag) => text(tag, 'a tag'));
 }
 
-module.exports = { invoke, knownOptions, tagList, whenAdmitted };
+module.exports = { invoke, knownOptions, tagList };

@@ -3,7 +3,7 @@
 
 const { checkSignal } = require('./call.js');
 const { AspenError } = require('./error.js');
-const { knownOptions, whenAdmitted } = require('./operation.js');
+const { knownOptions } = require('./operation.js');
 
 /** @import { CallOptions } from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -41,10 +41,9 @@ class Reader {
     checkSignal(signal);
     if (this.#unread.length === 0 && !this.#ended) {
       if (this.#waiting) throw AspenError.local('INVALID_ARGUMENT', 'another next() is waiting; await it first');
-      const fetch = () => this.#fetch({ timeoutMs, signal });
       this.#waiting = true;
       try {
-        this.#unread = (await (timeoutMs === undefined ? whenAdmitted(fetch) : fetch())).reverse();
+        this.#unread = (await this.#fetch({ timeoutMs, signal })).reverse();
       } catch (error) {
         if (!this.#ended) throw error;
       } finally {

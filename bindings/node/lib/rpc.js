@@ -5,7 +5,7 @@ const { isAnyArrayBuffer } = require('node:util/types');
 const api = require('./api_gen.js');
 const { checkSignal, nanoseconds, text } = require('./call.js');
 const { AspenError } = require('./error.js');
-const { invoke, knownOptions, whenAdmitted } = require('./operation.js');
+const { invoke, knownOptions } = require('./operation.js');
 
 /** @import { CallOptions, ServiceInfo } from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -57,7 +57,7 @@ async function* readParts(owner, target, { data, encoding }, options) {
   const stream = await invoke(api.rpcCallStream, owner.handle, options, target, data, encoding, durationNs);
   try {
     for (;;) {
-      const parts = await whenAdmitted(() => invoke(api.rpcStreamNext, stream, { signal }));
+      const parts = await invoke(api.rpcStreamNext, stream, { signal });
       // A reply that was cut short must not look complete.
       if (owner.closed) throw AspenError.local('SHUTDOWN', 'the node is closed');
       if (parts.length === 0) return;

@@ -1,17 +1,20 @@
 // The provider's side of RPC: runs a handler for each call. See types/rpc.d.ts.
 'use strict';
 
+const { setTimeout: sleep } = require('node:timers/promises');
 const { isGeneratorObject } = require('node:util/types');
 const api = require('./api_gen.js');
 const { text } = require('./call.js');
+const { AspenError } = require('./error.js');
 const { describe, receive } = require('./inbound.js');
-const { invoke, whenAdmitted } = require('./operation.js');
+const { invoke } = require('./operation.js');
 const { decode, encode } = require('./rpc.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
 
 const CLOSE_GRACE_MS = 5000;  // kCloseGraceTime of core/rpc/limits.h
+const OVERLOAD_RETRY_MS = 5;
 const UNTIL_CALL_ENDS = { timeoutMs: 1e12 };  // a slow reader must not time a part out
 
 /** @implements {aspen.CallContext} */
@@ -41,6 +44,23 @@ class CallContext {
 
 /** @type {(result: unknown) => result is AsyncIterable<unknown> | Generator} */
 const isStream = (result) => isGeneratorObject(result) || Symbol.asyncIterator in Object(result);
+
+/**
+ * Repeats `attempt` while the node has too many operations in flight: a burst of calls must not end a stream.
+ * @template T
+ * @param {() => Promise<T>} attempt
+ * @returns {Promise<T>}
+ */
+async function whenAdmitted(attempt) {
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof AspenError && error.code === 'OVERLOADED' && error.applied === 'no')) throw error;
+    }
+    await sleep(OVERLOAD_RETRY_MS);
+  }
+}
 
 /** @implements {aspen.Service} */
 class Service {
@@ -125,8 +145,11 @@ class Service {
  * @returns {Promise<aspen.Service>}
  */
 async function serve(owner, name, handlers, options) {
-  const methods = typeof handlers === 'object' && !Array.isArray(handlers) ? Object.keys(handlers ?? {}) : [];
-  if (methods.length === 0) throw new TypeError('handlers must be a plain object with a function for each method');
+  // An instance's methods are not its own keys, and serving all inherited ones would expose its helpers.
+  if (!handlers || Object.getPrototypeOf(Object.getPrototypeOf(handlers) ?? handlers) !== null) {
+    throw new TypeError('handlers must be a plain object with a function for each method');
+  }
+  const methods = Object.keys(handlers);
   const bound = Object.fromEntries(methods.map((method) => {
     const handler = handlers[text(method, 'a method name')];
     if (typeof handler !== 'function') throw new TypeError(`the handler ${JSON.stringify(method)} must be a function`);

@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { embedded, rejects } from './help.mjs';
+import { collect, everywhere, fixture, outcome, pair } from './peers.mjs';
+
+everywhere('messages arrive in order, and interrupted reads lose none', async (reader, writer) => {
+  const subscription = await reader.subscribe('a/*');
+  await rejects(subscription.next({ timeoutMs: 10 }), { code: 'DEADLINE_EXCEEDED' });
+  for (let i = 1n; i <= 100n; ++i) {
+    const controller = new AbortController();
+    const read = subscription.next({ signal: controller.signal }).catch(({ code }) => assert.equal(code, 'CANCELLED'));
+    const published = writer.publish('a/b', `ü${i}`);
+    if (i % 2n) await published;
+    controller.abort();
+    assert.deepEqual(await read ?? await subscription.next(),
+      { channel: 'a/b', data: Buffer.from(`ü${i}`), publisher: writer.id, sequence: i, missed: 0 });
+  }
+});
+
+test('what was published before a close is delivered', async (t) => {
+  const [reader, writer] = await pair(t);
+  const subscription = await reader.subscribe('a');
+  const sent = ['', 'x'.repeat(2 ** 22), ...Array(1000).keys()].map(String);
+  await writer.publishMany('a', sent.values());
+  await writer.close();
+  for (const text of sent) assert.ok(String((await subscription.next({ timeoutMs: 20_000 })).data) === text);
+});
+
+test('closing the subscription or the node ends a loop', async (t) => {
+  const node = await embedded(t);
+  for (const close of [(subscription) => subscription.close(), () => node.close()]) {
+    const subscription = await node.subscribe('a');
+    const loop = collect(subscription);
+    await rejects(subscription.next(), { message: /another next/ });
+    await close(subscription);
+    assert.deepEqual(await loop, []);
+    assert.equal(await subscription.next(), null);
+  }
+  await rejects(node.publish('a', 'x'), { code: 'SHUTDOWN' });
+});
+
+test('bad channel arguments are named', async (t) => {
+  const node = await embedded(t);
+  await rejects(node.publish('a//b', ''), { code: 'INVALID_ARGUMENT', message: /a\/\/b/ });
+  await rejects(node.publish('a', Buffer.alloc(2 ** 22 + 1)), { code: 'LIMIT_EXCEEDED', message: /4194305/ });
+  await assert.rejects(node.publish('a', { a: 1 }), /message must be a string/);
+  await assert.rejects(node.publishMany('a', 'text'), /messages must be an array/);
+  await assert.rejects(node.subscribe('a', { timeout: 1 }), /unknown option "timeout"/);
+});
+
+test('names and patterns follow the fixtures', async (t) => {
+  const node = await embedded(t);
+  const { names, matches } = fixture('channel');
+  for (const row of names) {
+    await outcome(node.publish(row.name, ''), row.publish_error);
+    (await outcome(node.subscribe(row.name), row.subscribe_error))?.close();
+  }
+  for (const { pattern, matching, other } of matches) {
+    const subscription = await node.subscribe(pattern);
+    await Promise.all([...other, ...matching].map((channel) => node.publish(channel, '')));
+    await node.flush();
+    for (const channel of matching) assert.equal((await subscription.next()).channel, channel);
+    subscription.close();
+  }
+});
