@@ -17,6 +17,9 @@
 // Found makes the first member of a network, Node.Ticket an invitation to it, Join a further member and Connect
 // a client that stores nothing.
 //
+// Every node can also list its peers (Node.Mesh), publish and subscribe (Node.Publish, Node.Subscribe), provide and
+// call services (Node.Serve, Node.Call), and host and use daemons (Node.Daemons).
+//
 // Every call takes a context. When that is done the operation is asked to end, and the call returns when it
 // has: with an error, or with the result when it was too late. The context's deadline is the operation's too;
 // without one it is 10 seconds, and 30 of opening a node.

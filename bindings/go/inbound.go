@@ -15,11 +15,7 @@ import (
 func receive[Handle, Item any](what string, handle Handle, fetch func(context.Context, Handle) ([]Item, error),
 	dispatch func(Item)) {
 	for {
-		var items []Item
-		err := whenAdmitted(func() (err error) {
-			items, err = fetch(context.Background(), handle)
-			return err
-		})
+		items, err := fetch(context.Background(), handle)
 		if err != nil && !errors.Is(err, ErrShutdown) {
 			log.Printf("aspen: %s stopped: %v", what, err)
 		}

@@ -47,7 +47,7 @@ type NodeOptions struct {
 // ClientOptions are how a client appears in the mesh.
 type ClientOptions struct {
 	Tags      []string // labels that Mesh.Find selects by
-	Listen    string   // "host:port" to accept peers on; port 0: any; empty: chosen when the client enters the mesh
+	Listen    string   // "host:port" to accept peers on; empty: any port, at the address that members see
 	Advertise string   // "host:port" that peers dial; empty: the address listened on
 	KeyFile   string   // keeps the node id across restarts, created when absent; empty: a new id each time
 }

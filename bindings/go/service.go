@@ -12,7 +12,8 @@ import (
 const (
 	// The engine limits the open calls. This also counts handlers that ignore the end of their call.
 	methodGoroutinesMax = 8192
-	serviceCloseGrace   = 5 * time.Second      // kCloseGraceTime of core/rpc/limits.h
+	serviceCloseGrace   = 5 * time.Second // kCloseGraceTime of core/rpc/limits.h
+	overloadRetryDelay  = 5 * time.Millisecond
 	untilCallEnds       = 365 * 24 * time.Hour // replaces the default timeout, which a slow reader would exceed
 )
 
@@ -189,4 +190,15 @@ func (s *Service) answer(ctx context.Context, request apiRpcRequest) error {
 		return err
 	}
 	return apiServiceFinish(s.handle, request.call)
+}
+
+// whenAdmitted repeats attempt while the node has too many operations in flight: a burst of calls must not end a stream.
+func whenAdmitted(attempt func() error) error {
+	for {
+		var failed *Error
+		if err := attempt(); !errors.As(err, &failed) || failed.Code != ErrOverloaded || failed.Applied != AppliedNo {
+			return err
+		}
+		time.Sleep(overloadRetryDelay)
+	}
 }

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"io"
 	"sync"
-	"time"
 )
-
-const overloadRetryDelay = 5 * time.Millisecond
 
 // A Stream is a sequence of messages, peers or parts of a reply. Several goroutines may read it; each item goes to one
 // of them. Close it when done.
@@ -43,10 +40,7 @@ func (s *Stream[T]) Next(ctx context.Context) (T, error) {
 	}
 	var err error
 	if len(s.unread) == 0 && !s.isClosed() {
-		err = whenAdmitted(func() (err error) {
-			s.unread, err = s.fetch(ctx)
-			return err
-		})
+		s.unread, err = s.fetch(ctx)
 		if err == nil && len(s.unread) == 0 || !s.isCall && errors.Is(err, ErrShutdown) {
 			s.Close()
 		}
@@ -108,17 +102,6 @@ func (s *Stream[T]) failure(err error) error {
 		failed.Applied = AppliedMaybe
 	}
 	return err
-}
-
-// whenAdmitted repeats attempt while the node has too many operations in flight: a burst of calls must not end a reader.
-func whenAdmitted(attempt func() error) error {
-	for {
-		var failed *Error
-		if err := attempt(); !errors.As(err, &failed) || failed.Code != ErrOverloaded || failed.Applied != AppliedNo {
-			return err
-		}
-		time.Sleep(overloadRetryDelay)
-	}
 }
 
 func convertAll[From, To any](items []From, convert func(From) To) []To {
