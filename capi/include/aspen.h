@@ -294,14 +294,18 @@ typedef struct aspen_ticket_options {
   int64_t valid_ns; /* 0: as long as can be. What joins by it is a member for no longer, either, unless it is
                      * opened with a later ticket */
   const void* prefix; /* only keys that start with it; of CLIENT */
-  size_t prefix_size; /* 0: all keys; at most 255 */
+  size_t prefix_size; /* 0: all keys; at most 255. Any `prefix` but NULL makes CLIENT the default role */
   int64_t timeout_ns; /* 0: 10 s */
+  /* Only these permissions, each "PERMISSION" or "PERMISSION:PREFIX" (docs/tickets.md), for a CLIENT without
+   * `prefix`. NULL: all that can be. An empty list is INVALID_ARGUMENT. */
+  const char* const* allow;
+  size_t allow_count; /* at most 32 */
 } aspen_ticket_options_t;
 
 ASPEN_API void aspen_ticket_options_init(aspen_ticket_options_t* options, size_t struct_size);
 /* Text: a new ticket, with which others can join or connect: whoever holds it, so treat it like a password.
  * It names the members there are now; one of them has to be there when it is used. Any node that came by a
- * ticket can make one, a client too. Errors: UNSUPPORTED on an embedded node, PERMISSION_DENIED for more than
+ * ticket with `invite` can make one. Errors: UNSUPPORTED on an embedded node, PERMISSION_DENIED for more than
  * it may itself, LIMIT_EXCEEDED, INVALID_ARGUMENT; also when its own ticket was handed on twice before. */
 ASPEN_API int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);

@@ -232,9 +232,8 @@ rt::Task<Result<Backups::Offer>> Backups::ask(rt::Cx& cx, NodeId member, bool st
 // --- to a peer ---
 
 void Backups::accept(net::Stream& stream) {
-  if (!stream.connection().membership().scope.empty()) {
-    return stream.reset(Code::PERMISSION_DENIED,
-                        "a grant for some keys does not allow to back up all of them");
+  if (auto allowed = stream.connection().membership().require(crypto::Permission::admin, {}); !allowed) {
+    return stream.reset(Code::PERMISSION_DENIED, "cannot back up all keys: " + allowed.error().message);
   }
   if (replica_ == nullptr || region_.state() != rt::Region::State::open) return stream.reset(Code::SHUTDOWN);
   auto inbox = FrameInbox::of(region_, stream);

@@ -6,12 +6,15 @@
 
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/base/utf8.h"
 
 namespace aspen::crypto {
 namespace {
 
 // The root may grant anything, to roles that are yet to be named as well.
 constexpr Roles kRootRoles = ~Roles{0};
+// Added to the encoded kind of a link of version 2. Releases that know only version 1 refuse such a kind.
+constexpr uint64_t kVersion2Bit = 16;
 
 const char* kind_name(GrantKind kind) {
   switch (kind) {
@@ -28,7 +31,7 @@ const char* kind_name(GrantKind kind) {
 void encode_fields(wire::Writer& writer, const Grant& grant) {
   writer.fixed(grant.subject.view());
   writer.u64(grant.roles);
-  writer.bytes(grant.scope);
+  grant.allow.empty() ? writer.bytes(grant.scope) : encode_allow(writer, grant.allow);
   writer.u64(static_cast<uint64_t>(grant.not_after));
   writer.fixed(as_bytes(grant.revocation_id.data(), grant.revocation_id.size()));
 }
@@ -38,7 +41,7 @@ Hash signed_hash(const NetworkId& network, const Grant& grant) {
   wire::Writer link;
   link.u8(static_cast<uint8_t>(grant.kind));
   encode_fields(link, grant);
-  return hash("aspen/grant/1", {network.view(), link.view()});
+  return hash(grant.allow.empty() ? "aspen/grant/1" : "aspen/grant/2", {network.view(), link.view()});
 }
 
 // What may be granted onward at one point of a chain: the root's powers, then each link's.
@@ -47,6 +50,28 @@ struct Issuer {
   GrantKind kind = GrantKind::admin;
   Membership powers{kRootRoles, {}, 0};
 };
+
+Membership powers_of(const Grant& grant) {
+  return {grant.roles, grant.scope, grant.not_after, grant.allow};
+}
+
+std::string broken_permission_rule(const Membership& powers, const Grant& grant) {
+  if (grant.allow.empty()) {
+    if (!powers.allow.empty()) return "lists no permissions, although its issuer does";
+    return grant.scope.starts_with(powers.scope) ? "" : "has a scope outside its issuer's";
+  }
+  if (grant.roles != kRoleClient || !grant.scope.empty()) {
+    return "lists permissions together with a scope or a role other than client";
+  }
+  if (Result<> valid = check_allow(grant.allow); !valid) return "is malformed: " + valid.error().message;
+  for (const Allow& allow : grant.allow) {
+    const bool held = powers.allows(allow.permission, allow.prefix);
+    if (held && (grant.kind == GrantKind::node || powers.allows(Permission::invite, allow.prefix))) continue;
+    return fmt::format("allows {}, {}", quoted(format_allow(allow), 64),
+                       held ? "for which its issuer lacks the permission invite" : "which its issuer lacks");
+  }
+  return {};
+}
 
 // The rule `grant` would break as the next link after `issuer`, or empty. Signatures are judged elsewhere.
 std::string broken_rule(const Issuer& issuer, const Grant& grant) {
@@ -63,7 +88,7 @@ std::string broken_rule(const Issuer& issuer, const Grant& grant) {
     return fmt::format("has a scope of {} bytes; at most {}", grant.scope.size(),
                        limits::kGrantScopeBytesMax);
   }
-  if (!grant.scope.starts_with(powers.scope)) return "has a scope outside its issuer's";
+  if (std::string rule = broken_permission_rule(powers, grant); !rule.empty()) return rule;
   if (grant.not_after < 0) return "expires before the epoch";
   if (powers.not_after != 0 && (grant.not_after == 0 || grant.not_after > powers.not_after)) {
     return "outlives its issuer";
@@ -71,8 +96,20 @@ std::string broken_rule(const Issuer& issuer, const Grant& grant) {
   return {};
 }
 
-Issuer next_issuer(const Grant& grant) {
-  return {grant.subject, grant.kind, {grant.roles, grant.scope, grant.not_after}};
+Share share_of(const NodeId& subject, bool admin) {
+  Share share = 1;  // never kMembersShare
+  for (size_t i = 0; i < 7; ++i) share = share << 8 | subject.key[i];
+  return share << 1 | (admin ? 1 : 0);
+}
+
+Issuer next_issuer(Membership before, const Grant& grant) {
+  Membership powers = powers_of(grant);
+  const bool admin = powers.allows(Permission::admin, {});
+  const bool same = powers.is_member() == before.is_member() && admin == before.allows(Permission::admin, {});
+  powers.share = same ? before.share : share_of(grant.subject, admin);
+  powers.links = std::move(before.links);
+  powers.links.push_back({grant.subject, grant.revocation_id});
+  return {grant.subject, grant.kind, std::move(powers)};
 }
 
 // Every rule but expiry and those about the last link.
@@ -92,7 +129,7 @@ Result<Issuer> follow(const NetworkId& network, const GrantChain& chain) {
       return fail(Code::NOT_A_MEMBER, "link {} of the membership chain is not signed by {} of network {}",
                   i + 1, i == 0 ? "the root key" : "the link before it", network.short_string());
     }
-    issuer = next_issuer(grant);
+    issuer = next_issuer(std::move(issuer.powers), grant);
   }
   return issuer;
 }
@@ -165,7 +202,7 @@ Result<Membership> verify_chain(const NetworkId& network, const GrantChain& chai
 void encode(wire::Writer& writer, const GrantChain& chain) {
   writer.u64(chain.size());
   for (const Grant& grant : chain) {
-    writer.begin(static_cast<uint64_t>(grant.kind));
+    writer.begin(static_cast<uint64_t>(grant.kind) | (grant.allow.empty() ? 0 : kVersion2Bit));
     encode_fields(writer, grant);
     writer.fixed(as_bytes(grant.signature.data(), grant.signature.size()));
     writer.end();
@@ -177,8 +214,9 @@ GrantChain decode_chain(wire::Reader& reader) {
   size_t count = reader.count(limits::kGrantChainMax, "grants in a chain");
   for (size_t i = 0; i < count && reader.ok(); ++i) {
     Grant grant;
-    uint64_t kind = reader.begin();
-    if (kind < 1 || kind > 3) reader.refuse(fmt::format("grant is of unknown kind {}", kind));
+    const uint64_t encoded = reader.begin();
+    const uint64_t kind = encoded & ~kVersion2Bit;
+    if (kind < 1 || kind > 3) reader.refuse(fmt::format("grant is of unknown kind {}", encoded));
     grant.kind = static_cast<GrantKind>(kind);
     auto fixed = [&reader](auto& out) {
       BytesView bytes = reader.fixed(out.size());
@@ -186,7 +224,11 @@ GrantChain decode_chain(wire::Reader& reader) {
     };
     fixed(grant.subject.key);
     grant.roles = reader.u64();
-    grant.scope = Bytes(reader.bytes(limits::kGrantScopeBytesMax, "grant scope"));
+    if (encoded == kind) {
+      grant.scope = Bytes(reader.bytes(limits::kGrantScopeBytesMax, "grant scope"));
+    } else {
+      grant.allow = decode_allow(reader);
+    }
     grant.not_after = static_cast<WallNs>(reader.u64_max(std::numeric_limits<WallNs>::max(), "grant expiry"));
     fixed(grant.revocation_id);
     fixed(grant.signature);

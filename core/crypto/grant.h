@@ -9,13 +9,19 @@
 // subject is the peer's key, no other link is of kind node; an invitation issues nodes and narrower
 // invitations; roles are a subset of the issuer's; the scope extends the issuer's; no link outlives its
 // issuer; none has expired.
+//
+// A link of version 2 lists permissions in place of a scope, is signed over "aspen/grant/2", and has only the
+// client role. Every permission of a link is one of its issuer's, and unless the link is a node's, its issuer
+// has `invite` on the same prefix.
 #pragma once
 
 #include <vector>
 
+#include "core/base/share.h"
 #include "core/base/time.h"
 #include "core/base/wire.h"
 #include "core/crypto/key.h"
+#include "core/crypto/permission.h"
 
 namespace aspen::crypto {
 
@@ -29,14 +35,17 @@ inline constexpr Roles kRolesAll = kRoleClient | kRoleMember;
 // For messages: "client, member".
 std::string role_names(Roles roles);
 
+using RevocationId = std::array<uint8_t, 16>;
+
 struct Grant {
   GrantKind kind = GrantKind::node;
   NodeId subject{};
   Roles roles = 0;
   Bytes scope{};         // keys and names the holder may touch start with it; empty: all
   WallNs not_after = 0;  // 0: no expiry
-  std::array<uint8_t, 16> revocation_id{};
+  RevocationId revocation_id{};
   Signature signature{};
+  AllowList allow{};  // not empty: the link has version 2, and no scope
   bool operator==(const Grant&) const = default;
 };
 
@@ -50,8 +59,31 @@ Result<Grant> issue(const NetworkId& network, const GrantChain& chain, const Key
 // What a verified chain amounts to.
 struct Membership {
   Roles roles = 0;
-  Bytes scope;
+  Bytes scope;           // empty when `allow` is not: ask allows(), which knows both
   WallNs not_after = 0;  // the earliest of the chain; 0: none
+  AllowList allow = {};  // empty: everything under `scope`, but admin only without a scope
+  struct Link {
+    NodeId subject;
+    RevocationId revocation_id{};
+  };
+  std::vector<Link> links = {};  // from the root on; a node's own is the last
+  // That of the chain's first link without admin, or else of its first that is not a member's. So a holder
+  // without admin gets no further share by delegating or by making node keys.
+  Share share = kMembersShare;
+
+  // An empty `name` asks for the permission on all names.
+  bool allows(Permission permission, BytesView name) const;
+  // Sorted, and none begins with another.
+  std::vector<Bytes> prefixes(Permission permission) const;
+  AllowList permissions() const;
+  // May hold replicas and change the members. Such a ticket has every permission.
+  bool is_member() const { return (roles & kRoleMember) != 0 && scope.empty() && allow.empty(); }
+
+  // PERMISSION_DENIED, naming the permission and the prefixes on which the ticket has it.
+  Error denial(Permission permission) const;
+  Result<> require(Permission permission, BytesView name) const;
+  // On at least one prefix.
+  Result<> require_some(Permission permission) const;
 };
 
 // Errors: NOT_A_MEMBER naming the link and the rule it breaks; GRANT_EXPIRED.

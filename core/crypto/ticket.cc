@@ -12,8 +12,12 @@ namespace aspen::crypto {
 namespace {
 
 constexpr std::string_view kPrefix = "aspen1";
-constexpr uint64_t kTicketKind = 1;
 constexpr size_t kChecksumBytes = 4;
+
+// The format's version: 2 when a link lists permissions.
+uint64_t ticket_kind(const Ticket& ticket) {
+  return std::ranges::all_of(ticket.chain, [](const Grant& link) { return link.allow.empty(); }) ? 1 : 2;
+}
 
 Bytes checksum(BytesView encoding) {
   return Bytes(hash_view(hash("aspen/ticket/1", {encoding})).substr(0, kChecksumBytes));
@@ -21,7 +25,7 @@ Bytes checksum(BytesView encoding) {
 
 Bytes encode_ticket(const Ticket& ticket) {
   wire::Writer writer;
-  writer.begin(kTicketKind);
+  writer.begin(ticket_kind(ticket));
   writer.fixed(ticket.network.view());
   writer.u64(ticket.peers.size());
   for (const TicketPeer& peer : ticket.peers) {
@@ -41,7 +45,8 @@ Result<Ticket> decode_ticket(BytesView encoding) {
     BytesView bytes = reader.fixed(out.size());
     std::copy(bytes.begin(), bytes.end(), out.begin());
   };
-  if (uint64_t kind = reader.begin(); kind != kTicketKind) {
+  const uint64_t kind = reader.begin();
+  if (kind != 1 && kind != 2) {
     reader.refuse(fmt::format("kind {} is not known to this build", kind));
   }
   fixed(ticket.network.key);
@@ -53,6 +58,7 @@ Result<Ticket> decode_ticket(BytesView encoding) {
   }
   fixed(ticket.invitation_seed);
   ticket.chain = decode_chain(reader);
+  if (kind != ticket_kind(ticket)) reader.refuse(fmt::format("kind {} does not match its chain", kind));
   reader.end();
   ASPEN_CHECK(reader.finish("ticket"));
   return ticket;
@@ -81,7 +87,29 @@ std::string format_ticket(const Ticket& ticket) {
   return std::string(kPrefix) + base32_encode(encoding);
 }
 
+std::string normalize_ticket(std::string_view text) {
+  static constexpr std::string_view kIgnored[] = {" ",      "\t",     "\r",     "\n",     "\\\n",   "\\\r",
+                                                  "\"",     "'",      "`",      "\ufeff", "\u00a0", "\u00ad",
+                                                  "\u200b", "\u2018", "\u2019", "\u201c", "\u201d"};
+  const bool utf16 = text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff");
+  if (utf16) text.remove_prefix(2);
+  std::string plain;
+  while (!text.empty() && plain.size() <= 16 * limits::kTicketBytesMax) {
+    const auto* ignored = std::ranges::find_if(kIgnored, [text](auto one) { return text.starts_with(one); });
+    if (ignored != std::end(kIgnored)) {
+      text.remove_prefix(ignored->size());
+      continue;
+    }
+    const char c = text.front();
+    if (c != '\0' || !utf16) plain += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    text.remove_prefix(1);
+  }
+  return plain.append(text);
+}
+
 Result<Ticket> parse_ticket(std::string_view text, WallNs now) {
+  const std::string plain = normalize_ticket(text);
+  text = plain;
   if (text.size() > limits::kTicketBytesMax) {
     return fail(Code::TICKET_INVALID, "ticket is {} characters; at most {}", text.size(),
                 limits::kTicketBytesMax);
@@ -135,7 +163,8 @@ Result<GrantChain> admit(const Ticket& ticket, const NodeId& node, Roles roles) 
               .subject = node,
               .roles = roles,
               .scope = invitation.scope,
-              .not_after = invitation.not_after};
+              .not_after = invitation.not_after,
+              .allow = invitation.allow};
   Result<Grant> link =
       issue(ticket.network, ticket.chain, KeyPair::from_seed(ticket.invitation_seed), std::move(grant));
   if (!link) return fail(Code::TICKET_INVALID, "{}", link.error().message);

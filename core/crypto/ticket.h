@@ -28,6 +28,10 @@ struct Ticket {
 };
 
 std::string format_ticket(const Ticket& ticket);
+// Undoes what editors and mail do to a ticket: removes byte order marks, quotes and white space, and lowers
+// capitals. Also reads UTF-16 with a byte order mark.
+std::string normalize_ticket(std::string_view text);
+// Normalizes the text first. No error repeats any of it.
 // Errors: TICKET_INVALID saying what is wrong (prefix, characters, checksum, version, limits, an invitation
 // key that does not match its chain); GRANT_EXPIRED.
 Result<Ticket> parse_ticket(std::string_view text, WallNs now);

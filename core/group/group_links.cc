@@ -52,7 +52,7 @@ bool GroupLinks::send(const NodeId& node, const std::string& address, Bytes fram
 bool GroupLinks::may_take_part(net::Stream& stream) {
   if (endpoint_ == nullptr) {
     stream.reset(Code::SHUTDOWN);
-  } else if (!stream.connection().membership().scope.empty()) {
+  } else if (!stream.connection().membership().is_member()) {
     // A replica holds all keys.
     stream.reset(Code::PERMISSION_DENIED, "a grant for some keys does not allow to hold replicas");
   } else {

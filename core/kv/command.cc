@@ -51,7 +51,8 @@ bool decode_forgets(wire::Reader& reader) {
 void encode_body(wire::Writer& writer, const Command& command) {
   switch (command.kind) {
     case Kind::open_session:
-      return layout::encode_owner(writer, command.owner);
+      layout::encode_owner(writer, command.owner);
+      return layout::encode_share(writer, command.share);
     case Kind::close_session:
       return;
     case Kind::write:
@@ -63,7 +64,8 @@ void encode_body(wire::Writer& writer, const Command& command) {
       return writer.u64(command.cluster_version);
     case Kind::lease_grant:
       writer.i64(command.ttl);
-      return writer.bytes(command.prefix);
+      writer.bytes(command.prefix);
+      return layout::encode_share(writer, command.share, command.prefixes);
     case Kind::lease_revoke:
       writer.u64(command.leases.at(0));
       writer.bytes(command.prefix);
@@ -93,6 +95,7 @@ void decode_body(wire::Reader& reader, Command& command) {
   switch (command.kind) {
     case Kind::open_session:
       command.owner = layout::decode_owner(reader);
+      command.share = layout::decode_share(reader);
       return;
     case Kind::close_session:
       return;
@@ -109,6 +112,8 @@ void decode_body(wire::Reader& reader, Command& command) {
     case Kind::lease_grant:
       command.ttl = reader.i64();
       command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
+      command.share = layout::decode_share(reader);
+      command.prefixes = layout::decode_prefixes(reader);
       return;
     case Kind::lease_revoke:
       command.leases = {reader.u64()};
@@ -166,7 +171,8 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
-  return version_needed(command.keyspace);
+  return std::max(version_needed(command.keyspace),
+                  command.share == kMembersShare ? kClusterVersionFirst : kClusterVersionShares);
 }
 
 bool adds_data(const Command& command) {

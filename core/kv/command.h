@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "core/base/node_id.h"
+#include "core/base/share.h"
 #include "core/base/time.h"
 #include "core/kv/reply.h"
 #include "core/kv/transaction.h"
@@ -68,6 +69,10 @@ struct Command {
   bool forgets = false;
   Keyspace keyspace = Keyspace::user;  // of a write and of the lease commands
   uint32_t cluster_version = 0;        // of a raise_version
+  // Set by the proposing member, for an open_session and a lease_grant: whose share it counts against.
+  Share share = kMembersShare;
+  // Likewise, for a lease_grant by a ticket with several prefixes: an attached key has one of them.
+  std::vector<Bytes> prefixes = {};
 
   bool operator==(const Command&) const = default;
 };

@@ -55,6 +55,29 @@ void encode_owner(wire::Writer& writer, const NodeId& owner) {
   if (owner != NodeId()) writer.fixed(owner.view());
 }
 
+void encode_share(wire::Writer& writer, Share share, const std::vector<Bytes>& prefixes) {
+  if (share == kMembersShare) return;
+  writer.u64(share);
+  if (!prefixes.empty()) writer.u64(prefixes.size());
+  for (const Bytes& prefix : prefixes) writer.bytes(prefix);
+}
+
+Share decode_share(wire::Reader& reader) {
+  if (reader.at_end()) return kMembersShare;
+  const Share share = reader.u64();
+  if (share == kMembersShare) reader.refuse("a share of 0");
+  return share;
+}
+
+std::vector<Bytes> decode_prefixes(wire::Reader& reader) {
+  constexpr size_t kPrefixesMax = 32;  // as many as a ticket can list
+  if (reader.at_end()) return {};
+  std::vector<Bytes> prefixes(reader.count(kPrefixesMax, "prefixes of a lease"));
+  if (prefixes.empty()) reader.refuse("an empty list of prefixes");
+  for (Bytes& prefix : prefixes) prefix = reader.bytes(limits::kGrantScopeBytesMax, "prefix of a lease");
+  return prefixes;
+}
+
 NodeId decode_owner(wire::Reader& reader) {
   NodeId owner;
   if (reader.at_end()) return owner;
@@ -232,6 +255,7 @@ Bytes encode(const SessionRow& session) {
     writer.bytes(reply.reply);
   }
   encode_owner(writer, session.owner);
+  encode_share(writer, session.share);
   return writer.take();
 }
 
@@ -265,7 +289,8 @@ Bytes encode(const LeaseRow& lease) {
   writer.u64(lease.keys);
   writer.u64(lease.key_bytes);
   writer.bytes(lease.prefix);
-  if (lease.value_bytes != 0) writer.u64(lease.value_bytes);
+  if (lease.value_bytes != 0 || lease.share != kMembersShare) writer.u64(lease.value_bytes);
+  encode_share(writer, lease.share, lease.prefixes);
   return writer.take();
 }
 
@@ -342,6 +367,7 @@ Result<SessionRow> decode_session(BytesView bytes) {
     session.replies.push_back({sequence, reader.bytes(kReplyBytesMax, "reply")});
   }
   session.owner = decode_owner(reader);
+  session.share = decode_share(reader);
   ASPEN_CHECK(finish_row(reader, "session"));
   return session;
 }
@@ -385,8 +411,10 @@ Result<LeaseRow> decode_lease(BytesView bytes) {
   lease.prefix = reader.bytes(limits::kKeyBytesMax, "prefix of a lease");
   if (!reader.at_end()) {
     lease.value_bytes = reader.u64_max(limits::kLeaseValueBytesMax, "bytes of a lease's values");
-    if (lease.value_bytes == 0) reader.refuse("no bytes of a lease's values");
+    if (lease.value_bytes == 0 && reader.at_end()) reader.refuse("no bytes of a lease's values");
   }
+  lease.share = decode_share(reader);
+  lease.prefixes = decode_prefixes(reader);
   ASPEN_CHECK(finish_row(reader, "lease"));
   return lease;
 }

@@ -44,6 +44,7 @@
 #include <vector>
 
 #include "core/base/node_id.h"
+#include "core/base/share.h"
 #include "core/kv/change.h"
 #include "core/kv/types.h"
 #include "core/raft/types.h"
@@ -110,6 +111,8 @@ struct LeaseRow {
   uint64_t key_bytes = 0;
   Bytes prefix = {};         // of the keys that can be
   uint64_t value_bytes = 0;  // not of all that were put before format 6
+  Share share = kMembersShare;
+  std::vector<Bytes> prefixes = {};  // as Command::prefixes
 };
 
 struct QuotaRow {
@@ -141,11 +144,16 @@ struct SessionRow {
   };
   std::vector<Reply> replies = {};  // by ascending sequence
   NodeId owner = {};                // all zero: anybody
+  Share share = kMembersShare;
 };
 
 // The last field of a message or a row: who owns a session, and nothing where anybody does.
 void encode_owner(wire::Writer& writer, const NodeId& owner);
 NodeId decode_owner(wire::Reader& reader);
+// Trailing fields from kClusterVersionShares on: nothing for kMembersShare, or for no prefixes.
+void encode_share(wire::Writer& writer, Share share, const std::vector<Bytes>& prefixes = {});
+Share decode_share(wire::Reader& reader);
+std::vector<Bytes> decode_prefixes(wire::Reader& reader);
 
 BytesView head_key();
 Bytes generation_prefix(uint32_t generation);

@@ -6,7 +6,7 @@
 namespace aspen::kv {
 namespace {
 
-Result<uint64_t> end_lease(Revision& revision, LeaseId id) {
+Result<uint64_t> end_lease(Revision& revision, LeaseId id, Share share) {
   ASPEN_TRY(std::vector<Bytes> keys, keys_of_lease(revision.rows(), revision.generation(), id, {}));
   if (ASPEN_MUTANT("kv-expired-lease-keeps-a-key") && !keys.empty()) keys.pop_back();
   for (const Bytes& key : keys) {
@@ -14,7 +14,7 @@ Result<uint64_t> end_lease(Revision& revision, LeaseId id) {
     if (found.lease != id) return fail(Code::CORRUPT, "lease {} has a key that is not its own", id);
     ASPEN_CHECK(revision.erase(key, std::move(found)));
   }
-  revision.end_lease(id);
+  revision.end_lease(id, share);
   return keys.size();
 }
 
@@ -24,7 +24,9 @@ Result<Lease> find_lease(const store::Reader& rows, layout::Generation generatio
   ASPEN_TRY(std::optional<Bytes> row, rows.get(layout::lease_key(generation, id)));
   if (!row) return fail(Code::NOT_FOUND, "lease {} does not exist", id);
   ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
-  return Lease{id, lease.ttl, lease.granted, lease.keys, std::move(lease.prefix)};
+  return Lease{
+      id,         lease.ttl, lease.granted, lease.keys, std::move(lease.prefix), std::move(lease.prefixes),
+      lease.share};
 }
 
 Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Generation generation,
@@ -36,7 +38,8 @@ Result<std::vector<Lease>> list_leases(const store::Reader& rows, layout::Genera
   for (; it->valid() && it->key().starts_with(prefix) && leases.size() < limit; it->next()) {
     ASPEN_TRY(layout::RowName name, layout::parse_row_name(it->key().substr(layout::kGenerationBytes)));
     ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(it->value()));
-    leases.push_back({name.number, lease.ttl, lease.granted, lease.keys, std::move(lease.prefix)});
+    leases.push_back({name.number, lease.ttl, lease.granted, lease.keys, std::move(lease.prefix),
+                      std::move(lease.prefixes), lease.share});
   }
   ASPEN_CHECK(it->status());
   return leases;
@@ -58,11 +61,14 @@ Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Gene
   return keys;
 }
 
-Result<size_t> count_leases(const store::Reader& rows, layout::Generation generation) {
-  size_t count = 0;
+Result<ShareCounts> count_leases(const store::Reader& rows, layout::Generation generation) {
+  ShareCounts count;
   const Bytes prefix = layout::rows_prefix(generation, layout::RowKind::lease);
   std::unique_ptr<store::Iterator> it = rows.iterate();
-  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) ++count;
+  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+    ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(it->value()));
+    count.add(lease.share);
+  }
   ASPEN_CHECK(it->status());
   return count;
 }
@@ -72,7 +78,7 @@ Result<uint64_t> revoke_lease(Revision& revision, LeaseId id, BytesView prefix) 
   if (!lease && lease.error().code != Code::NOT_FOUND) return forward_error(std::move(lease));
   bool in_reach = lease && (lease->prefix.starts_with(prefix) || ASPEN_MUTANT("kv-lease-revoked-by-anybody"));
   if (!in_reach) return revision.refuse(Code::NOT_FOUND, "lease {} does not exist", id);
-  return end_lease(revision, id);
+  return end_lease(revision, id, lease->share);
 }
 
 Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& ids) {
@@ -86,7 +92,7 @@ Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& i
       value_bytes += lease.value_bytes;
       const bool large = value_bytes > limits::kLeaseValueBytesMax;
       if (keys > limits::kRevisionKeysMax || key_bytes > limits::kRevisionKeyBytesMax || large) break;
-      ASPEN_CHECK(end_lease(revision, id));
+      ASPEN_CHECK(end_lease(revision, id, lease.share));
     }
     ++gone;
   }

@@ -16,9 +16,11 @@ namespace aspen::kv {
 struct Lease {
   LeaseId id = 0;
   DurationNs ttl = 0;
-  WallNs granted = 0;  // log time
-  uint64_t keys = 0;   // attached
-  Bytes prefix = {};   // of the keys that can be
+  WallNs granted = 0;                // log time
+  uint64_t keys = 0;                 // attached
+  Bytes prefix = {};                 // of the keys that can be
+  std::vector<Bytes> prefixes = {};  // as Command::prefixes
+  Share share = kMembersShare;
 
   bool operator==(const Lease&) const = default;
 };
@@ -37,7 +39,7 @@ struct KeyPage {
 Result<std::vector<Bytes>> keys_of_lease(const store::Reader& rows, layout::Generation generation, LeaseId id,
                                          const KeyPage& page);
 // All of them.
-Result<size_t> count_leases(const store::Reader& rows, layout::Generation generation);
+Result<ShareCounts> count_leases(const store::Reader& rows, layout::Generation generation);
 
 // Erases the lease's keys, and the lease. Says how many keys. Errors: NOT_FOUND, as a refusal, also of one
 // that is not of such a prefix.

@@ -42,11 +42,16 @@ Result<> Revision::check_lease(LeaseId lease, BytesView key) {
     if (!row) return refuse(Code::NOT_FOUND, "lease {} does not exist", lease);
     ASPEN_TRY(layout::LeaseRow found, layout::decode_lease(*row));
     known_lease_ = lease;
+    known_prefixes_ = std::move(found.prefixes);
     known_prefix_ = std::move(found.prefix);
   }
-  if (scoped_part(key, generation_.keyspace).starts_with(known_prefix_) ||
-      ASPEN_MUTANT("kv-lease-takes-any-key"))
-    return {};
+  const BytesView name = scoped_part(key, generation_.keyspace);
+  auto covers = [name](const Bytes& prefix) { return name.starts_with(prefix); };
+  if (!known_prefixes_.empty() && std::ranges::none_of(known_prefixes_, covers)) {
+    return refuse(Code::INVALID_ARGUMENT,
+                  "lease {} takes only keys that the ticket that granted it may write", lease);
+  }
+  if (covers(known_prefix_) || ASPEN_MUTANT("kv-lease-takes-any-key")) return {};
   return refuse(Code::INVALID_ARGUMENT, "lease {} takes only keys that start with its prefix of {} bytes",
                 lease, known_prefix_.size());
 }
@@ -72,10 +77,8 @@ Result<> Revision::erase(BytesView key, Found found) {
   return {};
 }
 
-void Revision::grant_lease(DurationNs ttl, WallNs now, Bytes prefix) {
-  rows_.put(layout::lease_key(generation_, index_),
-            encode(layout::LeaseRow{ttl, now, 0, 0, std::move(prefix)}));
-  ++granted_leases_;
+void Revision::grant_lease(const layout::LeaseRow& lease) {
+  rows_.put(layout::lease_key(generation_, index_), encode(lease));
 }
 
 bool Revision::changes(BytesView key) const {
@@ -199,7 +202,7 @@ Result<> Revision::finish_leases(const Totals& totals) {
     }
     rows_.put(layout::lease_key(generation_, id), encode(lease));
   }
-  for (LeaseId id : ended_leases_) rows_.erase(layout::lease_key(generation_, id));
+  for (const auto& [id, share] : ended_leases_) rows_.erase(layout::lease_key(generation_, id));
   return {};
 }
 

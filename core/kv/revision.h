@@ -74,11 +74,10 @@ class Revision {
   size_t count_changes(BytesView start, BytesView end) const;
 
   // A lease with no key yet, whose id is the index.
-  void grant_lease(DurationNs ttl, WallNs now, Bytes prefix);
+  void grant_lease(const layout::LeaseRow& lease);
   // Requires: all keys of the lease are erased.
-  void end_lease(LeaseId id) { ended_leases_.insert(id); }
-  const std::set<LeaseId>& ended_leases() const { return ended_leases_; }
-  int64_t leases_added() const { return granted_leases_ - static_cast<int64_t>(ended_leases_.size()); }
+  void end_lease(LeaseId id, Share share) { ended_leases_.emplace(id, share); }
+  const std::map<LeaseId, Share>& ended_leases() const { return ended_leases_; }
 
   // What its keys were before is not kept: nobody can ask for an earlier revision any more.
   void forget() { forgets_ = true; }
@@ -137,9 +136,9 @@ class Revision {
   std::map<Bytes, Change, std::less<>> changes_;
   size_t key_bytes_ = 0;
   LeaseId known_lease_ = 0;  // exists
-  Bytes known_prefix_;       // its
-  std::set<LeaseId> ended_leases_;
-  int64_t granted_leases_ = 0;
+  std::vector<Bytes> known_prefixes_;
+  Bytes known_prefix_;  // its
+  std::map<LeaseId, Share> ended_leases_;
   bool refused_ = false;
   bool forgets_ = false;
   bool forgot_ = false;

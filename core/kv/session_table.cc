@@ -21,6 +21,7 @@ Result<> Session::add_row(uint16_t slot, const layout::SessionRow& row) {
     rows_written_ = row.counter + 1;
     last_used_ = row.last_used;
     owner_ = row.owner;
+    share_ = row.share;
     acknowledged_below_ = row.acknowledged_below;
   }
   for (const layout::SessionRow::Reply& reply : row.replies) {
@@ -55,6 +56,7 @@ layout::SessionRow Session::merged() const {
   row.replies.reserve(replies_.size());
   for (const auto& [sequence, reply] : replies_) row.replies.push_back({sequence, reply});
   row.owner = owner_;
+  row.share = share_;
   return row;
 }
 
@@ -70,7 +72,8 @@ Result<SessionTable> SessionTable::load(const store::Reader& reader, uint32_t ge
   ASPEN_CHECK(it->status());
   for (auto& [id, session] : table.sessions_) {
     ASPEN_CHECK(session.finish_rows());
-    table.reply_bytes_ += session.reply_bytes_;
+    table.counts_.add(session.share_);
+    table.reply_bytes_.add(session.share_, session.reply_bytes_);
     if (session.owner_ == NodeId()) continue;
     Owner& owner = table.owners_[session.owner_];
     owner.sessions.insert(id);
@@ -87,16 +90,18 @@ std::optional<NodeId> SessionTable::owner(SessionId id) const {
   return session == sessions_.end() ? std::nullopt : std::optional(session->second.owner_);
 }
 
-void SessionTable::open(SessionId id, const NodeId& owner, WallNs now, store::Batch& batch) {
+void SessionTable::open(SessionId id, const NodeId& owner, WallNs now, store::Batch& batch, Share share) {
   auto known = owners_.find(owner);
   if (known != owners_.end() && known->second.sessions.size() >= limits::kSessionsPerNodeMax &&
       !ASPEN_MUTANT("kv-sessions-of-a-node-unbounded")) {
     erase_least_recently_used_of(known->second, batch);
   }
-  if (sessions_.size() == limits::kSessionsMax) erase_least_recently_used(batch);
+  if (sessions_.size() == limits::kSessionsMax) erase_least_recently_used(counts_.largest(), batch);
   auto [session, added] = sessions_.try_emplace(id);
   ASPEN_ASSERT(added);  // ids are log indexes
   session->second.owner_ = owner;
+  session->second.share_ = share;
+  counts_.add(share);
   if (owner != NodeId()) owners_[owner].sessions.insert(id);
   use(session, now);
   ASPEN_ASSERT(sessions_.size() <= limits::kSessionsMax);
@@ -153,7 +158,9 @@ void SessionTable::remember(SessionId id, uint64_t sequence, BytesView reply, st
   while (owner != nullptr && owner->reply_bytes > limits::kNodeSessionsReplyBytesMax) {
     erase_least_recently_used_of(*owner, batch);
   }
-  while (reply_bytes_ > limits::kSessionsReplyBytesMax) erase_least_recently_used(batch);
+  while (reply_bytes_.total() > limits::kSessionsReplyBytesMax) {
+    erase_least_recently_used(reply_bytes_.largest(), batch);
+  }
 }
 
 void SessionTable::write_used(store::Batch& batch) {
@@ -166,7 +173,10 @@ void SessionTable::write_used(store::Batch& batch) {
 // A new row may take the slot of the latest one: they change places when the batch is written.
 void SessionTable::write_row(SessionId id, Session& session, store::Batch& batch) {
   layout::SessionRow row{session.rows_written_++, session.last_used_, session.acknowledged_below_};
-  if (!ASPEN_MUTANT("kv-session-owner-not-stored")) row.owner = session.owner_;
+  if (!ASPEN_MUTANT("kv-session-owner-not-stored")) {
+    row.owner = session.owner_;
+    row.share = session.share_;
+  }
   std::ranges::sort(session.unwritten_);
   for (uint64_t sequence : session.unwritten_) {
     auto reply = session.replies_.find(sequence);
@@ -220,7 +230,8 @@ SessionTable::Owner* SessionTable::owner_of(const Session& session) {
 
 void SessionTable::add_reply_bytes(Session& session, ptrdiff_t bytes) {
   session.reply_bytes_ += static_cast<size_t>(bytes);
-  reply_bytes_ += static_cast<size_t>(bytes);
+  bytes < 0 ? reply_bytes_.remove(session.share_, static_cast<size_t>(-bytes))
+            : reply_bytes_.add(session.share_, static_cast<size_t>(bytes));
   if (Owner* owner = owner_of(session)) owner->reply_bytes += static_cast<size_t>(bytes);
 }
 
@@ -234,14 +245,17 @@ void SessionTable::erase(Sessions::iterator session, store::Batch& batch) {
     owner->sessions.erase(session->first);
     if (owner->sessions.empty()) owners_.erase(session->second.owner_);
   }
-  reply_bytes_ -= session->second.reply_bytes_;
+  counts_.remove(session->second.share_);
+  reply_bytes_.remove(session->second.share_, session->second.reply_bytes_);
   sessions_.erase(session);
 }
 
 // Looks at all of them: it happens when a client opens one too many, not when it writes.
-void SessionTable::erase_least_recently_used(store::Batch& batch) {
+void SessionTable::erase_least_recently_used(Share share, store::Batch& batch) {
   ASPEN_ASSERT(!sessions_.empty());
-  auto last_used = [](const auto& entry) { return std::pair(entry.second.last_used_, entry.first); };
+  auto last_used = [share](const auto& entry) {
+    return std::tuple(entry.second.share_ != share, entry.second.last_used_, entry.first);
+  };
   erase(std::ranges::min_element(sessions_, {}, last_used), batch);
 }
 

@@ -4,7 +4,8 @@
 // go into the batch of the commands that changed it, so the two agree as soon as that batch is written.
 //
 // A session has an owner (kv/command.h), and what one owner opens and leaves unacknowledged is at the cost of
-// its own sessions first. Sessions that are anybody's count for nobody.
+// its own sessions first. Sessions that are anybody's count for nobody. A full table evicts from the
+// share that holds most of it.
 //
 // Invariants: at most limits::kSessionsMax sessions, kSessionsPerNodeMax of one owner; every reply kept has a
 // sequence in [acknowledged_below, acknowledged_below + limits::kSessionResultsMax); all of it but the
@@ -40,6 +41,7 @@ class Session {
   friend class SessionTable;
 
   NodeId owner_;
+  Share share_ = kMembersShare;
   WallNs last_used_ = 0;
   uint64_t acknowledged_below_ = 0;
   std::map<uint64_t, Bytes> replies_;
@@ -66,7 +68,7 @@ class SessionTable {
 
   // Opens a session; when there are too many, of the owner or in all, the least recently used one of these
   // is forgotten first (the lower id, when two were last used at the same time).
-  void open(SessionId id, const NodeId& owner, WallNs now, store::Batch& batch);
+  void open(SessionId id, const NodeId& owner, WallNs now, store::Batch& batch, Share share = kMembersShare);
   // A session that is not there is no fault: it may have been forgotten, or closed already.
   void close(SessionId id, store::Batch& batch);
 
@@ -95,14 +97,15 @@ class SessionTable {
   void forget_acknowledged(Session& session);
   void write_row(SessionId id, Session& session, store::Batch& batch);
   void erase(Sessions::iterator session, store::Batch& batch);
-  void erase_least_recently_used(store::Batch& batch);
+  void erase_least_recently_used(Share share, store::Batch& batch);
   void erase_least_recently_used_of(const Owner& owner, store::Batch& batch);
 
   uint32_t generation_;
   Sessions sessions_;
   std::unordered_map<NodeId, Owner> owners_;  // of those that have sessions
   std::vector<SessionId> used_;
-  size_t reply_bytes_ = 0;
+  ShareCounts counts_;
+  ShareCounts reply_bytes_;
 };
 
 }  // namespace aspen::kv

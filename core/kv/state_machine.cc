@@ -29,8 +29,8 @@ void raise(std::atomic<uint64_t>& number, uint64_t to) {
   }
 }
 
-Result<PerKeyspace<size_t>> count_all_leases(const store::Reader& rows, uint32_t generation) {
-  PerKeyspace<size_t> counts = {};
+Result<PerKeyspace<ShareCounts>> count_all_leases(const store::Reader& rows, uint32_t generation) {
+  PerKeyspace<ShareCounts> counts = {};
   for (Keyspace keyspace : kKeyspaces) {
     ASPEN_TRY(counts[keyspace], count_leases(rows, {generation, keyspace}));
   }
@@ -127,7 +127,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
     ASPEN_TRY(SessionTable sessions, SessionTable::load(store, generation_));
     ASPEN_TRY(Quotas quotas, Quotas::load(store, generation_));
     ASPEN_TRY(Indexes indexes, Indexes::load(store, generation_));
-    ASPEN_TRY(PerKeyspace<size_t> leases, count_all_leases(store, generation_));
+    ASPEN_TRY(PerKeyspace<ShareCounts> leases, count_all_leases(store, generation_));
     // Nearly all there is to write, while nothing is replaced yet: on a full disk it ends here.
     ASPEN_CHECK(store.flush());
 
@@ -291,7 +291,7 @@ Result<Bytes> StateMachine::apply_entry(const raft::Entry& entry, Span& span) {
   if (Result<> valid = validate(*command); !valid) return encode_error_reply(valid.error());
   switch (command->kind) {
     case Command::Kind::open_session:
-      sessions_.open(entry.index, command->owner, entry.time, span.others);
+      sessions_.open(entry.index, command->owner, entry.time, span.others, command->share);
       return encode_session_reply(entry.index);
     case Command::Kind::close_session:
       sessions_.close(command->session, span.others);
@@ -331,9 +331,14 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
     return encode_error_reply(reply.error());
   }
   if (revision.forgot() && !ASPEN_MUTANT("kv-forgets-and-reads-on")) compacted_ = entry.index;
-  leases_[keyspace] = static_cast<size_t>(static_cast<int64_t>(leases_[keyspace]) + revision.leases_added());
-  if (command.kind == Command::Kind::lease_grant) span.leases[keyspace].push_back({entry.index, command.ttl});
-  for (LeaseId ended : revision.ended_leases()) span.leases[keyspace].push_back({ended, 0});
+  if (command.kind == Command::Kind::lease_grant) {
+    leases_[keyspace].add(command.share);
+    span.leases[keyspace].push_back({entry.index, command.ttl});
+  }
+  for (const auto& [ended, share] : revision.ended_leases()) {
+    leases_[keyspace].remove(share);
+    span.leases[keyspace].push_back({ended, 0});
+  }
   return reply;
 }
 
@@ -400,11 +405,19 @@ Result<uint64_t> StateMachine::compact(uint64_t to, Revision& revision) {
 }
 
 Result<uint64_t> StateMachine::grant_lease(const Command& command, WallNs now, Revision& revision) {
-  if (leases_[command.keyspace] >= limits::kLeasesMax) {
-    return revision.refuse(Code::LIMIT_EXCEEDED, "there are {} leases; at most {}", leases_[command.keyspace],
+  const ShareUse use = leases_[command.keyspace].use(command.share, limits::kLeasesMax);
+  if (use.used >= limits::kLeasesMax) {
+    return revision.refuse(Code::LIMIT_EXCEEDED, "there are {} leases; at most {}", use.used,
                            limits::kLeasesMax);
   }
-  revision.grant_lease(command.ttl, now, command.prefix);
+  if (Result<> room = check_share(command.share, use, "leases"); !room) {
+    return revision.refuse(Code::LIMIT_EXCEEDED, "{}", room.error().message);
+  }
+  revision.grant_lease({.ttl = command.ttl,
+                        .granted = now,
+                        .prefix = command.prefix,
+                        .share = command.share,
+                        .prefixes = command.prefixes});
   return revision.index();
 }
 

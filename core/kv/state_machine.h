@@ -153,7 +153,7 @@ class StateMachine final : public raft::StateMachine {
   // that needs it.
   const std::shared_ptr<std::atomic<uint64_t>> obsolete_below_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::atomic<uint32_t> cluster_version_ = kClusterVersionFirst;  // a restore sets it on another thread
-  PerKeyspace<size_t> leases_ = {};
+  PerKeyspace<ShareCounts> leases_ = {};
   Quotas quotas_;
   Indexes indexes_;
   SessionTable sessions_;

@@ -48,6 +48,7 @@ constexpr BytesView scoped_part(BytesView key, Keyspace keyspace) {
 // The cluster version says which commands the log may hold (core/kv_service/cluster_version.h).
 inline constexpr uint32_t kClusterVersionFirst = 1;
 inline constexpr uint32_t kClusterVersionSystemKeyspace = 2;
+inline constexpr uint32_t kClusterVersionShares = 2;
 inline constexpr uint32_t kClusterVersionMax = 2;  // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;

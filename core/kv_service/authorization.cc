@@ -4,153 +4,235 @@
 #include <variant>
 
 #include "core/base/mutant.h"
-#include "core/base/utf8.h"
+#include "core/module/system_store.h"
 
 namespace aspen::node {
 namespace {
 
-enum class Permission : uint8_t {
-  client,      // any ticket; the handler hides leases, quotas and indexes outside the ticket's prefix
-  named_keys,  // the ticket's prefix covers every key that is read, compared or changed
-  all_keys,    // a ticket without a prefix
-  membership,  // a member's ticket without a prefix
-  leader,      // no caller: the leader proposes it itself
+using crypto::Permission;
+
+enum class Need : uint8_t {
+  ticket,        // any
+  named_keys,    // for each key that is read, compared or changed, the permission to do so
+  reader,        // kv-read on some prefix; the handler hides what is outside it
+  observer,      // the same with kv-read or admin
+  lessee,        // the same with lease_permission()
+  prefix_admin,  // admin on the command's prefix
+  admin,         // admin on all names
+  membership,    // a member's ticket
+  leader,        // no caller: the leader proposes it itself
 };
 
 struct PermissionRow {
   using Kind = std::variant<RequestKind, kv::Command::Kind>;
   Kind kind;
   kv::Keyspace keyspace;
-  Permission permission;
+  Need need;
 };
 
 constexpr PermissionRow kPermissions[] = {
-    {RequestKind::write, kv::Keyspace::user, Permission::client},
-    {RequestKind::get, kv::Keyspace::user, Permission::named_keys},
-    {RequestKind::range, kv::Keyspace::user, Permission::named_keys},
-    {RequestKind::status, kv::Keyspace::user, Permission::client},
-    {RequestKind::members, kv::Keyspace::user, Permission::client},
-    {RequestKind::quotas, kv::Keyspace::user, Permission::client},
-    {RequestKind::index_scan, kv::Keyspace::user, Permission::client},
-    {RequestKind::indexes, kv::Keyspace::user, Permission::client},
-    {RequestKind::lease_keep_alive, kv::Keyspace::user, Permission::client},
-    {RequestKind::lease_info, kv::Keyspace::user, Permission::client},
-    {RequestKind::lease_list, kv::Keyspace::user, Permission::client},
-    {RequestKind::group_command, kv::Keyspace::user, Permission::all_keys},
-    {RequestKind::join, kv::Keyspace::user, Permission::membership},
-    {RequestKind::remove_member, kv::Keyspace::user, Permission::membership},
-    {RequestKind::transfer_leadership, kv::Keyspace::user, Permission::membership},
+    {RequestKind::write, kv::Keyspace::user, Need::ticket},
+    {RequestKind::get, kv::Keyspace::user, Need::named_keys},
+    {RequestKind::range, kv::Keyspace::user, Need::named_keys},
+    {RequestKind::status, kv::Keyspace::user, Need::ticket},
+    {RequestKind::members, kv::Keyspace::user, Need::ticket},
+    {RequestKind::quotas, kv::Keyspace::user, Need::observer},
+    {RequestKind::index_scan, kv::Keyspace::user, Need::reader},
+    {RequestKind::indexes, kv::Keyspace::user, Need::observer},
+    {RequestKind::lease_keep_alive, kv::Keyspace::user, Need::lessee},
+    {RequestKind::lease_info, kv::Keyspace::user, Need::reader},
+    {RequestKind::lease_list, kv::Keyspace::user, Need::reader},
+    {RequestKind::group_command, kv::Keyspace::user, Need::admin},
+    {RequestKind::join, kv::Keyspace::user, Need::membership},
+    {RequestKind::remove_member, kv::Keyspace::user, Need::membership},
+    {RequestKind::transfer_leadership, kv::Keyspace::user, Need::membership},
 
-    {kv::Command::Kind::write, kv::Keyspace::user, Permission::named_keys},
-    {kv::Command::Kind::open_session, kv::Keyspace::user, Permission::client},
-    {kv::Command::Kind::close_session, kv::Keyspace::user, Permission::client},
-    {kv::Command::Kind::lease_grant, kv::Keyspace::user, Permission::client},
-    {kv::Command::Kind::lease_revoke, kv::Keyspace::user, Permission::client},
-    {kv::Command::Kind::compact, kv::Keyspace::user, Permission::all_keys},
-    {kv::Command::Kind::quota_set, kv::Keyspace::user, Permission::all_keys},
-    {kv::Command::Kind::index_create, kv::Keyspace::user, Permission::all_keys},
-    {kv::Command::Kind::index_drop, kv::Keyspace::user, Permission::all_keys},
-    {kv::Command::Kind::leases_expire, kv::Keyspace::user, Permission::leader},
-    {kv::Command::Kind::index_step, kv::Keyspace::user, Permission::leader},
-    {kv::Command::Kind::quota_step, kv::Keyspace::user, Permission::leader},
-    {kv::Command::Kind::raise_version, kv::Keyspace::user, Permission::leader},
+    {kv::Command::Kind::write, kv::Keyspace::user, Need::named_keys},
+    {kv::Command::Kind::open_session, kv::Keyspace::user, Need::ticket},
+    {kv::Command::Kind::close_session, kv::Keyspace::user, Need::ticket},
+    {kv::Command::Kind::lease_grant, kv::Keyspace::user, Need::lessee},
+    {kv::Command::Kind::lease_revoke, kv::Keyspace::user, Need::lessee},
+    {kv::Command::Kind::compact, kv::Keyspace::user, Need::admin},
+    {kv::Command::Kind::quota_set, kv::Keyspace::user, Need::prefix_admin},
+    {kv::Command::Kind::index_create, kv::Keyspace::user, Need::admin},
+    {kv::Command::Kind::index_drop, kv::Keyspace::user, Need::admin},
+    {kv::Command::Kind::leases_expire, kv::Keyspace::user, Need::leader},
+    {kv::Command::Kind::index_step, kv::Keyspace::user, Need::leader},
+    {kv::Command::Kind::quota_step, kv::Keyspace::user, Need::leader},
+    {kv::Command::Kind::raise_version, kv::Keyspace::user, Need::leader},
 
-    {RequestKind::write, kv::Keyspace::system, Permission::client},
-    {RequestKind::get, kv::Keyspace::system, Permission::named_keys},
-    {RequestKind::range, kv::Keyspace::system, Permission::named_keys},
-    {RequestKind::lease_keep_alive, kv::Keyspace::system, Permission::client},
-    {kv::Command::Kind::write, kv::Keyspace::system, Permission::named_keys},
-    {kv::Command::Kind::lease_grant, kv::Keyspace::system, Permission::client},
-    {kv::Command::Kind::lease_revoke, kv::Keyspace::system, Permission::client},
-    {kv::Command::Kind::leases_expire, kv::Keyspace::system, Permission::leader},
+    {RequestKind::write, kv::Keyspace::system, Need::ticket},
+    {RequestKind::get, kv::Keyspace::system, Need::named_keys},
+    {RequestKind::range, kv::Keyspace::system, Need::named_keys},
+    {RequestKind::lease_keep_alive, kv::Keyspace::system, Need::lessee},
+    {kv::Command::Kind::write, kv::Keyspace::system, Need::named_keys},
+    {kv::Command::Kind::lease_grant, kv::Keyspace::system, Need::lessee},
+    {kv::Command::Kind::lease_revoke, kv::Keyspace::system, Need::lessee},
+    {kv::Command::Kind::leases_expire, kv::Keyspace::system, Need::leader},
 };
 
-bool within(const kv::Transaction& transaction, BytesView scope, kv::Keyspace keyspace) {
-  auto compare_within = [&](const kv::Compare& compare) {
-    return compare.end ? range_within(compare.key, *compare.end, scope, keyspace)
-                       : kv::scoped_part(compare.key, keyspace).starts_with(scope);
-  };
-  auto op_within = [&](const kv::Op& op) {
-    switch (op.kind) {
-      case kv::Op::Kind::erase_range:
-      case kv::Op::Kind::range:
-      case kv::Op::Kind::changes:
-        return range_within(op.range.start, op.range.end, scope, keyspace);
-      case kv::Op::Kind::transaction:
-        return within(op.nested.at(0), scope, keyspace);
-      case kv::Op::Kind::put:
-      case kv::Op::Kind::erase:
-      case kv::Op::Kind::get:
-      case kv::Op::Kind::attach:
-        return kv::scoped_part(op.key, keyspace).starts_with(scope);
-    }
-    return false;
-  };
-  return std::ranges::all_of(transaction.compares, compare_within) &&
-         std::ranges::all_of(transaction.then, op_within) &&
-         std::ranges::all_of(transaction.otherwise, op_within);
+// Who may use keys: Need::ticket, Need::admin, Need::leader (nobody), or Need::named_keys with `permission`
+// on the key's name.
+struct KeyRule {
+  Need need;
+  Permission permission = Permission::admin;
+};
+
+struct AreaRow {
+  module::Area area;
+  KeyRule read;
+  KeyRule write;
+};
+
+constexpr KeyRule kDaemonRule{Need::named_keys, Permission::daemon};
+
+// The system keyspace. An area without a row is denied.
+constexpr AreaRow kAreas[] = {
+    {module::Area::daemon_record, kDaemonRule, kDaemonRule},
+    {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
+    {module::Area::daemon_input, kDaemonRule, kDaemonRule},
+    {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
+};
+
+enum class KeyUse : uint8_t { read, write };
+
+Result<KeyRule> key_rule(KeyUse use, BytesView area, kv::Keyspace keyspace) {
+  if (keyspace == kv::Keyspace::user) {
+    return KeyRule{Need::named_keys, use == KeyUse::read ? Permission::kv_read : Permission::kv_write};
+  }
+  for (const AreaRow& row : kAreas) {
+    const KeyRule& rule = use == KeyUse::read ? row.read : row.write;
+    if (area == module::system_key(row.area, {}) && rule.need != Need::leader) return rule;
+  }
+  return fail(Code::PERMISSION_DENIED, "no ticket allows that in this area of the system keyspace");
 }
 
-Result<bool> within(const kv::Command& command, BytesView scope) {
-  return command.kind == kv::Command::Kind::write && within(command.transaction, scope, command.keyspace);
+bool range_under(BytesView prefix, BytesView start, BytesView end) {
+  const Bytes last = prefix_end(prefix);
+  return start >= prefix && (last.empty() || (!end.empty() && end <= last));
 }
 
-Result<bool> within(const Request& request, BytesView scope) {
+// One key, or with `end` a range, which one of the ticket's prefixes must cover.
+Result<> check_keys(const crypto::Membership& who, KeyUse use, BytesView start, std::optional<BytesView> end,
+                    kv::Keyspace keyspace) {
+  const BytesView area = start.substr(0, keyspace == kv::Keyspace::system ? 1 : 0);
+  ASPEN_TRY(const KeyRule rule, key_rule(use, area, keyspace));
+  if (end && !range_under(area, start, *end)) {
+    return fail(Code::PERMISSION_DENIED, "a range of the system keyspace must stay within one area");
+  }
+  if (rule.need == Need::ticket) return {};
+  if (rule.need != Need::named_keys) return who.require(Permission::admin, {});
+  if (!end) return who.require(rule.permission, start.substr(area.size()));
+  for (const Bytes& prefix : who.prefixes(rule.permission)) {
+    if (range_under(Bytes(area) + prefix, start, *end)) return {};
+  }
+  return std::unexpected(who.denial(rule.permission));
+}
+
+Result<> check_keys(const crypto::Membership& who, const kv::Transaction& transaction, kv::Keyspace keyspace);
+
+Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspace keyspace) {
+  auto key = [&](KeyUse use) { return check_keys(who, use, op.key, std::nullopt, keyspace); };
+  auto range = [&](KeyUse use) { return check_keys(who, use, op.range.start, op.range.end, keyspace); };
+  switch (op.kind) {
+    case kv::Op::Kind::transaction:
+      return check_keys(who, op.nested.at(0), keyspace);
+    case kv::Op::Kind::get:
+      return key(KeyUse::read);
+    case kv::Op::Kind::range:
+    case kv::Op::Kind::changes:
+      return range(KeyUse::read);
+    case kv::Op::Kind::erase_range:
+      if (op.previous) ASPEN_CHECK(range(KeyUse::read));
+      return range(KeyUse::write);
+    case kv::Op::Kind::put:
+    case kv::Op::Kind::erase:
+    case kv::Op::Kind::attach:
+      if (op.previous) ASPEN_CHECK(key(KeyUse::read));
+      return key(KeyUse::write);
+  }
+  return fail(Code::PERMISSION_DENIED, "no ticket allows operation {}", static_cast<int>(op.kind));
+}
+
+// A compare is a read: its outcome describes the key, and a failed one returns the record.
+Result<> check_keys(const crypto::Membership& who, const kv::Transaction& transaction,
+                    kv::Keyspace keyspace) {
+  for (const kv::Compare& compare : transaction.compares) {
+    ASPEN_CHECK(check_keys(who, KeyUse::read, compare.key, compare.end, keyspace));
+  }
+  for (const kv::Op& op : transaction.then) ASPEN_CHECK(check_keys(who, op, keyspace));
+  for (const kv::Op& op : transaction.otherwise) ASPEN_CHECK(check_keys(who, op, keyspace));
+  return {};
+}
+
+Result<> check_keys(const crypto::Membership& who, const kv::Command& command) {
+  return check_keys(who, command.transaction, command.keyspace);
+}
+
+Result<> check_keys(const crypto::Membership& who, const Request& request) {
   if (request.kind == RequestKind::get) {
     ASPEN_TRY(const kv::GetRequest get, kv::decode_get_request(BytesView(request.body)));
-    return kv::scoped_part(get.key, request.keyspace).starts_with(scope);
+    return check_keys(who, KeyUse::read, get.key, std::nullopt, request.keyspace);
   }
-  if (request.kind != RequestKind::range) return false;
   ASPEN_TRY(const kv::RangeRequest range, kv::decode_range_request(BytesView(request.body)));
-  return range_within(range.start, range.end, scope, request.keyspace);
+  return check_keys(who, KeyUse::read, range.start, range.end, request.keyspace);
 }
 
 template <typename Asked>
-Result<> check_permission(const Caller& caller, const Asked& asked) {
+Result<> check_permission(const Caller& caller, const Asked& asked, BytesView prefix = {}) {
   const PermissionRow* row = std::ranges::find_if(kPermissions, [&](const PermissionRow& one) {
     return one.kind == PermissionRow::Kind(asked.kind) && one.keyspace == asked.keyspace;
   });
   const uint64_t kind = kv::encoded_kind(asked.kind, asked.keyspace);
   if (row == std::end(kPermissions))
     return fail(Code::PERMISSION_DENIED, "no ticket allows operation {}", kind);
-  switch (row->permission) {
-    case Permission::client:
+  const crypto::Membership& who = *caller.ticket;
+  switch (row->need) {
+    case Need::ticket:
       return {};
-    case Permission::named_keys: {
-      if (caller.scope.empty()) return {};
-      ASPEN_TRY(const bool covered, within(asked, caller.scope));
-      if (covered) return {};
-      break;
-    }
-    case Permission::all_keys:
-      if (caller.scope.empty()) return {};
-      break;
-    case Permission::membership:
-      if ((caller.roles & crypto::kRoleMember) != 0 && caller.scope.empty()) return {};
-      if (ASPEN_MUTANT("node-anybody-removes-members")) return {};
+    case Need::named_keys:
+      if (asked.keyspace == kv::Keyspace::user && who.is_member()) return {};
+      return check_keys(who, asked);
+    case Need::observer:
+      if (!who.prefixes(Permission::admin).empty()) return {};
+      [[fallthrough]];
+    case Need::reader:
+      return who.require_some(Permission::kv_read);
+    case Need::lessee:
+      return who.require_some(lease_permission(asked.keyspace));
+    case Need::prefix_admin:
+      return who.require(Permission::admin, prefix);
+    case Need::admin:
+      return who.require(Permission::admin, {});
+    case Need::membership:
+      if (who.is_member() || ASPEN_MUTANT("node-anybody-removes-members")) return {};
       return fail(
           Code::PERMISSION_DENIED,
           "joining, removing members and transferring leadership need a member's ticket without a prefix");
-    case Permission::leader:
-      return fail(Code::PERMISSION_DENIED, "only the leader proposes command {}", kind);
+    case Need::leader:
+      break;
   }
-  return std::unexpected(out_of_scope(caller.scope));
+  return fail(Code::PERMISSION_DENIED, "only the leader proposes command {}", kind);
 }
 
 }  // namespace
 
-Error out_of_scope(BytesView scope) {
-  constexpr size_t kShown = 64;
-  return Error(Code::PERMISSION_DENIED,
-               fmt::format("the caller's ticket is for keys that begin with {}", quoted(scope, kShown)));
+Caller Caller::peer(const NodeId& node, crypto::Membership membership) {
+  return {node, std::make_shared<const crypto::Membership>(std::move(membership))};
 }
 
-bool range_within(BytesView start, BytesView end, BytesView scope, kv::Keyspace keyspace) {
-  if (scope.empty()) return true;
-  const BytesView area = start.substr(0, keyspace == kv::Keyspace::system ? 1 : 0);
-  const Bytes first = Bytes(area).append(scope);
-  const Bytes last = prefix_end(first);
-  return start >= first && (last.empty() || (!end.empty() && end <= last));
+Caller Caller::member(const NodeId& node) {
+  // Never destroyed: engine threads may still run while the process exits.
+  static const Caller* const any = new Caller(peer({}, {.roles = crypto::kRolesAll, .scope = {}}));
+  return {node, any->ticket};
+}
+
+Permission lease_permission(kv::Keyspace keyspace) {
+  return keyspace == kv::Keyspace::user ? Permission::kv_write : Permission::daemon;
+}
+
+Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace) {
+  return check_keys(*caller.ticket, KeyUse::read, start, end, keyspace);
 }
 
 Result<> authorize(const Caller& caller, const Request& request) {
@@ -158,7 +240,7 @@ Result<> authorize(const Caller& caller, const Request& request) {
 }
 
 Result<> authorize(const Caller& caller, const kv::Command& command) {
-  return check_permission(caller, command);
+  return check_permission(caller, command, command.prefix);
 }
 
 }  // namespace aspen::node

@@ -2,6 +2,8 @@
 // A kind without a row is denied.
 #pragma once
 
+#include <memory>
+
 #include "core/crypto/grant.h"
 #include "core/group/protocol.h"
 #include "core/kv/command.h"
@@ -9,16 +11,19 @@
 namespace aspen::node {
 
 struct Caller {
+  static Caller peer(const NodeId& node, crypto::Membership membership);
+  // A member's own program. Only a ticket with every permission makes a member.
+  static Caller member(const NodeId& node);
+
   NodeId node;
-  crypto::Roles roles = 0;
-  Bytes scope;  // keys it may touch start with it
+  std::shared_ptr<const crypto::Membership> ticket;
 };
 
-// To a caller whose ticket covers only the keys that begin with `scope`.
-Error out_of_scope(BytesView scope);
+// The permission to grant, renew, attach to and revoke leases.
+crypto::Permission lease_permission(kv::Keyspace keyspace);
 
-// Whether `scope` covers all keys in [start, end). An empty `end` is no end.
-bool range_within(BytesView start, BytesView end, BytesView scope, kv::Keyspace keyspace);
+// For reading or watching [start, end). An empty `end` is no end. Errors: PERMISSION_DENIED.
+Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace);
 
 // The command of a write request is authorized separately, once decoded. Errors: PERMISSION_DENIED, PROTOCOL.
 Result<> authorize(const Caller& caller, const Request& request);

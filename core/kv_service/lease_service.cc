@@ -19,18 +19,28 @@ size_t at_most(T wanted, size_t max) {
   return wanted == 0 ? max : std::min<size_t>(wanted, max);
 }
 
+bool scope_covers(const LeaseService::Scope& scope, BytesView prefix) {
+  return std::ranges::any_of(scope, [prefix](const Bytes& own) { return prefix.starts_with(own); });
+}
+
+bool scope_covers(const LeaseService::Scope& scope, const kv::Lease& lease) {
+  if (lease.prefixes.empty()) return scope_covers(scope, lease.prefix);
+  return std::ranges::all_of(lease.prefixes,
+                             [&](const Bytes& prefix) { return scope_covers(scope, prefix); });
+}
+
 }  // namespace
 
 // Ids are log indexes, so one that is to come can be guessed: nobody has it yet, and whoever will get it may
 // be of another scope. One that is gone is left to the state machine, which may have the reply to a retry.
-bool LeaseService::hidden(BytesView scope, kv::LeaseId id) const {
-  if (scope.empty() || ASPEN_MUTANT("node-lease-of-another-scope")) return false;
+bool LeaseService::hidden(const Scope& scope, kv::LeaseId id) const {
+  if (scope_covers(scope, "") || ASPEN_MUTANT("node-lease-of-another-scope")) return false;
   auto lease = replica_.machine().lease(id, keyspace_);
-  if (lease) return !lease->prefix.starts_with(scope);
+  if (lease) return !scope_covers(scope, *lease);
   return id > replica_.machine().applied() && !ASPEN_MUTANT("node-lease-to-come");
 }
 
-void LeaseService::keep_alive(BytesView scope, BytesView body, Answer answer) {
+void LeaseService::keep_alive(const Scope& scope, BytesView body, Answer answer) {
   auto request = decode_lease_keep_alive(body);
   if (!request) return answer(std::unexpected(std::move(request).error()));
   if (replica_.driver().replacing()) {
@@ -52,18 +62,17 @@ void LeaseService::keep_alive(BytesView scope, BytesView body, Answer answer) {
       });
 }
 
-void LeaseService::info(BytesView scope, BytesView body, Answer answer) {
+void LeaseService::info(const Scope& scope, BytesView body, Answer answer) {
   auto request = decode_lease_request(body);
   if (!request) return answer(std::unexpected(std::move(request).error()));
-  confirmed([this, scope = Bytes(scope), request = *std::move(request)] { return info_now(scope, request); },
+  confirmed([this, scope, request = *std::move(request)] { return info_now(scope, request); },
             std::move(answer));
 }
 
-void LeaseService::list(BytesView scope, BytesView body, Answer answer) {
+void LeaseService::list(const Scope& scope, BytesView body, Answer answer) {
   auto request = decode_lease_list_request(body);
   if (!request) return answer(std::unexpected(std::move(request).error()));
-  confirmed([this, scope = Bytes(scope), request = *request] { return list_now(scope, request); },
-            std::move(answer));
+  confirmed([this, scope, request = *request] { return list_now(scope, request); }, std::move(answer));
 }
 
 void LeaseService::confirmed(std::function<Result<Bytes>()> read, Answer answer) {
@@ -80,7 +89,7 @@ Result<LeaseState> LeaseService::state(const kv::Lease& lease) const {
   return LeaseState{lease.id, lease.ttl, remaining, lease.keys};
 }
 
-Result<Bytes> LeaseService::info_now(BytesView scope, const LeaseRequest& request) const {
+Result<Bytes> LeaseService::info_now(const Scope& scope, const LeaseRequest& request) const {
   if (hidden(scope, request.id)) return no_such(request.id);
   ASPEN_TRY(kv::Lease lease, replica_.machine().lease(request.id, keyspace_));
   LeaseInfo info;
@@ -99,14 +108,14 @@ Result<Bytes> LeaseService::info_now(BytesView scope, const LeaseRequest& reques
   return encode(info);
 }
 
-Result<Bytes> LeaseService::list_now(BytesView scope, const LeaseListRequest& request) const {
+Result<Bytes> LeaseService::list_now(const Scope& scope, const LeaseListRequest& request) const {
   LeaseList list;
   const size_t limit = at_most(request.limit, kLeasesListedMax);
   for (kv::LeaseId after = request.after;;) {
     ASPEN_TRY(std::vector<kv::Lease> page, replica_.machine().leases(after, kListPage, keyspace_));
     for (const kv::Lease& lease : page) {
       after = lease.id;
-      bool seen = lease.prefix.starts_with(scope) || ASPEN_MUTANT("node-lease-of-another-scope");
+      bool seen = scope_covers(scope, lease) || ASPEN_MUTANT("node-lease-of-another-scope");
       if (!seen) continue;
       list.more = list.leases.size() == limit;
       if (list.more) return encode(list);
@@ -116,13 +125,18 @@ Result<Bytes> LeaseService::list_now(BytesView scope, const LeaseListRequest& re
   }
 }
 
-Result<> LeaseService::check_attached(BytesView scope, const kv::Transaction& transaction) const {
+Result<> LeaseService::check_attached(const Scope& scope, const kv::Transaction& transaction) const {
   for (const std::vector<kv::Op>* ops : {&transaction.then, &transaction.otherwise}) {
     for (const kv::Op& op : *ops) {
       for (const kv::Transaction& nested : op.nested) ASPEN_CHECK(check_attached(scope, nested));
       if (op.lease != 0 && hidden(scope, op.lease)) return no_such(op.lease);
     }
   }
+  return {};
+}
+
+Result<> LeaseService::check_visible(const Scope& scope, kv::LeaseId id) const {
+  if (hidden(scope, id)) return no_such(id);
   return {};
 }
 
@@ -137,15 +151,15 @@ kv::LeaseId LeaseService::newest_attached(const kv::Transaction& transaction) {
   return newest;
 }
 
-Result<> LeaseService::restrict(BytesView scope, kv::Command& command) {
-  bool about_a_lease =
-      command.kind == kv::Command::Kind::lease_grant || command.kind == kv::Command::Kind::lease_revoke;
-  if (!about_a_lease || command.prefix.starts_with(scope)) return {};
-  if (!command.prefix.empty()) {
-    return fail(Code::PERMISSION_DENIED,
-                "the lease's prefix does not begin with the caller's scope of {} bytes", scope.size());
+Result<> LeaseService::restrict(const Scope& scope, kv::Command& command) {
+  command.prefixes.clear();
+  if (scope_covers(scope, command.prefix)) return {};
+  if (!command.prefix.empty() || scope.empty()) {
+    return fail(Code::PERMISSION_DENIED, "the lease's prefix is outside the caller's scope");
   }
-  command.prefix = scope;
+  // The scope is sorted, so what its first and last prefix have in common, all have.
+  command.prefix.assign(scope.front().begin(), std::ranges::mismatch(scope.front(), scope.back()).in1);
+  if (scope.size() > 1) command.prefixes = scope;
   return {};
 }
 

@@ -237,7 +237,7 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
       Reply* reply;
     };
     auto link = std::make_shared<Link>(&reply);
-    local_->handle({self_, crypto::kRolesAll, {}}, request, [link](Response response) {
+    local_->handle(Caller::member(self_), request, [link](Response response) {
       if (link->reply != nullptr) link->reply->set(std::move(response));
     });
     auto answer = co_await reply.recv(cx);

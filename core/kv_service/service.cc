@@ -8,6 +8,23 @@
 #include "core/kv/quota_limits.h"
 
 namespace aspen::node {
+namespace {
+
+// The newest lease that the command uses, unless the caller may use all. The state machine checks a
+// revocation against one prefix only, so one by a ticket with several is checked here.
+kv::LeaseId lease_to_check(const Caller& caller, const kv::Command& command) {
+  if (caller.ticket->allows(lease_permission(command.keyspace), {})) return 0;
+  if (command.kind != kv::Command::Kind::lease_revoke)
+    return LeaseService::newest_attached(command.transaction);
+  return command.prefixes.empty() ? 0 : command.leases.at(0);
+}
+
+bool may_observe(const Caller& caller, BytesView prefix) {
+  return caller.ticket->allows(crypto::Permission::kv_read, prefix) ||
+         caller.ticket->allows(crypto::Permission::admin, prefix);
+}
+
+}  // namespace
 
 Response Service::failure(Error error) const {
   return failure(replica_.group(), std::move(error));
@@ -92,6 +109,20 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
   }
 }
 
+Result<> Service::attribute(const Caller& caller, kv::Command& command) {
+  using Kind = kv::Command::Kind;
+  if (command.kind == Kind::lease_grant || command.kind == Kind::lease_revoke) {
+    ASPEN_CHECK(LeaseService::restrict(caller.ticket->prefixes(lease_permission(command.keyspace)), command));
+  }
+  if (command.kind != Kind::open_session && command.kind != Kind::lease_grant) return {};
+  command.owner = caller.node;
+  command.share = caller.ticket->share;
+  Result<> supported = replica_.version().require(kv::version_needed(command));
+  if (supported || supported.error().code != Code::UNSUPPORTED || !command.prefixes.empty()) return supported;
+  command.share = kMembersShare;  // shares begin when the last member has been upgraded
+  return {};
+}
+
 void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond) {
   // Checked before it is replicated: what a peer sends must not cost every member a log entry.
   auto decoded = kv::decode_command(command);
@@ -101,15 +132,11 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   }
   if (valid) valid = kv::validate(*decoded);
   if (valid) valid = replica_.version().require(kv::version_needed(*decoded));
-  if (valid && !caller.scope.empty() && decoded->kind != kv::Command::Kind::write) {
-    valid = LeaseService::restrict(caller.scope, *decoded);
+  if (valid && decoded->kind != kv::Command::Kind::write) {
+    valid = attribute(caller, *decoded);
     command = kv::encode(*decoded);
   }
   if (!valid) return respond(failure(valid.error()));
-  if (decoded->kind == kv::Command::Kind::open_session) {
-    decoded->owner = caller.node;
-    command = kv::encode(*decoded);
-  }
   if (decoded->kind == kv::Command::Kind::quota_set) {
     decoded->rows_max = ASPEN_BUGGIFY("node-quota-first-step-small") ? 1 : limits::kQuotaStepRows;
     command = kv::encode(*decoded);
@@ -119,7 +146,7 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     command = kv::encode(*decoded);
   }
   const kv::SessionId session = ASPEN_MUTANT("node-session-of-anybody") ? 0 : decoded->session;
-  const kv::LeaseId lease = caller.scope.empty() ? 0 : LeaseService::newest_attached(decoded->transaction);
+  const kv::LeaseId lease = lease_to_check(caller, *decoded);
   const uint64_t newest = std::max(session, lease);
   if (newest == 0) return propose(*decoded, std::move(command), std::move(respond));
   if (newest <= replica_.machine().applied() && !ASPEN_BUGGIFY("node-service-session-not-applied")) {
@@ -141,7 +168,12 @@ void Service::propose_if_own(const Caller& caller, const kv::Command& decoded, B
     return respond(failure(Error(Code::UNAVAILABLE, "the state is being replaced by a snapshot")));
   }
   Result<> own = check_session(caller.node, decoded.session);
-  if (own) own = leases_[decoded.keyspace].check_attached(caller.scope, decoded.transaction);
+  if (const kv::LeaseId lease = lease_to_check(caller, decoded); own && lease != 0) {
+    const LeaseService& leases = leases_[decoded.keyspace];
+    const LeaseService::Scope scope = caller.ticket->prefixes(lease_permission(decoded.keyspace));
+    own = decoded.kind == kv::Command::Kind::write ? leases.check_attached(scope, decoded.transaction)
+                                                   : leases.check_visible(scope, lease);
+  }
   if (!own) return respond(failure(own.error()));
   propose(decoded, std::move(command), std::move(respond));
 }
@@ -228,9 +260,8 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
   } else if (request.kind == RequestKind::index_scan) {
     auto asked = kv::decode_index_scan_request(request.body);
     if (!asked) return respond(failure(asked.error()));
-    auto step = [this, asked = *std::move(asked),
-                 scope = caller.scope](size_t marks_max) -> std::optional<Result<Bytes>> {
-      auto reply = scan(scope, asked, marks_max);
+    auto step = [this, asked = *std::move(asked), caller](size_t marks_max) -> std::optional<Result<Bytes>> {
+      auto reply = scan(caller, asked, marks_max);
       if (!reply) return std::unexpected(std::move(reply).error());
       if (reply->entries.empty() && reply->more) return std::nullopt;
       return kv::encode(*reply);
@@ -271,11 +302,14 @@ void Service::about_leases(const Caller& caller, const Request& request, Respond
     respond(failure(std::move(reply).error()));
   };
   if (request.kind == RequestKind::lease_keep_alive) {
-    leases_[request.keyspace].keep_alive(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].keep_alive(caller.ticket->prefixes(lease_permission(request.keyspace)),
+                                         request.body, std::move(answer));
   } else if (request.kind == RequestKind::lease_info) {
-    leases_[request.keyspace].info(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].info(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
+                                   std::move(answer));
   } else {
-    leases_[request.keyspace].list(caller.scope, request.body, std::move(answer));
+    leases_[request.keyspace].list(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
+                                   std::move(answer));
   }
 }
 
@@ -372,26 +406,23 @@ void Service::group_command(BytesView body, Respond respond) {
 
 Bytes Service::quotas(const Caller& caller) const {
   QuotaList list{.quotas = replica_.machine().quotas(), .revision = replica_.machine().applied()};
-  std::erase_if(list.quotas,
-                [&](const kv::Quota& quota) { return !BytesView(quota.prefix).starts_with(caller.scope); });
+  std::erase_if(list.quotas, [&](const kv::Quota& quota) { return !may_observe(caller, quota.prefix); });
   return encode(list);
 }
 
 // Only here is it known what the index is over: it may be another one of the same name by now.
-Result<kv::IndexScanReply> Service::scan(BytesView scope, const kv::IndexScanRequest& request,
+Result<kv::IndexScanReply> Service::scan(const Caller& caller, const kv::IndexScanRequest& request,
                                          size_t marks_max) const {
   const kv::Index* index = replica_.machine().indexes().find(request.index);
-  if (index != nullptr && !BytesView(index->prefix).starts_with(scope) &&
-      !ASPEN_MUTANT("node-index-scope-ignored")) {
-    return std::unexpected(out_of_scope(scope));
+  if (index != nullptr && !ASPEN_MUTANT("node-index-scope-ignored")) {
+    ASPEN_CHECK(caller.ticket->require(crypto::Permission::kv_read, index->prefix));
   }
   return replica_.machine().scan(request, marks_max);
 }
 
 Bytes Service::indexes(const Caller& caller) const {
   kv::IndexList list{replica_.machine().indexes().all()};
-  std::erase_if(list.indexes,
-                [&](const kv::Index& index) { return !BytesView(index.prefix).starts_with(caller.scope); });
+  std::erase_if(list.indexes, [&](const kv::Index& index) { return !may_observe(caller, index.prefix); });
   return kv::encode(list);
 }
 
@@ -421,7 +452,7 @@ void Service::accept(net::Stream& stream) {
     if (alive.expired()) return;
     if (auto it = streams_.find(peer); --it->second == 0) streams_.erase(it);
   });
-  Caller caller{connection.peer(), connection.membership().roles, connection.membership().scope};
+  Caller caller = Caller::peer(connection.peer(), connection.membership());
   stream.on_frame([this, open, caller = std::move(caller)](Bytes frame) {
     auto request = decode_request(frame);
     if (!request) return (*open)->reset(Code::PROTOCOL, request.error().message);

@@ -6,9 +6,8 @@
 // was not stale, and otherwise this one is confirmed as a linearizable one is, at any member. A member that
 // is not the leader says so and names the leader, but for reads that the node's options let it serve.
 //
-// Who may do what: a caller's scope is a prefix of all keys that it reads, compares or changes. What is about
-// no key in particular is for those who may touch all of them, but for sessions, and leases as
-// lease_service.h has it. A session is its caller's who opened it: a command in somebody else's is refused
+// Who may do what is in authorization.h, and for leases in
+// lease_service.h. A session is its caller's who opened it: a command in somebody else's is refused
 // before it is proposed, which is enough, because only members propose.
 //
 // Limits: limits::kRequestsPerPeerMax requests of one caller at a time, more are answered OVERLOADED.
@@ -51,6 +50,8 @@ class Service {
 
  private:
   void write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond);
+  // Writes into a command for a session or a lease whose it is, whatever the caller put there.
+  Result<> attribute(const Caller& caller, kv::Command& command);
   // Unless it names a session or a lease that is not the caller's to use. Requires: all such are applied that
   // it can have been told of.
   void propose_if_own(const Caller& caller, const kv::Command& decoded, Bytes command, Respond respond);
@@ -78,7 +79,7 @@ class Service {
   Result<Group*> find_group(raft::GroupId id);
   Response members() const;
   Bytes quotas(const Caller& caller) const;
-  Result<kv::IndexScanReply> scan(BytesView scope, const kv::IndexScanRequest& request,
+  Result<kv::IndexScanReply> scan(const Caller& caller, const kv::IndexScanRequest& request,
                                   size_t marks_max) const;
   Bytes indexes(const Caller& caller) const;
   Result<> check_store(RequestKind kind) const;

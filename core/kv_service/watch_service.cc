@@ -100,6 +100,7 @@ Result<> WatchService::usable() const {
 Result<WatchService::Opened> WatchService::open(kv::WatchRequest request, size_t credit, Sink sink) {
   ASPEN_CHECK(usable());
   ASPEN_CHECK(kv::validate(request));
+  ASPEN_CHECK(authorize_read(Caller::member({}), request.start, request.end, keyspace_));
   listen();
   const uint64_t watcher = last_watcher_ + 1;
   ASPEN_TRY(uint64_t first, hub_.add(watcher, std::move(request), credit, executor_.now()));
@@ -129,7 +130,7 @@ void WatchService::cancel(uint64_t watcher) {
 void WatchService::accept(net::Stream& stream) {
   auto peer = std::make_shared<Peer>();
   const net::Connection& connection = stream.connection();
-  peer->caller = {connection.peer(), connection.membership().roles, connection.membership().scope};
+  peer->caller = Caller::peer(connection.peer(), connection.membership());
   peer->stream = &stream;
   stream.on_close([this, peer](const Error&) { closed(peer); });
   stream.on_frame([this, peer](Bytes frame) {
@@ -146,6 +147,7 @@ void WatchService::closed(const std::shared_ptr<Peer>& peer) {
     count->second -= std::min(count->second, peer->watchers.size());
     if (count->second == 0) peer_watchers_.erase(count);
   }
+  shares_.remove(peer->caller.ticket->share, peer->watchers.size());
   peer->watchers.clear();
   peer->waiting.clear();
 }
@@ -183,10 +185,11 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
   ASPEN_CHECK(usable());
   ASPEN_CHECK(kv::validate(open.request));
   const Caller& caller = peer->caller;
-  const bool all = caller.scope.empty() || ASPEN_MUTANT("node-watch-out-of-scope");
-  if (!all && !range_within(open.request.start, open.request.end, caller.scope, keyspace_)) {
-    return std::unexpected(out_of_scope(caller.scope));
+  if (!ASPEN_MUTANT("node-watch-out-of-scope")) {
+    ASPEN_CHECK(authorize_read(caller, open.request.start, open.request.end, keyspace_));
   }
+  const Share share = caller.ticket->share;
+  ASPEN_CHECK(check_share(share, {shares_.held(share), routes_.size(), limits::kWatchersMax}, "watches"));
   size_t& count = peer_watchers_[caller.node];
   const bool full = count >= limits::kWatchersPerPeerMax && !ASPEN_MUTANT("node-watch-peers-unlimited");
   if (full || ASPEN_BUGGIFY("node-watch-refused")) {
@@ -198,6 +201,7 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
   ASPEN_TRY(uint64_t first, hub_.add(watcher, std::move(open.request), open.credit, executor_.now()));
   last_watcher_ = watcher;
   ++count;
+  shares_.add(share);
   routes_[watcher] = {.peer = peer, .id = open.id, .sink = {}};
   peer->watchers[open.id] = watcher;
   if (peer->held()) hub_.hold(watcher, true);
@@ -207,6 +211,7 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
 // The peer's watch is none any more.
 void WatchService::forget(Peer& peer, uint64_t id) {
   if (peer.watchers.erase(id) == 0) return;
+  shares_.remove(peer.caller.ticket->share);
   auto count = peer_watchers_.find(peer.caller.node);
   if (--count->second == 0) peer_watchers_.erase(count);
 }

@@ -90,6 +90,7 @@ class WatchService {
   bool listening_ = false;
   std::unordered_map<uint64_t, Route> routes_;
   std::unordered_map<NodeId, size_t> peer_watchers_;
+  ShareCounts shares_;  // of peers' watches
   std::vector<std::shared_ptr<Peer>> held_;
   uint64_t last_watcher_ = 0;
   TimeNs leader_seen_ = 0;

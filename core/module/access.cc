@@ -11,16 +11,16 @@ constexpr size_t kShownBytes = 64;
 
 struct Rule {
   Action action;
-  crypto::Roles roles;
+  crypto::Permission permission;
   const char* verb;
 };
 
 constexpr Rule kRules[] = {
-    {Action::publish, crypto::kRoleClient, "publish on"},
-    {Action::subscribe, crypto::kRoleClient, "subscribe to"},
-    {Action::call, crypto::kRoleClient, "call"},
-    {Action::serve, crypto::kRoleClient, "serve"},
-    {Action::daemon, crypto::kRoleClient, "use the daemon"},
+    {Action::publish, crypto::Permission::publish, "publish on"},
+    {Action::subscribe, crypto::Permission::subscribe, "subscribe to"},
+    {Action::call, crypto::Permission::call, "call"},
+    {Action::serve, crypto::Permission::serve, "serve"},
+    {Action::daemon, crypto::Permission::daemon, "use the daemon"},
 };
 
 // Requires: valid UTF-8, in which the C1 controls and the no-break space are C2 80 to C2 A0.
@@ -54,13 +54,13 @@ Result<> authorize(const crypto::Membership& who, Action action, std::string_vie
   if (rule == std::end(kRules)) {
     return fail(Code::PERMISSION_DENIED, "no ticket allows action {}", static_cast<int>(action));
   }
-  if ((rule->roles & ~who.roles) != 0) {
+  if ((crypto::kRoleClient & ~who.roles) != 0) {
     return fail(Code::PERMISSION_DENIED, "cannot {} {}: it needs a ticket with the role {}", rule->verb,
-                quoted(name, kShownBytes), crypto::role_names(rule->roles));
+                quoted(name, kShownBytes), crypto::role_names(crypto::kRoleClient));
   }
-  if (name.starts_with(who.scope)) return {};
-  return fail(Code::PERMISSION_DENIED, "cannot {} {}: the ticket allows only names that begin with {}",
-              rule->verb, quoted(name, kShownBytes), quoted(who.scope, kShownBytes));
+  if (who.allows(rule->permission, name)) return {};
+  return fail(Code::PERMISSION_DENIED, "cannot {} {}: {}", rule->verb, quoted(name, kShownBytes),
+              who.denial(rule->permission).message);
 }
 
 }  // namespace aspen::module

@@ -131,16 +131,34 @@ Result<crypto::Ticket> Engine::invite(const TicketOptions& wanted) const {
   if ((wanted.roles & crypto::kRoleMember) != 0 && !wanted.scope.empty()) {
     return fail(Code::INVALID_ARGUMENT, "a member holds all keys; a ticket for some of them is for clients");
   }
+  if (!wanted.allow.empty() && ((wanted.roles & crypto::kRoleMember) != 0 || !wanted.scope.empty())) {
+    return fail(Code::INVALID_ARGUMENT,
+                "`allow` makes a client's ticket with a prefix for each permission; leave out `prefix` and "
+                "the member role");
+  }
+  const crypto::Membership& own = module_identity_->membership;
+  ASPEN_CHECK(own.require_some(crypto::Permission::invite));
   const bool founder = identity_->root_seed.has_value();
   if (!founder && !identity_->invitation) {
     return fail(Code::PERMISSION_DENIED, "this node has no ticket that it could hand on");
   }
-  const bool as_it_is = wanted == TicketOptions{};
+  const bool as_it_is = wanted == TicketOptions{} && own.allow.empty();
   if (!founder && as_it_is) return *identity_->invitation;
   const crypto::GrantChain chain = founder ? crypto::GrantChain() : identity_->invitation->chain;
   const crypto::Grant most = founder ? crypto::Grant{.roles = crypto::kRolesAll} : chain.back();
   crypto::Grant limits{.roles = wanted.roles, .scope = wanted.scope, .not_after = most.not_after};
-  if (limits.scope.empty()) limits.scope = most.scope;
+  limits.allow = wanted.allow;
+  if (limits.allow.empty() && !most.allow.empty()) {
+    limits.allow = crypto::narrow_allow(crypto::narrow_allow(most.allow, {std::exchange(limits.scope, {})}),
+                                        own.prefixes(crypto::Permission::invite));
+    if (limits.allow.empty()) return std::unexpected(own.denial(crypto::Permission::invite));
+    // A ticket made with `prefix` never has admin.
+    std::erase_if(limits.allow, [&](const crypto::Allow& allow) {
+      return allow.permission == crypto::Permission::admin && !wanted.scope.empty();
+    });
+  }
+  if (!limits.allow.empty()) limits.roles |= crypto::kRoleClient;
+  if (limits.scope.empty() && limits.allow.empty()) limits.scope = most.scope;
   if ((limits.roles & crypto::kRoleMember) != 0) limits.roles |= crypto::kRoleClient;  // members are that too
   if (limits.roles == 0) limits.roles = limits.scope.empty() ? most.roles : crypto::kRoleClient;
   const WallNs now = env_.wall_now();

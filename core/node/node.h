@@ -71,9 +71,10 @@ struct NodeOptions {
 
 // What a ticket lets its holders do: never more than the node that makes it may.
 struct TicketOptions {
-  DurationNs valid = 0;     // 0: as long as can be
-  crypto::Roles roles = 0;  // 0: all that can be; with a scope, of a client
-  Bytes scope = {};         // only keys that start with it; empty: all that can be
+  DurationNs valid = 0;          // 0: as long as can be
+  crypto::Roles roles = 0;       // 0: all that can be; with a scope, of a client
+  Bytes scope = {};              // only keys that start with it; empty: all that can be
+  crypto::AllowList allow = {};  // only these permissions, as a client; not together with a scope
   bool operator==(const TicketOptions&) const = default;
 };
 

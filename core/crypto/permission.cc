@@ -1,0 +1,119 @@
+#include "core/crypto/permission.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <array>
+
+#include "core/base/limits.h"
+#include "core/base/utf8.h"
+
+namespace aspen::crypto {
+namespace {
+
+constexpr std::array<std::string_view, kPermissionCount> kPermissionNames = {
+    "kv-read", "kv-write", "publish",    "subscribe", "call",
+    "serve",   "daemon",   "coordinate", "admin",     "invite"};
+constexpr size_t kEntryShownBytes = 32;
+
+AllowList canonical(AllowList list) {
+  std::ranges::sort(list);
+  AllowList kept;
+  for (Allow& allow : list) {
+    if (kept.empty() || !kept.back().covers(allow.permission, allow.prefix)) kept.push_back(std::move(allow));
+  }
+  return kept;
+}
+
+Result<Allow> parse_entry(std::string_view text) {
+  const std::string_view name = text.substr(0, text.find(':'));
+  const auto* known = std::ranges::find(kPermissionNames, name);
+  if (known == kPermissionNames.end()) {
+    return fail(Code::INVALID_ARGUMENT,
+                "unknown permission {}; write PERMISSION or PERMISSION:PREFIX with one of {}",
+                quoted(name, kEntryShownBytes), fmt::join(kPermissionNames, ", "));
+  }
+  const std::string_view prefix = text.substr(std::min(name.size() + 1, text.size()));
+  // Taken literally, these two mistakes would give a ticket that allows nothing useful.
+  if (prefix.ends_with('*')) {
+    return fail(Code::INVALID_ARGUMENT, "permission {} takes a prefix, not a pattern; leave out the *",
+                quoted(text, kEntryShownBytes));
+  }
+  for (const std::string_view other : kPermissionNames) {
+    if (!prefix.contains(fmt::format(",{}", other))) continue;
+    return fail(Code::INVALID_ARGUMENT, "{} holds several permissions; give each one separately",
+                quoted(text, kEntryShownBytes));
+  }
+  return Allow{static_cast<Permission>(known - kPermissionNames.begin() + 1), Bytes(prefix)};
+}
+
+}  // namespace
+
+std::string_view permission_name(Permission permission) {
+  return kPermissionNames.at(static_cast<size_t>(permission) - 1);
+}
+
+std::string format_allow(const Allow& allow) {
+  return fmt::format("{}{}{}", permission_name(allow.permission), allow.prefix.empty() ? "" : ":",
+                     allow.prefix);
+}
+
+Result<AllowList> parse_allow(const std::vector<std::string>& texts) {
+  AllowList list;
+  for (const std::string& text : texts) {
+    ASPEN_TRY(list.emplace_back(), parse_entry(text));
+  }
+  list = canonical(std::move(list));
+  ASPEN_CHECK(check_allow(list));
+  return list;
+}
+
+AllowList narrow_allow(const AllowList& list, const std::vector<Bytes>& prefixes) {
+  AllowList narrowed;
+  for (const Allow& allow : list) {
+    for (const Bytes& prefix : prefixes) {
+      if (allow.prefix.starts_with(prefix)) narrowed.push_back(allow);
+      if (prefix.starts_with(allow.prefix)) narrowed.push_back({allow.permission, prefix});
+    }
+  }
+  return canonical(std::move(narrowed));
+}
+
+Result<> check_allow(const AllowList& list) {
+  size_t bytes = 0;
+  for (const Allow& allow : list) {
+    bytes += allow.prefix.size();
+    if (allow.prefix.size() <= limits::kGrantScopeBytesMax) continue;
+    return fail(Code::LIMIT_EXCEEDED, "a permission's prefix is {} bytes; at most {}", allow.prefix.size(),
+                limits::kGrantScopeBytesMax);
+  }
+  if (list.size() > kAllowEntriesMax || bytes > kAllowPrefixBytesMax) {
+    return fail(Code::LIMIT_EXCEEDED, "{} permissions with {} bytes of prefixes; at most {} with {} bytes",
+                list.size(), bytes, kAllowEntriesMax, kAllowPrefixBytesMax);
+  }
+  if (list != canonical(list)) return fail(Code::INVALID_ARGUMENT, "permissions are out of order or overlap");
+  return {};
+}
+
+void encode_allow(wire::Writer& writer, const AllowList& list) {
+  writer.u64(list.size());
+  for (const Allow& allow : list) {
+    writer.u8(static_cast<uint8_t>(allow.permission));
+    writer.bytes(allow.prefix);
+  }
+}
+
+AllowList decode_allow(wire::Reader& reader) {
+  AllowList list(reader.count(kAllowEntriesMax, "permissions"));
+  if (list.empty()) reader.refuse("the list of permissions is empty");
+  for (Allow& allow : list) {
+    const uint8_t number = reader.u8();
+    if (number < 1 || number > kPermissionCount) reader.refuse(fmt::format("unknown permission {}", number));
+    allow = {static_cast<Permission>(number),
+             Bytes(reader.bytes(limits::kGrantScopeBytesMax, "permission prefix"))};
+  }
+  if (const Result<> valid = check_allow(list); !valid) reader.refuse(valid.error().message);
+  return list;
+}
+
+}  // namespace aspen::crypto

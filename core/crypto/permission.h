@@ -1,0 +1,55 @@
+// The permissions that a ticket can list, each on a name prefix (docs/tickets.md).
+#pragma once
+
+#include <vector>
+
+#include "core/base/wire.h"
+
+namespace aspen::crypto {
+
+// Part of signed grants: values never change.
+enum class Permission : uint8_t {
+  kv_read = 1,
+  kv_write = 2,
+  publish = 3,
+  subscribe = 4,
+  call = 5,
+  serve = 6,
+  daemon = 7,
+  coordinate = 8,
+  admin = 9,
+  invite = 10,
+};
+inline constexpr uint8_t kPermissionCount = 10;
+
+// With these, a ticket that was delegated twice still has room for a member's address.
+inline constexpr size_t kAllowEntriesMax = 32;
+inline constexpr size_t kAllowPrefixBytesMax = 512;  // of all entries together
+
+struct Allow {
+  Permission permission = Permission::kv_read;
+  Bytes prefix;
+  bool covers(Permission wanted, BytesView name) const {
+    return wanted == permission && name.starts_with(prefix);
+  }
+  auto operator<=>(const Allow&) const = default;
+};
+
+// Canonical when it is sorted and no entry covers another.
+using AllowList = std::vector<Allow>;
+
+std::string_view permission_name(Permission permission);
+// "kv-read:app/", or "kv-read" for all names. The prefix is not escaped.
+std::string format_allow(const Allow& allow);
+// Returns a canonical list. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+Result<AllowList> parse_allow(const std::vector<std::string>& texts);
+// The part of `list` that lies under one of `prefixes`, canonical.
+AllowList narrow_allow(const AllowList& list, const std::vector<Bytes>& prefixes);
+// Errors: LIMIT_EXCEEDED; INVALID_ARGUMENT when it is not canonical.
+Result<> check_allow(const AllowList& list);
+
+void encode_allow(wire::Writer& writer, const AllowList& list);
+// Refuses an empty list, an unknown permission and whatever check_allow refuses.
+AllowList decode_allow(wire::Reader& reader);
+
+}  // namespace aspen::crypto
