@@ -75,7 +75,8 @@ def source(modules: list[Module]) -> Iterator[str]:
 def script(module: Module) -> Iterator[str]:
     for reader in module.readers:
         fields = reader.record.fields
-        yield f"\nfunction read{pascal(reader.name)}(flat) {{\n  const records = [];"
+        yield "\n/** @param {unknown[]} flat */"
+        yield f"function read{pascal(reader.name)}(flat) {{\n  const records = [];"
         yield f"  for (let at = 0; at < flat.length; at += {len(fields)}) {{\n    records.push({{"
         yield from (f"      {camel(field.name)}: flat[at + {index}]," for index, field in enumerate(fields))
         yield f"    }});\n  }}\n  return {'records' if reader.many else 'records[0]'};\n}}"
@@ -85,6 +86,7 @@ def script(module: Module) -> Iterator[str]:
     for op in module.operations:
         function = f"native.{camel(op.name)}"
         if isinstance(op.result, Records):
+            yield "/** @param {unknown[]} args */"
             function = f"(...args) => {function}(...args).then(read{pascal(op.result.name)})"
         yield f"exports.{camel(op.name)} = {function};"
 
@@ -119,7 +121,8 @@ def declarations(module: Module) -> Iterator[str]:
 
 
 def files(modules: list[Module]) -> dict[str, str]:
-    js = [f"// {NOTICE}\n'use strict';\n\nconst native = require('./native.js');"]
+    js = [f"// {NOTICE}\n'use strict';\n"]
+    js.append("const native = /** @type {Record<string, Function>} */ (require('./native.js'));")
     types = [f"// {NOTICE}\n\nexport interface NodeHandle {{ readonly opaque: 'node' }}"]
     for module in modules:
         js += script(module)
