@@ -6,10 +6,12 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/serve.h"
+#include "tools/streams.h"
 
 namespace aspen::tools {
 namespace {
@@ -49,6 +51,10 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
     options.mode = ASPEN_MODE_JOIN;
     TOOLS_TRY(options.ticket, read_ticket(arguments.join));
   } else if (!arguments.bootstrap && arguments.restore_from.empty() && !holds_node(arguments.dir)) {
+    if (::access((arguments.dir + "/node").c_str(), F_OK) != 0 && errno != ENOENT && errno != ENOTDIR) {
+      return fail_hint(ASPEN_IO, fmt::format("cannot read {}: {}", arguments.dir, std::strerror(errno)),
+                       "check the directory's owner and permissions");
+    }
     return fail_hint(kUsage, fmt::format("{} holds no node yet", arguments.dir),
                      "--bootstrap founds a new network there; --join TICKET joins one");
   }
@@ -72,6 +78,33 @@ Result<> write_ticket(const std::string& path, const std::string& ticket) {
   return {};
 }
 
+// The network id in a ticket, or in the ticket of an @FILE; empty if there is none.
+std::string network_of_ticket(const std::string& given) {
+  const Result<std::string> ticket = read_ticket(given);
+  aspen_op_t* raw = nullptr;
+  if (!ticket || aspen_ticket_inspect(ticket->c_str(), &raw) != ASPEN_OK) return "";
+  const Op op(raw);
+  const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
+  return document.is_object() ? document.value("network_id", "") : "";
+}
+
+// Never replaces the ticket of another network: it may be the only way into that network.
+Result<> save_ticket(const std::string& path, const std::string& ticket) {
+  std::error_code error;
+  const std::string before =
+      std::filesystem::is_regular_file(path, error) ? network_of_ticket("@" + path) : "";
+  const std::string network = network_of_ticket(ticket);
+  if (before.empty() || before == network) return write_ticket(path, ticket);
+  const std::string beside = fmt::format("{}.{:.8}", path, network);
+  TOOLS_CHECK(write_ticket(beside, ticket));
+  log_line(
+      fmt::format("aspen: warning: {0} holds the ticket of another network ({1:.8}) and was kept; this "
+                  "node's ticket is in {2}. To rejoin that network, start with an empty --dir and --join "
+                  "@{0}. If that network is gone, move {2} to {0}.",
+                  path, before, beside));
+  return {};
+}
+
 Result<> announce(const Node& node, const NodeArguments& arguments, aspen_cq_t* queue, Signals& signals) {
   Result<std::string> ticket = node_ticket(node, queue, signals);
   if (!ticket && ticket.error().code != ASPEN_PERMISSION_DENIED) {
@@ -79,12 +112,14 @@ Result<> announce(const Node& node, const NodeArguments& arguments, aspen_cq_t* 
   }
   if (!arguments.ticket_file.empty()) {
     if (!ticket) return std::unexpected(std::move(ticket).error());
-    TOOLS_CHECK(write_ticket(arguments.ticket_file, *ticket));
+    TOOLS_CHECK(save_ticket(arguments.ticket_file, *ticket));
   }
   print_json({{"event", "ready"},
               {"node_id", aspen_node_id(node.get())},
               {"listen", aspen_node_address(node.get())},
               {"ticket", ticket ? Json(*ticket) : Json(nullptr)}});
+  if (const Result<> flushed = flush_answer(); !flushed)
+    log_line("aspen: serving, but " + flushed.error().message);
   return {};
 }
 
@@ -128,9 +163,9 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
     if (arguments.ticket_file.empty() || members == members_of(*status)) continue;
     const Result<std::string> ticket = node_ticket(node, queue, signals);
     const Result<> written =
-        ticket ? write_ticket(arguments.ticket_file, *ticket) : Result<>(std::unexpected(ticket.error()));
+        ticket ? save_ticket(arguments.ticket_file, *ticket) : Result<>(std::unexpected(ticket.error()));
     if (written) members = members_of(*status);
-    if (!written && !told) fmt::print(stderr, "aspen: the ticket file is old: {}\n", written.error().message);
+    if (!written && !told) log_line("aspen: the ticket file is old: " + written.error().message);
     told = !written;
   }
   return {};
@@ -172,7 +207,7 @@ Result<int> run_node(const Common& common, const NodeArguments& arguments) {
   TOOLS_CHECK(check_serves(status));
   TOOLS_CHECK(announce(nodes.front(), arguments, queue.get(), signals));
   Result<> served = serve(nodes.front(), arguments, members_of(status), queue.get(), signals);
-  fmt::print(stderr, "aspen: closing\n");
+  log_line("aspen: closing");
   close_nodes(nodes, signals);
   if (!served) return std::unexpected(std::move(served).error());
   return kExitOk;

@@ -31,11 +31,12 @@ std::string without_trailing_spaces(std::string line) {
 }  // namespace
 
 bool is_terminal(std::FILE* file) {
-  return isatty(fileno(file)) == 1;
+  return isatty(file == stdout ? STDOUT_FILENO : file == stderr ? STDERR_FILENO : fileno(file)) == 1;
 }
 
 void print_json(const Json& document) {
-  fmt::print("{}\n", document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  std::fputs((document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n").c_str(),
+             stdout);
   std::fflush(stdout);
 }
 

@@ -5,9 +5,12 @@
 #include <charconv>
 #include <cstdio>
 #include <cstring>
+#include <sstream>
 #include <string_view>
+#include <system_error>
 
 #include "tools/bytes_text.h"
+#include "tools/streams.h"
 
 namespace aspen::tools {
 namespace {
@@ -42,9 +45,7 @@ Format format_of(int argc, char** argv) {
 }
 
 void log_to_stderr(int32_t, const char* line, size_t size, void*) {
-  std::string text(line, size);
-  text += '\n';
-  std::fwrite(text.data(), 1, text.size(), stderr);
+  log_line({line, size});
 }
 
 // Help as CLI11 makes it, but with a title set apart from the usage, and one empty line between parts.
@@ -204,6 +205,7 @@ Result<int> Program::usage_failure(const CLI::ParseError& error) const {
 }
 
 int Program::run(int argc, char** argv) {
+  guard_streams();
   common_.format = format_of(argc, argv);
   aspen_log_set(log_to_stderr, nullptr, ASPEN_LOG_ERROR);
   Result<int> result = kExitOk;
@@ -211,15 +213,17 @@ int Program::run(int argc, char** argv) {
     app_.parse(argc, argv);
     result = chosen_();
   } catch (const CLI::Success& asked) {  // for help, or the version
-    return app_.exit(asked);
+    std::ostringstream text;
+    result = app_.exit(asked, text);
+    std::fputs(text.str().c_str(), stdout);
   } catch (const CLI::ParseError& error) {
     result = usage_failure(error);
+  } catch (const std::system_error& error) {  // a failure of stdout is reported below
+    if (std::ferror(stdout) == 0) result = fail(ASPEN_IO, "{}", error.what());
   }
   aspen_log_set(nullptr, nullptr, ASPEN_LOG_OFF);
-  if (result && (std::fflush(stdout) != 0 || std::ferror(stdout))) {
-    result = fail_hint(ASPEN_IO, fmt::format("cannot write the answer: {}", std::strerror(errno)),
-                       "whatever takes the standard output has ended, or is full");
-  }
+  if (result && answer_reader_left()) return kExitFailed;  // `aspen ... | head` needs no message
+  if (Result<> flushed = flush_answer(); result && !flushed) result = std::unexpected(flushed.error());
   if (result) return *result;
   if (result.error().code == kUsage && result.error().hint.empty()) result.error().hint = usage_hint();
   print_failure(result.error(), common_.format);

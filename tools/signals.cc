@@ -25,8 +25,6 @@ sigset_t end_signals() {
 Signals::Signals() {
   const sigset_t set = end_signals();
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  // A reader of our stdout that goes away must not end a node that serves.
-  std::signal(SIGPIPE, SIG_IGN);
   fd_ = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 

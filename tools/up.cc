@@ -13,6 +13,7 @@
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/serve.h"
+#include "tools/streams.h"
 #include "tools/temp_dir.h"
 
 namespace aspen::tools {
@@ -217,8 +218,9 @@ Result<int> run_up(const Common& common, const UpArguments& arguments) {
   }
   TOOLS_CHECK(up.open(addresses, std::max<size_t>(arguments.nodes, 1)));
   announce(up, common, !temporary);
+  TOOLS_CHECK(flush_answer());  // nobody could use the network without its ticket
   while (!signals.wait(nullptr, -1)) continue;
-  fmt::print(stderr, "aspen: closing\n");
+  log_line("aspen: closing");
   close_nodes(up.nodes, signals);
   return kExitOk;
 }
