@@ -26,7 +26,7 @@ class Pool:
         self._closed = False
 
     def submit(self, key: int, job: Callable[[], None]) -> None:
-        """Requires: `job` does not raise, and no waiting job has `key`."""
+        """Requires: `job` does not raise, and no waiting job has `key`. Raises RuntimeError if no thread can run it."""
         with self._changed:
             self._jobs[key] = job
             self._changed.notify()
@@ -39,6 +39,7 @@ class Pool:
             with self._changed:
                 self._threads -= 1
                 if self._threads == 0:
+                    self._jobs.pop(key, None)
                     raise
 
     def discard(self, key: int) -> None:

@@ -90,7 +90,10 @@ class Server(Dispatcher):
             call = self._calls[id] = CallContext(id, kind == _native.REQUEST_KIND_STREAM, method, caller, timeout_ns)
             invoke = partial(self._invoke, call, data, encoding)
             if pool := self._pools.get(method):
-                pool.submit(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
+                try:
+                    pool.submit(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
+                except RuntimeError as error:
+                    self._fail(call, error)
             else:
                 self._move_to_loop(call, invoke)
         if not requests:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Iterator
+from collections.abc import Coroutine, Iterator
 from pathlib import Path
 from typing import Any
 
 import aspen
 import pytest
 from aspen import aio
+from aspen._handles import AsyncHandle
 from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
+
+ADAPTED = (aio.Node, aio.KeyValue, aio.Batch, aio.Branch, aio.Group, aio.Mesh, aio.Daemons, AsyncHandle)
 
 
 class Blocking:
@@ -30,12 +33,21 @@ class Blocking:
     def __exit__(self, *how: Any) -> None:
         self._runner.run(self._inner.__aexit__(*how))
 
+    def __iter__(self) -> Any:
+        return self
+
+    def __next__(self) -> Any:
+        try:
+            return self._runner.run(anext(self._inner))
+        except StopAsyncIteration:
+            raise StopIteration from None
+
     def _adapt(self, value: Any) -> Any:
-        if inspect.iscoroutine(value):
+        if isinstance(value, Coroutine):
             return self._adapt(self._runner.run(value))
         if isinstance(value, aio.Items):
             return iter(self._runner.run(collect(value)))
-        if isinstance(value, (aio.Node, aio.KeyValue, aio.Batch, aio.Branch, aio.Group)):
+        if isinstance(value, ADAPTED):
             return Blocking(value, self._runner)
         if inspect.ismethod(value):
             return lambda *args, **kwargs: self._adapt(value(*args, **kwargs))

@@ -89,6 +89,10 @@ async def main() -> None:
         entry: aspen.Entry | None = await node.kv.transact(read)
         async with await node.kv.branch("p") as branch:
             names += [e.key async for e in branch.range()]
+        async with node.subscribe("a/>") as subscription, await node.serve("s", {"m": lambda request: request["n"]}):
+            names += [message.data async for message in subscription]
+        ids: list[str] = [peer.id async for peer in node.mesh.watch()]
+        pause: float = (await (await node.daemons.get("d")).migrate(to=ids[0])).pause
 
 try:
     asyncio.run(main())
@@ -113,6 +117,8 @@ WRONG = {
     'aspen.open("d").kv.branch("p").put("k", "v", previous=True)': "call-arg",
     'aspen.open("d").ticket(roles="voter")': "arg-type",
     'aspen.open("d").open_group(7, object())': "arg-type",
+    'aspen.connect().subscribe("a").next().text': "attr-defined",
+    'aspen.connect().daemons.get("d").call(1)': "arg-type",
     "aspen.opne": "attr-defined",
 }
 
