@@ -17,7 +17,7 @@ from . import _aio_run, _native, _run
 from ._calls import Call, _nothing, to_nanoseconds
 from ._handles import AsyncHandle, Closable, Handle
 from ._lifetime import NodeBase
-from .errors import Cancelled, DeadlineExceeded, Shutdown
+from .errors import Applied, Cancelled, DeadlineExceeded, Shutdown
 
 T = TypeVar("T")
 
@@ -63,8 +63,9 @@ class Source(Generic[T]):
     def ends_iteration(self, error: Exception) -> bool:
         return self.closed or isinstance(error, EOFError if self.finite else Shutdown)
 
-    def timed_out(self) -> DeadlineExceeded:
-        return DeadlineExceeded(f"timed out behind another reader of {self.description}")
+    def timed_out(self, timeout: float | None) -> DeadlineExceeded:
+        applied: Applied = "maybe" if self.finite else "no"  # a streaming call's handler is running
+        return DeadlineExceeded(f"{self.description} delivered nothing within {timeout} s", applied=applied)
 
     def close(self) -> None:
         self.closed = True
@@ -73,6 +74,10 @@ class Source(Generic[T]):
 
 def _deadline_ns(timeout: float | None) -> int | None:
     return None if timeout is None else time.monotonic_ns() + to_nanoseconds(timeout)
+
+
+def _has_passed(deadline_ns: int | None) -> bool:
+    return deadline_ns is not None and time.monotonic_ns() >= deadline_ns
 
 
 class Reader(Handle, Generic[T]):
@@ -90,11 +95,15 @@ class Reader(Handle, Generic[T]):
         """
         source, deadline_ns = self._source, _deadline_ns(timeout)
         if not self._lock.acquire(timeout=-1 if timeout is None else min(timeout, threading.TIMEOUT_MAX)):
-            raise source.timed_out()
+            raise source.timed_out(timeout)
         try:
             while not source.ready():
                 _run.run(source.fetch(deadline_ns))
             return source.items.popleft()
+        except DeadlineExceeded:
+            if _has_passed(deadline_ns):
+                raise source.timed_out(timeout) from None
+            raise  # the deadline of a streaming call
         finally:
             self._lock.release()
 
@@ -125,11 +134,15 @@ class AsyncReader(AsyncHandle, Generic[T]):
             async with asyncio.timeout(timeout):
                 await self._lock.acquire()
         except TimeoutError:
-            raise source.timed_out() from None
+            raise source.timed_out(timeout) from None
         try:
             while not source.ready():
                 await _aio_run.run(source.fetch(deadline_ns))
             return source.items.popleft()
+        except DeadlineExceeded:
+            if _has_passed(deadline_ns):
+                raise source.timed_out(timeout) from None
+            raise  # the deadline of a streaming call
         finally:
             self._lock.release()
 

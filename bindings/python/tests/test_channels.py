@@ -18,7 +18,7 @@ def test_messages_arrive_in_order(node):
         assert (first.channel, first.data, first.publisher) == ("sensors/7/temp", "21.5°".encode(), node.id)
         assert (first.sequence, first.missed) == (1, 0)
         assert [next(subscription).data for _ in range(2)] == [b"", b"\0\xff"]
-        with pytest.raises(aspen.DeadlineExceeded):
+        with pytest.raises(aspen.DeadlineExceeded, match="sensors.*0.01 s"):
             subscription.next(timeout=0.01)
     assert list(subscription) == []
     with pytest.raises(aspen.Cancelled, match="closed"):
