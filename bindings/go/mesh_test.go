@@ -49,7 +49,7 @@ func wantOutcome(t *testing.T, err error, name string) {
 
 func meshClient(t *testing.T, ticket string, options ClientOptions) *Node {
 	options.Listen = anyPort
-	node, err := Connect(background(t), ticket, options)
+	node, err := ConnectWith(background(t), ticket, options)
 	return closing(t, node, err)
 }
 
@@ -96,7 +96,7 @@ func TestMeshFixtures(t *testing.T) {
 	fixture(t, "mesh.json", &rows)
 	wantEqual(t, len(rows.Tags) > 0, true)
 	for _, row := range rows.Tags {
-		node, err := Open(background(t), t.TempDir(), NodeOptions{Tags: []string{row.Tag}})
+		node, err := Open(background(t), t.TempDir(), NodeOptions{Mesh: &MeshOptions{Tags: []string{row.Tag}}})
 		if wantOutcome(t, err, row.Error); err == nil {
 			wantEqual(t, must(closing(t, node, nil).Mesh().Peers(background(t)))[0].Tags, []string{row.Tag})
 		}
@@ -105,7 +105,7 @@ func TestMeshFixtures(t *testing.T) {
 
 // hostUntilKilled is the child process. It drops all its handles.
 func hostUntilKilled(ctx context.Context) {
-	node := must(Connect(ctx, "", ClientOptions{Listen: anyPort}))
+	node := must(ConnectWith(ctx, "", ClientOptions{Listen: anyPort}))
 	must(node.Daemons().Register(ctx, "counter", newCounter))
 	must(node.Serve(ctx, "child", Methods{"hang": Streaming(func(_ context.Context, _ any, send func(int) error) error {
 		runtime.GC()
@@ -139,3 +139,9 @@ func TestMeshSurvivesAKilledProcess(t *testing.T) {
 	wantEqual(t, wantCode(t, errorOf(stream.Next(ctx)), ErrConnectionLost).Applied, AppliedMaybe)
 	wantTotal(t, visits, 1, 6)
 }
+
+// Programs written for 0.1.0 may store Connect in a variable and compare options.
+var (
+	_ func(context.Context, string) (*Node, error) = Connect
+	_ map[MemberOptions]bool
+)

@@ -41,7 +41,12 @@ type NodeOptions struct {
 	ClockDriftPPM       uint32        // what a monotonic clock gains or loses at most, for leases; 0: 1,000
 	LeaseReads          bool          // promises the leader not to vote for another, which is what ByLease needs of most members
 	MemberReads         bool          // reads at this node are served by it also when another one leads, and see as much
-	Tags                []string      // labels that Mesh.Find selects by
+	Mesh                *MeshOptions  // a pointer, so that NodeOptions can be compared
+}
+
+// MeshOptions are how a member or an embedded node appears in the mesh.
+type MeshOptions struct {
+	Tags []string // labels that Mesh.Find selects by
 }
 
 // ClientOptions are how a client appears in the mesh.
@@ -82,23 +87,21 @@ func Join(ctx context.Context, options MemberOptions, ticket string) (*Node, err
 	return open(ctx, C.ASPEN_MODE_JOIN, options, ticket, "")
 }
 
-// Connect opens a client: it uses the ticket's network and stores nothing. An empty ticket means $ASPEN_TICKET. At most
-// one ClientOptions.
-func Connect(ctx context.Context, ticket string, options ...ClientOptions) (*Node, error) {
+// Connect opens a client: it uses the ticket's network and stores nothing. An empty ticket means $ASPEN_TICKET.
+func Connect(ctx context.Context, ticket string) (*Node, error) {
+	return ConnectWith(ctx, ticket, ClientOptions{})
+}
+
+// ConnectWith is Connect with options.
+func ConnectWith(ctx context.Context, ticket string, client ClientOptions) (*Node, error) {
 	if ticket == "" {
 		ticket = strings.TrimSpace(os.Getenv("ASPEN_TICKET"))
 	}
 	if ticket == "" {
 		return nil, localError(ErrInvalidArgument, "Connect needs a ticket: pass one or set ASPEN_TICKET")
 	}
-	if len(options) > 1 {
-		return nil, localError(ErrInvalidArgument, "Connect takes at most one ClientOptions")
-	}
-	var client ClientOptions
-	if len(options) == 1 {
-		client = options[0]
-	}
-	given := MemberOptions{NodeOptions: NodeOptions{Tags: client.Tags}, Listen: client.Listen, Advertise: client.Advertise}
+	given := MemberOptions{Listen: client.Listen, Advertise: client.Advertise}
+	given.Mesh = &MeshOptions{Tags: client.Tags}
 	return open(ctx, C.ASPEN_MODE_CLIENT, given, ticket, client.KeyFile)
 }
 
@@ -116,9 +119,12 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	if options.Heartbeat < 0 || options.Election < 0 {
 		return nil, localError(ErrInvalidArgument, "a heartbeat or election time is negative")
 	}
+	if options.Mesh == nil {
+		options.Mesh = &MeshOptions{}
+	}
 	var in apiInputs
 	defer in.release(nil)
-	tags := in.textList("a tag", options.Tags)
+	tags := in.textList("a tag", options.Mesh.Tags)
 	if in.err != nil {
 		return nil, in.err
 	}
@@ -136,7 +142,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			clock_drift_ppm_max:   C.uint32_t(options.ClockDriftPPM),
 			lease_reads:           flag(options.LeaseReads),
 			member_reads:          flag(options.MemberReads),
-			tags_count:            C.size_t(len(options.Tags)),
+			tags_count:            C.size_t(len(options.Mesh.Tags)),
 			key_file:              texts[5],
 		}
 		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], tags, queue, tag)
