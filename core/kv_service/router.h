@@ -77,6 +77,8 @@ class Router {
   // first; and the connection to one of them, which may end at any time.
   std::vector<NodeId> reachable() const;
   rt::Task<Result<net::Connection*>> connection(rt::Cx& cx, NodeId node);
+  // Dials all members and returns a connected one. Errors: those of the dial to `preferred`.
+  rt::Task<Result<NodeId>> race(rt::Cx& cx, NodeId preferred);
   // One question to one member, sent once. Errors: any of the table; of what did not leave this node, with
   // Applied::NO, and `reached` is false.
   rt::Task<Response> ask(rt::Cx& cx, NodeId node, Request request, bool* reached = nullptr);
@@ -117,8 +119,6 @@ class Router {
                          bool& reached);
   // With `or_any`, also succeeds as soon as another member connects.
   rt::Task<Result<>> connect(rt::Cx& cx, const NodeId& node, bool or_any = false);
-  // Dials all members and returns a connected one. Errors: those of the dial to `preferred`.
-  rt::Task<Result<NodeId>> race(rt::Cx& cx, NodeId preferred);
   bool is_connected(const NodeId& node) const;
   rt::Task<Result<>> ensure_session(rt::Cx& cx);
   rt::Task<Result<>> look_for_leader(rt::Cx& cx, NodeId silent);
