@@ -28,8 +28,8 @@ class PeerTable {
   net::Connection* find(const NodeId& node);
   // The established connections to other nodes, by id.
   std::vector<net::Connection*> connections();
-  // Starts to connect; Module::on_connected or on_disconnected follows. After a failure the next dial uses
-  // the node's next address. Requires: find(node) is null. Errors: UNAVAILABLE (no address is known), and
+  // Starts to connect; Module::on_connected or on_disconnected follows. All known addresses of the node
+  // are raced. Requires: find(node) is null. Errors: UNAVAILABLE (no address is known), and
   // those of Endpoint::connect.
   Result<> dial(const NodeId& node);
   // find(), or one dial and its outcome, which takes at most limits::kHandshakeTimeout.
@@ -58,7 +58,7 @@ class PeerTable {
   net::Endpoint* endpoint_ = nullptr;
   std::string own_address_;
   std::unique_ptr<Loopback> loopback_;
-  std::map<NodeId, std::vector<std::string>> addresses_;  // the next one to dial first
+  std::map<NodeId, std::vector<std::string>> addresses_;
   std::multimap<NodeId, rt::Oneshot<Result<>>*> waiting_;
 };
 
