@@ -46,7 +46,7 @@ SAME(result_size, sizeof(aspen_result_t) == 40);
 SAME(result_previous, offsetof(aspen_result_t, previous_revision) == 8);
 SAME(result_entries, offsetof(aspen_result_t, entry_begin) == 24);
 SAME(quota_size, sizeof(aspen_quota_t) == 48);
-SAME(ticket_options_size, sizeof(aspen_ticket_options_t) == 40);
+SAME(ticket_options_size, sizeof(aspen_ticket_options_t) == 56);
 SAME(ticket_options_valid, offsetof(aspen_ticket_options_t, valid_ns) == 8);
 SAME(job_size, sizeof(aspen_job_t) == 40);
 SAME(job_data, offsetof(aspen_job_t, data) == 24);

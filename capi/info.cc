@@ -181,17 +181,20 @@ int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op) {
   if (!valid) result.error = valid.error();
   if (parsed) {
     const aspen::crypto::Grant& invitation = parsed->chain.back();
-    nlohmann::ordered_json json = {{"network_id", parsed->network.to_string()},
-                                   {"peers", nlohmann::ordered_json::array()},
-                                   {"roles", nlohmann::ordered_json::array()},
-                                   {"prefix_hex", aspen::capi::to_hex(invitation.scope)},
-                                   {"not_after_unix_ns", invitation.not_after}};
+    nlohmann::ordered_json json = {
+        {"network_id", parsed->network.to_string()}, {"peers", nlohmann::ordered_json::array()},
+        {"roles", nlohmann::ordered_json::array()},  {"prefix_hex", aspen::capi::to_hex(invitation.scope)},
+        {"not_after_unix_ns", invitation.not_after}, {"version", invitation.allow.empty() ? 1 : 2},
+        {"allow", nlohmann::ordered_json::array()}};
+    const aspen::crypto::Membership holder{
+        .roles = invitation.roles, .scope = invitation.scope, .allow = invitation.allow};
+    for (const auto& allow : holder.permissions()) json["allow"].push_back(format_allow(allow));
     for (const auto& peer : parsed->peers) {
       json["peers"].push_back({{"node_id", peer.node.to_string()}, {"address", peer.address}});
     }
     if (invitation.roles & aspen::crypto::kRoleClient) json["roles"].push_back("client");
     if (invitation.roles & aspen::crypto::kRoleMember) json["roles"].push_back("member");
-    result.text = json.dump();
+    result.text = json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
   }
   state->complete(std::move(result));
   return ASPEN_OK;

@@ -155,6 +155,17 @@ Result<> check_ticket_options(const aspen_ticket_options_t& options) {
   return {};
 }
 
+Result<aspen::crypto::AllowList> convert_allow(const aspen_ticket_options_t& options) {
+  ASPEN_CHECK(check_ticket_options(options));
+  if (options.allow != nullptr && options.allow_count == 0) {
+    return aspen::fail(Code::INVALID_ARGUMENT, "`allow` is empty; list at least one permission");
+  }
+  aspen::capi::Arguments arguments;
+  const std::vector<std::string> texts = arguments.text_list("allow", options.allow, options.allow_count);
+  if (arguments.error()) return std::unexpected(*arguments.error());
+  return aspen::crypto::parse_allow(texts);
+}
+
 OpResult failed(Error error) {
   OpResult result;
   result.error = std::move(error);
@@ -266,15 +277,16 @@ int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_options_t* optio
     return ASPEN_INVALID_ARGUMENT;
   }
   auto state = aspen::capi::make_op(queue, tag, op);
-  Result<> valid = check_ticket_options(wanted);
-  if (!valid) {
-    state->complete(failed(valid.error()));
+  auto allow = convert_allow(wanted);
+  if (!allow) {
+    state->complete(failed(allow.error()));
     return ASPEN_OK;
   }
   aspen::node::TicketOptions ticket{
       .valid = wanted.valid_ns,
       .roles = wanted.roles,
-      .scope = aspen::Bytes(static_cast<const char*>(wanted.prefix), wanted.prefix_size)};
+      .scope = aspen::Bytes(static_cast<const char*>(wanted.prefix), wanted.prefix_size),
+      .allow = *std::move(allow)};
   auto id = node->handle->node->ticket(std::move(ticket), aspen::capi::timeout_or_default(wanted.timeout_ns),
                                        complete_text(state));
   aspen::capi::cancel_with(*state, node->handle, id);

@@ -527,6 +527,17 @@ class OverUp(Case):
                          {node["node_id"] for node in self.ready["nodes"]})  # fmt: skip
         self.assertIn(document["network_id"], aspen("ticket", "inspect", ticket=self.ticket).stdout.decode())
 
+    def test_a_ticket_with_permissions(self):
+        made = self.run_aspen("ticket", "create", "--allow", "kv-write:in/", "--allow", "call").stdout.decode().strip()
+        self.assertIn("kv-write:in/ call", aspen("ticket", "inspect", made).stdout.decode())
+        self.assertEqual(aspen("kv", "put", "in/k", "v", ticket=made).returncode, 0)
+        self.assertIn(b"lacks the permission kv-read", aspen("kv", "get", "in/k", ticket=made).stderr)
+        self.assertIn(b"lacks the permission invite", aspen("ticket", "create", ticket=made).stderr)
+        for empty in ["", "[]", "{}"]:
+            self.assertNotEqual(aspen("ticket", "create", "--allow", empty, ticket=self.ticket).returncode, 0)
+        made = self.run_aspen("ticket", "create", "--prefix", "").stdout.decode().strip()
+        self.assertEqual(self.json_of(aspen("ticket", "inspect", made, "-o", "json"))["roles"], ["client"])
+
     def test_a_ticket_for_less(self):
         made = self.run_aspen("ticket", "create", "--prefix", "app/", "--valid", "1h").stdout.decode().strip()
         document = self.json_of(aspen("ticket", "inspect", made, "-o", "json"))

@@ -32,10 +32,13 @@ started again with --join and a later one.
 Examples:
   aspen ticket create > cluster.ticket
   aspen ticket create --role client --valid 24h       no new members, and not for long
-  aspen ticket create --prefix app/                   only keys that start with app/)";
+  aspen ticket create --prefix app/                   only keys that start with app/
+  aspen ticket create --allow kv-read:app/ --allow subscribe:news/)";
 
 struct CreateArguments {
   std::string role, prefix;
+  bool has_prefix = false;
+  std::vector<std::string> allow;
   Encoding encoding = Encoding::TEXT;
   int64_t valid_ns = 0;
 };
@@ -48,11 +51,15 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
   aspen_ticket_options_init(&options, sizeof options);
   // A member whose grant runs out takes its vote with it: one has to ask for that.
   const bool client = arguments.role == "client" || (arguments.role.empty() && arguments.valid_ns > 0);
-  if (client) options.roles = ASPEN_ROLE_CLIENT;
+  if (client || arguments.has_prefix) options.roles = ASPEN_ROLE_CLIENT;
   if (arguments.role == "member") options.roles = ASPEN_ROLE_CLIENT | ASPEN_ROLE_MEMBER;
   options.valid_ns = arguments.valid_ns;
   options.prefix = prefix.data();
   options.prefix_size = prefix.size();
+  std::vector<const char*> allow;
+  for (const std::string& entry : arguments.allow) allow.push_back(entry.c_str());
+  options.allow = allow.empty() ? nullptr : allow.data();
+  options.allow_count = allow.size();
   options.timeout_ns = deadline.left_ns();
   TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
               return aspen_ticket_new(node.get(), &options, nullptr, 0, out);
@@ -79,7 +86,16 @@ std::string text_of(const Json& value) {
   return value.is_string() ? value.get<std::string>() : value.dump();
 }
 
+std::string permissions_of(const Json& document) {
+  std::string all;
+  for (const Json& entry : document.value("allow", Json::array())) {
+    all += (all.empty() ? "" : " ") + display(text_of(entry), 0);
+  }
+  return all;
+}
+
 std::string keys_of(const Json& document) {
+  if (document.value("version", 1) > 1) return "as listed under allow";
   const Result<std::string> prefix = decode(document.value("prefix_hex", ""), Encoding::HEX);
   return prefix && !prefix->empty() ? "that start with " + display(*prefix, 0) : "all";
 }
@@ -104,6 +120,7 @@ Result<int> inspect(const Common& common) {
   print_fields({{"network", text_of(document.value("network_id", Json("")))},
                 {"roles", text_of(document.value("roles", Json("")))},
                 {"keys", keys_of(document)},
+                {"allow", permissions_of(document)},
                 {"valid until", until + (expired ? ", which has passed" : "")}});
   fmt::print("\n");
   Table table({"MEMBER TO DIAL", "ADDRESS"});
@@ -127,7 +144,18 @@ void add_ticket(Program& program) {
       ->option_text("client|member")
       ->check(CLI::IsMember({"client", "member"}));
   creation->add_option("--prefix", wanted->prefix, "only keys that start with this; for clients")
-      ->option_text("PREFIX");
+      ->option_text("PREFIX")
+      ->each([wanted](const std::string&) { wanted->has_prefix = true; });
+  creation
+      ->add_option("--allow", wanted->allow,
+                   "only this permission, on names that start with PREFIX; repeatable. One of kv-read, "
+                   "kv-write, publish, subscribe, call, serve, daemon, coordinate, admin, invite")
+      ->option_text("PERMISSION[:PREFIX]")
+      ->allow_extra_args(false)
+      ->check([](const std::string& entry) {
+        // The option parser reads these as an empty list, which would allow everything.
+        return entry.empty() || entry == "{}" ? "name a permission, such as kv-read:app/" : "";
+      });
   add_key_encoding(creation, wanted->encoding);
   Program::add_time(creation, "--valid", wanted->valid_ns,
                     "for how long, such as 24h (the default: as your own)");

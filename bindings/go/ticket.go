@@ -18,7 +18,8 @@ type TicketOption func(*ticketOptions)
 
 type ticketOptions struct {
 	roles  []string
-	prefix []byte
+	prefix []byte   // nil: not given
+	allow  []string // likewise
 }
 
 // WithRoles says what a ticket's holders may become: "client" (use the store), "member" (hold its data, vote, and change
@@ -29,7 +30,15 @@ func WithRoles(roles ...string) TicketOption {
 
 // WithPrefix has a ticket, of clients, allow only keys that begin with this, of at most 255 bytes.
 func WithPrefix(prefix []byte) TicketOption {
-	return func(options *ticketOptions) { options.prefix = prefix }
+	return func(options *ticketOptions) { options.prefix = append([]byte{}, prefix...) }
+}
+
+// WithAllow makes a client's ticket with only these permissions, such as "kv-read:app/". It may be given several times,
+// but not together with WithPrefix.
+func WithAllow(permissions ...string) TicketOption {
+	return func(options *ticketOptions) {
+		options.allow = append(append([]string{}, options.allow...), permissions...)
+	}
 }
 
 // Ticket makes a text with which others can Join or Connect, for as long as valid (0: as long as can be). Whoever holds
@@ -53,10 +62,22 @@ func (n *Node) Ticket(ctx context.Context, valid time.Duration, options ...Ticke
 			return "", localError(ErrInvalidArgument, "a ticket has the roles client and member, not "+role)
 		}
 	}
+	if roles == 0 && given.prefix != nil {
+		roles = C.ASPEN_ROLE_CLIENT
+	}
+	var in apiInputs
+	defer in.release(nil)
+	var allow **C.char
+	if given.allow != nil {
+		allow = in.textList("a permission", given.allow)
+	}
+	if in.err != nil {
+		return "", in.err
+	}
 	p := lend(given.prefix)
 	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_ticket(n.pointer, C.int64_t(valid), roles, (*C.uint8_t)(unsafe.Pointer(&p[0])),
-			C.size_t(len(given.prefix)), timeout(ctx), queue, tag)
+		return C.aspen_go_ticket(n.pointer, C.int64_t(valid), roles, allow, C.size_t(len(given.allow)),
+			(*C.uint8_t)(unsafe.Pointer(&p[0])), C.size_t(len(given.prefix)), timeout(ctx), queue, tag)
 	})
 	if err != nil {
 		return "", err
@@ -78,6 +99,7 @@ type TicketInfo struct {
 	Roles          []string `json:"roles"`             // what its holder may become: client, member
 	Prefix         []byte   `json:"-"`                 // of the keys it allows; empty: all
 	NotAfterUnixNs uint64   `json:"not_after_unix_ns"` // when it expires; 0: never
+	Allow          []string `json:"allow"`             // all its permissions, such as "kv-read:app/"
 }
 
 // InspectTicket checks a ticket without using it. Errors: ErrTicketInvalid, ErrGrantExpired.

@@ -16,6 +16,13 @@ func ticketOf(t testing.TB, node *Node, options ...TicketOption) string {
 	return ticket
 }
 
+func TestTicketsWithPermissions(t *testing.T) {
+	_, nodes, _ := network(t, 1)
+	ticket := ticketOf(t, nodes[0], WithAllow("kv-read:app/"), WithAllow("call"))
+	wantEqual(t, must(InspectTicket(ticket)).Allow, []string{"kv-read:app/", "call"})
+	wantCode(t, errorOf(nodes[0].Ticket(background(t), 0, WithAllow())), ErrInvalidArgument)
+}
+
 func TestTicketsThatAllowLess(t *testing.T) {
 	ctx := background(t)
 	dir, nodes, _ := network(t, 1)
@@ -28,6 +35,7 @@ func TestTicketsThatAllowLess(t *testing.T) {
 		{nil, []string{"client", "member"}, []byte{}},
 		{[]TicketOption{WithRoles("member", "client")}, []string{"client", "member"}, []byte{}},
 		{[]TicketOption{WithRoles("client")}, []string{"client"}, []byte{}},
+		{[]TicketOption{WithPrefix(nil)}, []string{"client"}, []byte{}},
 		{[]TicketOption{WithPrefix(prefix)}, []string{"client"}, prefix},
 		{[]TicketOption{WithPrefix(prefix), WithRoles("client")}, []string{"client"}, prefix},
 	} {

@@ -294,7 +294,7 @@ typedef struct aspen_ticket_options {
   int64_t valid_ns; /* 0: as long as can be. What joins by it is a member for no longer, either, unless it is
                      * opened with a later ticket */
   const void* prefix; /* only keys that start with it; of CLIENT */
-  size_t prefix_size; /* 0: all keys; at most 255. Any `prefix` but NULL makes CLIENT the default role */
+  size_t prefix_size; /* 0: all keys; at most 255 */
   int64_t timeout_ns; /* 0: 10 s */
   /* Only these permissions, each "PERMISSION" or "PERMISSION:PREFIX" (docs/tickets.md), for a CLIENT without
    * `prefix`. NULL: all that can be. An empty list is INVALID_ARGUMENT. */
@@ -332,7 +332,8 @@ ASPEN_API void aspen_node_id_format(const uint8_t id[32], char text[53]);
 /* ASPEN_OK, or ASPEN_INVALID_ARGUMENT when `text` is not a node id in canonical form. */
 ASPEN_API int32_t aspen_node_id_parse(const char* text, uint8_t id[32]);
 /* Checks a ticket without using it. The operation is complete when this returns. Text: JSON
- * {"network_id","peers":[{"node_id","address"}],"roles","prefix_hex","not_after_unix_ns"}. Errors:
+ * {"network_id","peers":[{"node_id","address"}],"roles","prefix_hex","not_after_unix_ns","version","allow"},
+ * where `allow` lists all its permissions, and `version` is 2 if it was made with `allow`. Errors:
  * TICKET_INVALID; GRANT_EXPIRED, and then the text is there too. */
 ASPEN_API int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op);
 

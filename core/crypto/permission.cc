@@ -91,7 +91,8 @@ Result<> check_allow(const AllowList& list) {
     return fail(Code::LIMIT_EXCEEDED, "{} permissions with {} bytes of prefixes; at most {} with {} bytes",
                 list.size(), bytes, kAllowEntriesMax, kAllowPrefixBytesMax);
   }
-  if (list != canonical(list)) return fail(Code::INVALID_ARGUMENT, "permissions are out of order or overlap");
+  if (list != canonical(list))
+    return fail(Code::INVALID_ARGUMENT, "permissions are not in order, or overlap");
   return {};
 }
 
@@ -108,7 +109,8 @@ AllowList decode_allow(wire::Reader& reader) {
   if (list.empty()) reader.refuse("the list of permissions is empty");
   for (Allow& allow : list) {
     const uint8_t number = reader.u8();
-    if (number < 1 || number > kPermissionCount) reader.refuse(fmt::format("unknown permission {}", number));
+    if (number < 1 || number > kPermissionCount)
+      reader.refuse(fmt::format("permission is of unknown kind {}", number));
     allow = {static_cast<Permission>(number),
              Bytes(reader.bytes(limits::kGrantScopeBytesMax, "permission prefix"))};
   }

@@ -124,7 +124,9 @@ TEST_F(TicketTest, RefusesMalformedContents) {
   expect_refused(text_of(encoding.substr(0, encoding.size() - 1)), "truncated");
   Bytes other = encoding;
   other[0] = 2;
-  expect_refused(text_of(other), "kind 2 is not known");
+  expect_refused(text_of(other), "kind 2 does not match its chain");
+  other[0] = 3;
+  expect_refused(text_of(other), "kind 3 is not known");
   ticket_.peers.resize(limits::kTicketPeersMax + 1);
   expect_refused(format_ticket(ticket_), "17 peers in a ticket; at most 16");
   ticket_.peers = {{node_.id(), std::string(limits::kAddressBytesMax + 1, 'a')}};
@@ -165,6 +167,70 @@ TEST_F(TicketTest, AdmitsWithinItsLimits) {
   EXPECT_EQ(denied.error().code, Code::PERMISSION_DENIED);
   ticket_.chain.clear();
   EXPECT_EQ(admit(ticket_, node_.id(), kRoleClient).error().code, Code::TICKET_INVALID);
+}
+
+TEST_F(TicketTest, SurvivesEditorsAndMail) {
+  const std::string text = format_ticket(ticket_);
+  std::string capitals, wrapped, utf16 = "\xff\xfe";
+  for (size_t i = 0; i < text.size(); ++i) {
+    capitals += static_cast<char>(std::toupper(text[i]));
+    wrapped += text.substr(i, 1) + (i % 60 == 3 ? "\r\n  " : "");
+    utf16 += {text[i], '\0'};
+  }
+  for (const std::string& typed : {capitals, wrapped, utf16, "\ufeff" + text + "\n", " \"" + text + "\"",
+                                   "'" + text + "'", "\u201c" + text + "\u201d"}) {
+    EXPECT_EQ(parse_ticket(typed, kNow).value_or(Ticket{}), ticket_) << typed;
+  }
+  for (const std::string& wrong : {"x" + text, text + "!", text + text, text.substr(0, 200)}) {
+    const Result<Ticket> parsed = parse_ticket(wrong, kNow);
+    ASSERT_FALSE(parsed);
+    for (size_t i = 0; i + 8 < text.size(); ++i)
+      EXPECT_FALSE(parsed.error().message.contains(text.substr(i, 8)));
+  }
+}
+
+TEST(Permissions, AreParsedIntoACanonicalList) {
+  EXPECT_EQ(parse_allow({"admin", "kv-read:a:b/c", "kv-read:a:b", "admin:"}).value(),
+            (AllowList{{Permission::kv_read, "a:b"}, {Permission::admin, ""}}));
+  for (const char* wrong : {"", ":a", "read", "subscribe:news/*", "kv-read:a/,kv-write:a/"})
+    EXPECT_FALSE(parse_allow({wrong})) << wrong;
+  EXPECT_FALSE(parse_allow({"call:" + std::string(256, 'x')}));
+}
+
+TEST_F(TicketTest, OnlyAnAdministratorMakesNewShares) {
+  auto from = [](const Ticket& parent, const Grant& limits) {
+    return crypto::invite(parent.network, parent.chain, KeyPair::from_seed(parent.invitation_seed), limits)
+        .value();
+  };
+  auto share = [](const Ticket& ticket) {
+    const NodeId node = KeyPair::generate().id();
+    return verify_chain(ticket.network, admit(ticket, node, ticket.chain.back().roles).value(), node, 0)
+        .value()
+        .share;
+  };
+  const Grant limited{.roles = kRoleClient, .scope = "a/"};
+  const Ticket member = crypto::invite(root_.id(), {}, root_, {.roles = kRolesAll}).value();
+  const Ticket admin = from(member, {.roles = kRoleClient}), tenant = from(member, limited);
+  EXPECT_EQ(share(member), kMembersShare);
+  EXPECT_EQ(share(admin) % 2, 1u);
+  EXPECT_EQ(share(tenant) % 2, 0u);
+  EXPECT_EQ(share(from(admin, limited)) % 2, 0u);
+  EXPECT_EQ(share(tenant), share(from(tenant, limited)));
+  EXPECT_NE(share(tenant), share(from(member, limited)));
+}
+
+TEST(Shares, LeaveSpaceForOtherTicketsAndForAdministrators) {
+  ShareCounts table;
+  auto fill = [&](Share share) {
+    while (table.total() < 1000 && check_share(share, table.use(share, 1000), "entries")) table.add(share);
+    return table.held(share);
+  };
+  EXPECT_EQ(fill(2), 450u);
+  EXPECT_EQ(fill(4), 225u);
+  for (Share share = 6; share < 100; share += 2) fill(share);
+  EXPECT_EQ(table.total(), 900u);
+  EXPECT_EQ(fill(3), 25u);
+  EXPECT_EQ(fill(kMembersShare), 75u);
 }
 
 }  // namespace

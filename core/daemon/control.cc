@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/channel/pattern.h"
+#include "core/daemon/row_access.h"
 #include "core/daemon/sender.h"
 
 namespace aspen::daemon {
@@ -15,10 +16,7 @@ DurationNs time_for_host(const rt::Cx& cx) {
 
 Result<> can_host(const mesh::Peer& peer, const std::string& name, const Record& record) {
   ASPEN_CHECK(check_daemon(peer.membership, name));
-  for (const std::string& pattern : record.subscriptions) {
-    ASPEN_CHECK(module::authorize(peer.membership, module::Action::subscribe, pattern));
-  }
-  return {};
+  return authorize_subscriptions(peer.membership, record.subscriptions);
 }
 
 // Losing a race against another writer means: read again.
@@ -86,6 +84,7 @@ rt::Task<Result<>> Control::stop(rt::Cx& cx) {
   if (stored.life == 0) co_return fail(Code::NOT_FOUND, "{} does not exist", label(name_));
   for (const uint64_t life = stored.life; stored.life == life;) {
     const bool marked = std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping;
+    stored.record.subscriptions.clear();  // the caller may lack the permission to write them
     auto step = marked ? storage_.erase(cx, stored.revision) : storage_.release(cx, stored);
     ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
     maybe_applied_ = true;

@@ -43,7 +43,7 @@ class DaemonModule final : public Daemons {
 
   rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
-    ASPEN_CO_CHECK(module::authorize(membership(), module::Action::daemon, membership().scope));
+    ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
     ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind));
     Result<> announced = co_await services_.mesh.sync(cx);
     if (announced) co_return registration;
@@ -84,8 +84,7 @@ class DaemonModule final : public Daemons {
   rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) override {
     std::vector<Info> infos;
     while (infos.empty()) {
-      ASPEN_CO_TRY(const Listing page,
-                   co_await list_stored(cx, *services_.node.store, membership().scope, after));
+      ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, membership(), after));
       if (page.empty()) break;
       for (const auto& [name, stored] : page) {
         if (stored.exists()) infos.push_back(describe(name, stored));

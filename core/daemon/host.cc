@@ -1,6 +1,7 @@
 #include "core/daemon/host.h"
 
 #include "core/base/utf8.h"
+#include "core/daemon/row_access.h"
 #include "core/module/peer_table.h"
 
 namespace aspen::daemon {
@@ -26,7 +27,9 @@ Result<uint64_t> Host::add_kind(const std::string& kind) {
     return last_registration_;
   }
   persist("daemon lease", [this](rt::Cx& cx) { return lease_.keep(cx); });
-  persist("daemon watch", [this](rt::Cx& cx) { return watch_owners(cx); });
+  for (const Bytes& names : services_.node.identity.membership.prefixes(crypto::Permission::daemon)) {
+    persist("daemon watch", [this, names](rt::Cx& cx) { return watch_owners(cx, names); });
+  }
   for (int i = 0; i < kReconcileTasks; ++i)
     persist("daemon reconcile", [this](rt::Cx& cx) { return run_scheduled(cx); });
   return last_registration_;
@@ -112,10 +115,9 @@ void Host::persist(const char* name, module::Ordered<> attempt) {
   });
 }
 
-rt::Task<Result<>> Host::watch_owners(rt::Cx& cx) {
+rt::Task<Result<>> Host::watch_owners(rt::Cx& cx, Bytes names) {
   module::SystemStore& store = *services_.node.store;
-  const Bytes prefix =
-      module::system_key(module::Area::daemon_owner, services_.node.identity.membership.scope);
+  const Bytes prefix = module::system_key(module::Area::daemon_owner, names);
   ASPEN_CO_TRY(const kv::GetReply now, co_await store.get(cx, {prefix + '\0'}));
   if (first_revision_ == 0) first_revision_ = now.revision;
   for (const auto& [name, instance] : instances_) schedule(name);
@@ -133,8 +135,8 @@ rt::Task<Result<>> Host::watch_owners(rt::Cx& cx) {
 
 rt::Task<Result<>> Host::scan(rt::Cx& cx) {
   for (std::string after;;) {
-    ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store,
-                                                          services_.node.identity.membership.scope, after));
+    ASPEN_CO_TRY(const Listing page,
+                 co_await list_stored(cx, *services_.node.store, services_.node.identity.membership, after));
     if (page.empty()) co_return Result<>();
     for (const auto& [name, stored] : page) observe(name, stored.owner);
     after = page.rbegin()->first;
@@ -221,6 +223,8 @@ void Host::verify(Instance& instance, Instance::Stage before, const Stored& stor
 
 // For a daemon that has no instance here.
 rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
+  if (!authorize_subscriptions(services_.node.identity.membership, stored.record.subscriptions))
+    co_return Result<>();
   const Failure failure = failures_.contains(name) ? failures_.at(name) : Failure{};
   if (const std::optional<Owner> owner = stored.owner) {
     // An earlier run of this node need not wait out its lease. A later one is left alone, so that two

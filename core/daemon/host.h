@@ -45,7 +45,7 @@ class Host {
 
   // Runs `attempt` in the background until it succeeds.
   void persist(const char* name, module::Ordered<> attempt);
-  rt::Task<Result<>> watch_owners(rt::Cx& cx);
+  rt::Task<Result<>> watch_owners(rt::Cx& cx, Bytes names);
   rt::Task<Result<>> scan(rt::Cx& cx);
   void observe(const std::string& name, const std::optional<Owner>& owner);
   void schedule(const std::string& name, DurationNs delay = 0);

@@ -50,13 +50,7 @@ rt::Task<Result<kv::RangeReply>> next_page(rt::Cx& cx, module::SystemStore& stor
   co_return page;
 }
 
-}  // namespace
-
-std::string label(std::string_view name) {
-  return "daemon " + aspen::quoted(name, module::kNameBytesMax);
-}
-
-rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
+rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
                                       std::string after) {
   const Bytes start = std::max(prefix, after + '\0');
   kv::RangeRequest records{module::system_key(Area::daemon_record, start),
@@ -80,6 +74,22 @@ rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, By
     }
   }
   co_return listing;
+}
+
+}  // namespace
+
+std::string label(std::string_view name) {
+  return "daemon " + aspen::quoted(name, module::kNameBytesMax);
+}
+
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
+                                      std::string after) {
+  ASPEN_CO_CHECK(who.require_some(crypto::Permission::daemon));
+  for (const Bytes& prefix : who.prefixes(crypto::Permission::daemon)) {
+    ASPEN_CO_TRY(Listing page, co_await list_prefix(cx, store, prefix, after));
+    if (!page.empty()) co_return page;
+  }
+  co_return Listing();
 }
 
 // Names contain no NUL, so one daemon's rows are contiguous. Big-endian numbers sort numerically.

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/crypto/grant.h"
 #include "core/daemon/protocol.h"
 #include "core/module/system_store.h"
 
@@ -31,8 +32,8 @@ struct Stored {
 
 using Listing = std::map<std::string, Stored>;
 
-// One page of the daemons whose names start with `prefix` and sort after `after`; empty at the end.
-rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
+// One page of the daemons that `who` may use and whose names sort after `after`; empty at the end.
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
                                       std::string after);
 
 class Storage {

@@ -239,5 +239,41 @@ TEST_F(SessionTest, ForgottenSessionsLeaveNoRows) {
   EXPECT_NE(must(machine_->fingerprint()), empty);
 }
 
+TEST_F(SessionTest, AFullTableEvictsFromTheLargestShare) {
+  auto open_many = [&](size_t sessions) {
+    for (size_t i = 0; i < sessions; ++i) {
+      log_.append({.kind = Command::Kind::open_session, .owner = {{1, static_cast<uint8_t>(i)}}, .share = 2});
+    }
+    log_.apply(*machine_);
+  };
+  log_.append({.kind = Command::Kind::raise_version, .cluster_version = kClusterVersionShares});
+  const SessionId first = log_.last_index() + 1;
+  open_many(limits::kSessionsMax - 1);
+  reopen();
+  open_many(1);
+  EXPECT_TRUE(machine_->session_owner(session_));
+  EXPECT_FALSE(machine_->session_owner(first));
+}
+
+TEST_F(SessionTest, AShareOfTheLeasesSurvivesASnapshot) {
+  auto grant = [](Share share) {
+    return Command{.kind = Command::Kind::lease_grant, .ttl = kSecond, .share = share};
+  };
+  auto granted = [&](Share share) {
+    return decode_done_reply(log_.run_raw(*machine_, grant(share))).has_value();
+  };
+  log_.append({.kind = Command::Kind::raise_version, .cluster_version = kClusterVersionShares});
+  const LeaseId first = log_.last_index() + 1;
+  for (size_t i = 0; i < 45'000; ++i) log_.append(grant(2));
+  log_.apply(*machine_);
+  reopen();
+  EXPECT_EQ(refusal(grant(2)), Code::LIMIT_EXCEEDED);
+  log_.append({.kind = Command::Kind::leases_expire, .leases = {first}});
+  EXPECT_TRUE(granted(2));
+  EXPECT_FALSE(granted(2));
+  EXPECT_TRUE(granted(4));
+  EXPECT_TRUE(granted(kMembersShare));
+}
+
 }  // namespace
 }  // namespace aspen::kv

@@ -14,6 +14,17 @@ Error interrupted(const RangeErased& erased, const Error& error) {
   return Error(error.code, applied, fmt::format("{}; {} keys are deleted", error.message, erased.keys));
 }
 
+// For a ticket that may write the keys but not list them.
+rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::KeyRange range) {
+  kv::Command command;
+  command.transaction.then = {{.kind = kv::Op::Kind::erase_range, .range = {range.start, range.end}}};
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await router.write(cx, std::move(command)));
+  RangeErased erased;
+  erased.keys = reply.results.at(0).count;
+  erased.revision = reply.revision;
+  co_return erased;
+}
+
 }  // namespace
 
 rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range) {
@@ -22,6 +33,9 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
   for (bool more = true; more;) {
     auto page = co_await router.range(
         cx, {.start = range.start, .end = range.end, .limit = step, .keys_only = true}, {});
+    if (!page && page.error().code == Code::PERMISSION_DENIED && erased.keys == 0) {
+      co_return co_await erase_in_one_step(cx, router, std::move(range));
+    }
     if (!page) co_return std::unexpected(interrupted(erased, page.error()));
     erased.revision = std::max(erased.revision, page->revision);
     if (page->entries.empty()) break;

@@ -131,6 +131,7 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
   if (valid) valid = kv::validate(*decoded);
+  if (valid && keyspace == kv::Keyspace::system) valid = check_rows_(*caller.ticket, decoded->transaction);
   if (valid) valid = replica_.version().require(kv::version_needed(*decoded));
   if (valid && decoded->kind != kv::Command::Kind::write) {
     valid = attribute(caller, *decoded);

@@ -30,14 +30,18 @@ namespace aspen::node {
 class Service {
  public:
   using Respond = std::move_only_function<void(Response)>;
+  // The modules' check of the values that a caller writes to the system keyspace.
+  using CheckRows = Result<> (*)(const crypto::Membership&, const kv::Transaction&);
 
   // `status` makes the member's status document. The replica and the groups outlive the service.
-  Service(rt::Executor& executor, Replica& replica, Groups& groups, std::function<std::string()> status)
+  Service(rt::Executor& executor, Replica& replica, Groups& groups, std::function<std::string()> status,
+          CheckRows check_rows)
       : executor_(executor),
         replica_(replica),
         groups_(groups),
         leases_{{replica, kv::Keyspace::user}, {replica, kv::Keyspace::system}},
         status_(std::move(status)),
+        check_rows_(check_rows),
         alive_(std::make_shared<bool>(true)) {}
 
   ~Service();
@@ -92,6 +96,7 @@ class Service {
   Groups& groups_;
   kv::PerKeyspace<LeaseService> leases_;
   std::function<std::string()> status_;
+  CheckRows check_rows_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;
   size_t sent_on_ = 0;       // callers, since this member has stopped

@@ -129,7 +129,8 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   if (entry.record.empty()) return Merge::record_needed;
   Result<Peer> peer = verify_record(entry.record, network_, wall, known);
   if (!peer || peer->id() != heard.node || peer->record.version != heard.version ||
-      peer->record.left != (heard.state == State::left) || !make_space(heard.node, entry.record.size())) {
+      peer->record.left != (heard.state == State::left) || !within_share(*peer, entry.record.size()) ||
+      !make_space(heard.node, entry.record.size())) {
     return Merge::refused;
   }
   const bool doubted = heard.state == State::failed && known != nullptr && known->live();
@@ -166,6 +167,31 @@ void Catalog::announce(const Change& change, bool visible) {
     if (nodes->second.empty()) providers_.erase(nodes);
   }
   listener_.changed(change, visible);
+}
+
+// Only live nodes count: the others are evicted when space is needed.
+bool Catalog::within_share(const Peer& peer, size_t bytes) const {
+  const bool ample = rows_.size() < kPeersMax / 4 && bytes_ < kCatalogBytesMax / 4;
+  if (ample || !peer.live()) return true;
+  const Share share = peer.membership.share;
+  ShareUse count{.capacity = kPeersMax};
+  ShareUse size{bytes, bytes, kCatalogBytesMax};
+  size_t replaced = 0;
+  for (const auto& [id, row] : rows_) {
+    if (!row.peer.live()) continue;
+    const size_t same = row.peer.membership.share == share ? 1 : 0;
+    if (id == peer.id()) {
+      replaced = same * row.signed_record.size();
+      continue;
+    }
+    ++count.used;
+    count.held += same;
+    size.used += row.signed_record.size();
+    size.held += same * row.signed_record.size();
+  }
+  // A node that is already here can always refute a suspicion.
+  return (replaced > 0 || check_share(share, count, "peers")) &&
+         (bytes <= replaced || check_share(share, size, "bytes of records"));
 }
 
 bool Catalog::make_space(const NodeId& node, size_t bytes) {

@@ -68,6 +68,7 @@ class Catalog {
   void set_state(Row& row, State state, TimeNs now);
   void raise_version();
   void announce(const Change& change, bool visible);
+  bool within_share(const Peer& peer, size_t bytes) const;
   bool make_space(const NodeId& node, size_t bytes);
   void forget(NodeId node);
 

@@ -4,6 +4,9 @@
 
 #include <deque>
 
+#include "core/crypto/ticket.h"
+#include "core/mesh/record.h"
+
 namespace aspen::mesh {
 namespace {
 
@@ -182,6 +185,26 @@ TEST_F(GossipTest, APushIsConfirmedAndOffersAreCounted) {
   EXPECT_EQ(catalog(2).providers(offer.kind, offer.name).size(), 1u);
   catalog(1).withdraw(offer);
   EXPECT_TRUE(catalog(1).providers(offer.kind, offer.name).empty());
+}
+
+TEST_F(GossipTest, OneTicketCannotFillTheCatalog) {
+  add(1);
+  auto admitted = [&](const crypto::Ticket& ticket) {
+    const crypto::KeyPair key = crypto::KeyPair::generate();
+    Record record{
+        .node = key.id(), .version = 1, .chain = *crypto::admit(ticket, key.id(), crypto::kRoleClient)};
+    for (int i = 0; i < 63; ++i)
+      record.offers.insert({.name = std::to_string(i), .detail = Bytes(kOfferDetailBytesMax, 'x')});
+    const Entry entry{.status = {key.id(), 1, State::alive}, .record = sign_record(record, root_.id(), key)};
+    return catalog(0).merge(entry, now_, 0) == Catalog::Merge::changed;
+  };
+  auto tenant = [&] {
+    return *crypto::invite(root_.id(), {}, root_, {.roles = crypto::kRoleClient, .scope = "a/"});
+  };
+  size_t records = 0;
+  for (const crypto::Ticket ticket = tenant(); admitted(ticket);) ++records;
+  EXPECT_EQ(records, 29u);  // 45% of the bytes
+  EXPECT_TRUE(admitted(tenant()));
 }
 
 }  // namespace

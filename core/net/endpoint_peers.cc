@@ -165,6 +165,12 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
     const Result<> admitted = options_.admit(*link.peer(), acceptance->membership, link.dialed());
     if (!admitted) return refuse(link, admitted.error());
   }
+  if (const Share share = acceptance->membership.share; !link.dialed() && !peers_.contains(*link.peer())) {
+    ShareUse use{.used = peers_.size(), .capacity = options_.connections_max};
+    for (const auto& [id, peer] : peers_) use.held += peer->acceptance.membership.share == share ? 1 : 0;
+    if (const Result<> room = check_share(share, use, "connections"); !room)
+      return refuse(link, room.error());
+  }
   ConnectionState* state = link.dialed() ? link.connection : claim(link);
   if (state == nullptr) return;
   state->acceptance = *std::move(acceptance);

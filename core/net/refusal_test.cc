@@ -7,6 +7,7 @@
 
 #include <random>
 
+#include "core/crypto/ticket.h"
 #include "core/net/endpoint_impl.h"
 #include "core/net/test_node.h"
 #include "core/net/udp_socket.h"
@@ -165,6 +166,24 @@ TEST_F(RefusalTest, APeerOverTheConnectionLimit) {
   EXPECT_EQ(c.disconnected[0].second.code, Code::OVERLOADED) << c.disconnected[0].second.to_string();
   EXPECT_EQ(b.endpoint->connect(c.id(), c.address).error().code, Code::OVERLOADED);
   EXPECT_TRUE(b.sees(a));
+}
+
+TEST_F(RefusalTest, APeerOverItsTicketsShare) {
+  const auto ticket = crypto::invite(root_key().id(), {}, root_key(), {.roles = crypto::kRoleClient});
+  b.options.connections_max = 4;
+  b.open(loop);
+  TestNode holders[] = {TestNode(3), TestNode(4), TestNode(5)};
+  for (TestNode& one : holders) {
+    one.options.membership = *crypto::admit(*ticket, one.id(), crypto::kRoleClient);
+    one.open(loop);
+    one.connect(b);
+    ASSERT_TRUE(run_until(loop, [&] { return b.sees(one) || !one.disconnected.empty(); }));
+  }
+  EXPECT_TRUE(b.sees(holders[1]));
+  EXPECT_TRUE(holders[2].disconnected.at(0).second.message.contains("share of connections"));
+  a.open(loop);
+  a.connect(b);
+  EXPECT_TRUE(run_until(loop, [&] { return b.sees(a); }));
 }
 
 // A plain socket of a stranger.

@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/daemon/row_access.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/net/address.h"
@@ -278,8 +279,8 @@ Result<> Engine::open_replica() {
   ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history};
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
-  service_ = std::make_unique<Service>(platform_.executor(), *replica_, *groups_,
-                                       [this] { return member_status(); });
+  service_ = std::make_unique<Service>(
+      platform_.executor(), *replica_, *groups_, [this] { return member_status(); }, daemon::authorize_rows);
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_service_[keyspace] = std::make_unique<WatchService>(platform_.executor(), *replica_, keyspace);
   }

@@ -162,24 +162,28 @@ Result<> Provider::receive(uint64_t session, const Frame& frame) {
   return {};
 }
 
-Result<uint64_t> Provider::service_for(const frame::Call& frame) const {
+Result<uint64_t> Provider::service_for(const frame::Call& frame, Share share) const {
   const auto name = names_.find(frame.service);
   if (name == names_.end()) return aspen::fail(Code::UNAVAILABLE, "the service has closed");
   const Service& service = services_.at(name->second);
   if (!service.methods.contains(frame.method)) {
     return aspen::fail(Code::NOT_FOUND, "the service has no method {}", shown(frame.method));
   }
-  if (service.calls >= kServiceCallsMax || service.bytes + frame.body.data.size() > kServiceBytesMax) {
+  if (service.calls.total() >= kServiceCallsMax ||
+      service.bytes.total() + frame.body.data.size() > kServiceBytesMax) {
     return aspen::fail(Code::OVERLOADED, "{} calls of {} bytes are unanswered; at most {} calls and {} bytes",
-                       service.calls, service.bytes, kServiceCallsMax, kServiceBytesMax);
+                       service.calls.total(), service.bytes.total(), kServiceCallsMax, kServiceBytesMax);
   }
+  ASPEN_CHECK(check_share(share, service.calls.use(share, kServiceCallsMax), "unanswered calls"));
+  ASPEN_CHECK(
+      check_share(share, service.bytes.use(share, kServiceBytesMax - kBodyBytesMax), "request bytes"));
   return name->second;
 }
 
 void Provider::admit(uint64_t session_id, Session& session, const frame::Call& frame) {
   const Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
   if (!allowed) return io_.send(session_id, frame::Failed{frame.id, allowed.error()});
-  const Result<uint64_t> service_id = service_for(frame);
+  const Result<uint64_t> service_id = service_for(frame, session.membership.share);
   if (!service_id) {
     ++refused_;
     return io_.send(session_id, frame::Refused{frame.id, service_id.error()});
@@ -201,8 +205,8 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
   session.calls.emplace_hint(session.calls.end(), frame.id, &call);
   Service& service = services_.at(call.service);
   service.queued.push_back(call);
-  ++service.calls;
-  service.bytes += call.request_bytes;
+  service.calls.add(session.membership.share);
+  service.bytes.add(session.membership.share, call.request_bytes);
   io_.requests_ready(call.service);
 }
 
@@ -258,8 +262,9 @@ void Provider::cancel(Call& call) {
 void Provider::forget(Call& call) {
   const uint64_t id = call.id;
   if (const auto service = services_.find(call.service); service != services_.end()) {
-    --service->second.calls;
-    service->second.bytes -= call.request_bytes;
+    const Share share = sessions_.at(call.session).membership.share;
+    service->second.calls.remove(share);
+    service->second.bytes.remove(share, call.request_bytes);
   }
   if (call.streaming) io_.unblocked(id);
   sessions_.at(call.session).calls.erase(call.wire_id);

@@ -77,8 +77,8 @@ class Provider {
     Methods methods;
     rt::List<Call, Call> queued;
     std::vector<Request> cancels;  // at most one for each call that was running after the last take()
-    size_t calls = 0;
-    size_t bytes = 0;
+    ShareCounts calls = {};
+    ShareCounts bytes = {};
   };
   struct Session {
     NodeId caller;
@@ -87,7 +87,7 @@ class Provider {
     std::map<uint64_t, Call*> calls;  // by wire id
   };
 
-  Result<uint64_t> service_for(const frame::Call& frame) const;
+  Result<uint64_t> service_for(const frame::Call& frame, Share share) const;
   void admit(uint64_t session_id, Session& session, const frame::Call& frame);
   Call* find_running(uint64_t service, uint64_t call);
   Result<> check_answer(const Call& call, const char* what, BodyView body);

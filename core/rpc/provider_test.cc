@@ -124,5 +124,14 @@ TEST_F(RpcProvider, EnforcesThePrefixAndTheProtocol) {
   EXPECT_FALSE(provider_.open_session({}, {}));
 }
 
+TEST_F(RpcProvider, OneTicketCannotFillAService) {
+  session_ = *provider_.open_session({}, {.roles = crypto::kRoleClient, .share = 2});
+  while (sent_.empty()) queue();
+  EXPECT_LT(last_id_, kServiceCallsMax / 2);
+  session_ = *provider_.open_session({}, {.roles = crypto::kRoleClient, .share = 4});
+  queue();
+  EXPECT_EQ(sent_.size(), 1u);
+}
+
 }  // namespace
 }  // namespace aspen::rpc

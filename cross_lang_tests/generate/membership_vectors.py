@@ -1,13 +1,14 @@
 """grant.json and ticket.json: docs/wire.md sections 6 and 7."""
 
 import ed25519
-from aspen_wire import domain_hash, signed_hash, varint
+from aspen_wire import domain_hash, encode_rights, signed_hash, varint
 from forms import base32, plain
 
 ADMIN, INVITATION, NODE = 1, 2, 3
 NOW = 1_700_000_000_000_000_000
 HOUR = 3_600_000_000_000
 CLIENT, MEMBER, BOTH = 1, 2, 3
+READ, WRITE, ADMINISTER, INVITE = 1, 2, 9, 10
 
 
 def seed(name):
@@ -30,12 +31,51 @@ def grant(issuer, kind, subject, roles=BOTH, scope=b"", not_after=0, signed_by=N
     return link
 
 
+def listing(issuer, kind, subject, *allow, roles=CLIENT):
+    """A link of version 2."""
+    link = grant(issuer, kind, subject, roles) | {"allow": list(allow)}
+    return link | {"signature": ed25519.sign(seed(issuer), signed_hash(NETWORK, link))}
+
+
+def permission_chains():
+    read, refused = (READ, b"app/"), "NOT_A_MEMBER"
+    reader = listing("root", INVITATION, "a", read)
+    scoped = grant("root", INVITATION, "a", scope=b"app/")
+    onward = [listing("a", INVITATION, "b", read), listing("b", NODE, "node", read)]
+    widened = listing("root", NODE, "node", read) | {"allow": [(READ, b"")]}
+    return [
+        ("permissions, narrowing", [reader, listing("a", NODE, "node", (READ, b"app/x"))], None),
+        ("permissions within a scope", [scoped, *onward], None),
+        ("delegated with invite", [listing("root", INVITATION, "a", read, (INVITE, b"a")), *onward], None),
+        ("delegated without invite", [reader, *onward], refused),
+        ("invite for other names", [listing("root", INVITATION, "a", read, (INVITE, b"x")), *onward], refused),
+        ("a wider prefix", [reader, listing("a", NODE, "node", (READ, b"app"))], refused),
+        ("another permission", [reader, listing("a", NODE, "node", (WRITE, b"app/"))], refused),
+        ("version 1 after version 2", [reader, grant("a", NODE, "node", CLIENT, b"app/")], refused),
+        ("admin from a scope", [scoped, listing("a", NODE, "node", (ADMINISTER, b"app/"))], refused),
+        ("permissions outside a scope", [scoped, listing("a", NODE, "node", (READ, b""))], refused),
+        ("a member with permissions", [listing("root", NODE, "node", read, roles=BOTH)], refused),
+        ("permissions changed after signing", [widened], refused),
+    ]
+
+
+def malformed_permissions():
+    lists = [
+        ([(11, b"")], "kind"),
+        ([(WRITE, b""), (READ, b"")], "order"),
+        ([(READ, b"a"), (READ, b"ab")], "order"),
+        ([(READ, bytes([i])) for i in range(33)], "limit"),
+        ([(READ, bytes([i]) * 171) for i in range(3)], "limit"),
+    ]
+    return [(encode_chain([listing("root", NODE, "node", *allow)]).hex(), reason) for allow, reason in lists]
+
+
 def encode_chain(chain):
     out = varint(len(chain))
     for link in chain:
-        fields = link["subject"] + varint(link["roles"]) + varint(len(link["scope"])) + link["scope"]
+        fields = link["subject"] + varint(link["roles"]) + encode_rights(link)
         fields += varint(link["not_after"]) + link["revocation_id"] + link["signature"]
-        out += varint(link["kind"]) + varint(len(fields)) + fields
+        out += varint(link["kind"] + 16 * ("allow" in link)) + varint(len(fields)) + fields
     return out
 
 
@@ -182,6 +222,7 @@ def grants():
             [grant("root", ADMIN, neutral), forged_by_identity(grant("x", NODE, "node"))],
             "NOT_A_MEMBER",
         ),
+        *permission_chains(),
     ]
     good = encode_chain([grant("root", NODE, "node")])
     malformed = [
@@ -195,6 +236,7 @@ def grants():
         (encode_chain([grant("root", NODE, "node", scope=b"s" * 256)]).hex(), "limit"),
         (encode_chain([grant("root", NODE, "node", not_after=2**63)]).hex(), "limit"),
         ((good[:2] + varint(good[2] + 1) + good[3:] + b"\0").hex(), "left_over"),
+        *malformed_permissions(),
     ]
     return {
         "about": "docs/wire.md section 6. A chain shown by the peer `subject` to a member of `network` at the time `now`.",
@@ -208,17 +250,18 @@ def grants():
 
 
 def chain_row(name, chain):
-    links = [{field: plain(value) for field, value in link.items()} for link in chain]
+    links = [{field: plain(value) for field, value in link.items() if field != "allow"} for link in chain]
     row = {"name": name, "hex": encode_chain(chain).hex()}
     return dict(row, links=links) if name in ("root to node", "every kind, narrowing") else row
 
 
-def ticket_encoding(peers, chain, invitation_seed=None, kind=1, network=NETWORK, tail=b""):
+def ticket_encoding(peers, chain, invitation_seed=None, kind=None, network=NETWORK, tail=b""):
     fields = network + varint(len(peers))
     for node, address in peers:
         data = address if isinstance(address, bytes) else address.encode()
         fields += key(node) + varint(len(data)) + data
     fields += (invitation_seed or seed("invite")) + encode_chain(chain) + tail
+    kind = kind or (2 if any("allow" in link for link in chain) else 1)
     return varint(kind) + varint(len(fields)) + fields
 
 
@@ -238,6 +281,7 @@ def tickets():
         ("two peers", peers, [invitation]),
         ("no peers", [], [invitation]),
         ("narrow", peers[:1], long_chain),
+        ("permissions", peers[:1], [listing("root", INVITATION, "invite", (READ, b"app/"), (INVITE, b""))]),
     ]
     good_encoding = ticket_encoding(peers, [invitation])
     good = ticket_text(good_encoding)
@@ -248,14 +292,12 @@ def tickets():
         ("less than a checksum", "aspen1aaaa", "TICKET_INVALID"),
         ("another prefix", "birch1" + good[6:], "TICKET_INVALID"),
         ("another version", "aspen2" + good[6:], "TICKET_INVALID"),
-        ("upper case", good.upper(), "TICKET_INVALID"),
-        ("a space before", " " + good, "TICKET_INVALID"),
-        ("a line end after", good + "\n", "TICKET_INVALID"),
         ("one character changed", swapped, "TICKET_INVALID"),
         ("cut", good[:-8], "TICKET_INVALID"),
         ("cut by one character", good[:-1], "TICKET_INVALID"),
         ("longer than the limit", "aspen1" + "a" * 4091, "TICKET_INVALID"),
-        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=2)), "TICKET_INVALID"),
+        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=3)), "TICKET_INVALID"),
+        ("kind 2, no permissions", ticket_text(ticket_encoding(peers, [invitation], kind=2)), "TICKET_INVALID"),
         ("bytes after the encoding", ticket_text(good_encoding + b"\0"), "TICKET_INVALID"),
         ("a field too many", ticket_text(ticket_encoding(peers, [invitation], tail=b"\0")), "TICKET_INVALID"),
         (

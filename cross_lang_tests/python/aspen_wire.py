@@ -220,13 +220,51 @@ class NotValid(Exception):
         self.code = code
 
 
+def decode_allow(decoder: Decoder) -> List[Tuple[int, bytes]]:
+    allow = [(decoder.u8(), decoder.byte_string(255)) for _ in range(decoder.count(32))]
+    if not allow or not all(1 <= permission <= 10 for permission, _ in allow):
+        raise Refused("kind")
+    if sum(len(prefix) for _, prefix in allow) > 512:
+        raise Refused("limit")
+    if any(a >= b or allows({"allow": [a]}, *b) for a, b in zip(allow, allow[1:])):
+        raise Refused("order")
+    return allow
+
+
+def allows(grant: Grant, permission: int, name: bytes) -> bool:
+    if "allow" in grant:
+        return any(held == permission and name.startswith(prefix) for held, prefix in grant["allow"])
+    return not grant["scope"] if permission == 9 else name.startswith(grant["scope"])
+
+
+def narrows(issuer: Grant, grant: Grant) -> bool:
+    if "allow" not in grant:
+        return "allow" not in issuer and grant["scope"].startswith(issuer["scope"])
+    return grant["roles"] == 1 and all(
+        allows(issuer, permission, prefix) and (grant["kind"] == NODE or allows(issuer, 10, prefix))
+        for permission, prefix in grant["allow"]
+    )
+
+
+def encode_rights(grant: Grant) -> bytes:
+    """The field `scope`, or in version 2 `allow`."""
+    if "allow" not in grant:
+        return varint(len(grant["scope"])) + grant["scope"]
+    entries = [bytes([permission]) + varint(len(prefix)) + prefix for permission, prefix in grant["allow"]]
+    return varint(len(entries)) + b"".join(entries)
+
+
 def decode_grant(decoder: Decoder) -> Grant:
     start = decoder.position
     kind = decoder.u64()
     decoder.position = start
-    outer_end = decoder.begin(kind if kind in (ADMIN, INVITATION, NODE) else None)
-    grant = {name: decoder.value(kind) for name, kind in zip(GRANT_FIELDS, GRANT_TYPES)}
-    grant["kind"] = kind
+    outer_end = decoder.begin(kind if kind & ~16 in (ADMIN, INVITATION, NODE) else None)
+    grant: Grant = {"kind": kind & ~16, "scope": b""}
+    for name, form in zip(GRANT_FIELDS, GRANT_TYPES):
+        if name == "scope" and kind & 16:
+            grant["allow"] = decode_allow(decoder)
+        else:
+            grant[name] = decoder.value(form)
     decoder.leave(outer_end)
     return grant
 
@@ -240,12 +278,11 @@ def signed_hash(network: bytes, grant: Grant) -> bytes:
         bytes([grant["kind"]])
         + grant["subject"]
         + varint(grant["roles"])
-        + varint(len(grant["scope"]))
-        + grant["scope"]
+        + encode_rights(grant)
         + varint(grant["not_after"])
         + grant["revocation_id"]
     )
-    return domain_hash("aspen/grant/1", network, fields)
+    return domain_hash("aspen/grant/2" if "allow" in grant else "aspen/grant/1", network, fields)
 
 
 def verify_links(network: bytes, chain: List[Grant], now: int) -> Grant:
@@ -255,7 +292,7 @@ def verify_links(network: bytes, chain: List[Grant], now: int) -> Grant:
         broken = (
             ("kind", issuer["kind"] == NODE or (issuer["kind"] == INVITATION and grant["kind"] == ADMIN)),
             ("roles", grant["roles"] & ~issuer["roles"] != 0),
-            ("scope", not grant["scope"].startswith(issuer["scope"])),
+            ("scope", not narrows(issuer, grant)),
             (
                 "not_after",
                 issuer["not_after"] != 0
@@ -291,11 +328,14 @@ def verify_chain(network: bytes, chain: List[Grant], subject: bytes, now: int) -
 
 def decode_ticket(encoding: bytes) -> Dict[str, Any]:
     decoder = Decoder(encoding)
-    outer_end = decoder.begin(1)
+    version = 2 if encoding.startswith(b"\2") else 1
+    outer_end = decoder.begin(version)
     ticket: Dict[str, Any] = {"network": decoder.fixed(32)}
     ticket["peers"] = [(decoder.fixed(32), decoder.text(255)) for _ in range(decoder.count(16))]
     ticket["invitation_seed"] = decoder.fixed(32)
     ticket["chain"] = decode_chain(decoder)
+    if any("allow" in link for link in ticket["chain"]) != (version == 2):
+        raise Refused("kind")
     decoder.leave(outer_end)
     decoder.finish()
     return ticket

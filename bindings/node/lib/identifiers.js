@@ -31,6 +31,7 @@ function inspectTicket(ticket) {
     peers: parsed.peers.map((peer) => ({ nodeId: peer.node_id, address: peer.address })),
     roles: parsed.roles,
     prefix: Buffer.from(parsed.prefix_hex, 'hex'),
+    allow: parsed.allow,
     notAfterUnixNs: BigInt(parsed.not_after_unix_ns),
   };
 }

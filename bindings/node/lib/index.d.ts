@@ -337,6 +337,8 @@ export interface TicketOptions extends CallOptions {
   roles?: readonly Role[] | undefined;
   /** Of clients: only keys that begin with it, at most 255 bytes. Default: all keys. */
   prefix?: Bytes | undefined;
+  /** Makes a client's ticket with only these permissions, such as 'kv-read:app/'. Not together with `prefix`. */
+  allow?: readonly string[] | undefined;
 }
 
 /** An open node. */
@@ -566,6 +568,8 @@ export interface TicketInfo {
   readonly roles: readonly Role[];
   /** What the keys begin with that it is for; empty: all keys. */
   readonly prefix: Buffer;
+  /** All its permissions, such as 'kv-read:app/'. */
+  readonly allow: readonly string[];
   /** When it expires, in nanoseconds since 1970; 0n: never. */
   readonly notAfterUnixNs: bigint;
 }

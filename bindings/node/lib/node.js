@@ -8,7 +8,7 @@ const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
 const { Mesh } = require('./mesh.js');
-const { tagList } = require('./operation.js');
+const { knownOptions, tagList } = require('./operation.js');
 const rpc = require('./rpc.js');
 const { serve } = require('./service.js');
 
@@ -88,8 +88,14 @@ class Node {
   }
 
   async ticket(options) {
-    const { validMs, roles, prefix = '' } = checkOptions(options);
-    const rest = [nanoseconds(validMs, 'validMs'), roleMask(roles), bytes(prefix, 'prefix')];
+    const { validMs, roles, prefix, allow } = knownOptions(options, 'validMs', 'roles', 'prefix', 'allow');
+    if (allow !== undefined && !Array.isArray(allow)) throw new TypeError('allow must be an array of strings');
+    const rest = [
+      nanoseconds(validMs, 'validMs'),
+      roleMask(roles === undefined && prefix !== undefined ? ['client'] : roles),
+      bytes(prefix === undefined ? '' : prefix, 'prefix'),
+      allow && Array.from(allow, (entry) => text(entry, 'a permission')),
+    ];
     return this.#run(options, (...call) => native.ticket(...call, ...rest));
   }
 

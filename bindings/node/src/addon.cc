@@ -28,6 +28,18 @@ namespace {
 
 // ---- nodes
 
+// An array of strings for the C API. `pointers` ends in a null pointer, so its data() is never null.
+struct TextList {
+  explicit TextList(const Napi::Array& given) : texts(given.Length()), pointers(texts.size() + 1) {
+    for (uint32_t i = 0; i < texts.size(); ++i) {
+      texts[i] = get_text(given.Get(i)).value_or("");
+      pointers[i] = texts[i].c_str();
+    }
+  }
+  std::vector<std::string> texts;
+  std::vector<const char*> pointers;
+};
+
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile}, tag)
@@ -62,15 +74,9 @@ Napi::Value open(Info info) {
   auto key_file = get_text(object.Get("keyFile"));
   options.key_file = key_file ? key_file->c_str() : nullptr;
   if (!object.Get("tags").IsArray()) return type_error(env, "open: tags");
-  auto given_tags = object.Get("tags").As<Napi::Array>();
-  std::vector<std::string> tags(given_tags.Length());
-  std::vector<const char*> tag_pointers;
-  for (uint32_t i = 0; i < tags.size(); ++i) {
-    tags[i] = get_text(given_tags.Get(i)).value_or("");
-    tag_pointers.push_back(tags[i].c_str());
-  }
-  options.tags = tag_pointers.data();
-  options.tags_count = tag_pointers.size();
+  const TextList tags(object.Get("tags").As<Napi::Array>());
+  options.tags = tags.pointers.data();
+  options.tags_count = tags.texts.size();
   return Instance::of(env).promise(static_cast<uint64_t>(get_integer(info[1])), convert_node,
                                    [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
                                      return aspen_node_open(&options, queue, tag, op);
@@ -103,13 +109,19 @@ Napi::Value identity(Info info) {
   return both;
 }
 
-// ticket(node, tag, timeoutNs, consistency, validNs, roles, prefix)
+// ticket(node, tag, timeoutNs, consistency, validNs, roles, prefix, allow)
 Napi::Value ticket(Info info) {
   auto call = Call::from(info);
   auto prefix = get_bytes(info[6]);
   if (!call || !prefix) return type_error(info.Env(), "ticket: arguments");
   aspen_ticket_options_t options;
   aspen_ticket_options_init(&options, sizeof options);
+  std::optional<TextList> allow;
+  if (info[7].IsArray()) {
+    allow.emplace(info[7].As<Napi::Array>());
+    options.allow = allow->pointers.data();
+    options.allow_count = allow->texts.size();
+  }
   options.valid_ns = get_integer(info[4]);
   options.roles = static_cast<uint32_t>(get_integer(info[5]));
   options.prefix = prefix->data;

@@ -121,6 +121,13 @@ test('a ticket allows no more than it says', { timeout: 60_000 }, async (t) => {
   await rejects(node.ticket({ roles: ['member'], prefix: 'a' }), { code: /INVALID_ARGUMENT|PERMISSION_DENIED/ });
   for (const wrong of [[], 'client', ['leader'], null]) await assert.rejects(node.ticket({ roles: wrong }), TypeError);
   await assert.rejects(node.ticket({ prefix: 1 }), TypeError);
+
+  assert.deepEqual(aspen.inspectTicket(await node.ticket({ allow: ['kv-read:app/'] })).allow, ['kv-read:app/']);
+  assert.deepEqual(aspen.inspectTicket(await node.ticket({ prefix: '' })).roles, ['client']);
+  for (const allow of [[], ['read']]) await rejects(node.ticket({ allow }), { code: 'INVALID_ARGUMENT' });
+  for (const wrong of [{ role: 'client', valid: 1000 }, { allow: 'admin' }, { allow: null }]) {
+    await assert.rejects(node.ticket(wrong), TypeError);
+  }
 });
 
 test('a ticket that expired', { timeout: 60_000 }, async (t) => {

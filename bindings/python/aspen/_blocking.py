@@ -346,7 +346,8 @@ class Node(Messaging):
         valid: float | None = None,
         *,
         roles: Role | Collection[Role] | None = None,
-        prefix: Bytes = b"",
+        prefix: Bytes | None = None,
+        allow: Collection[str] | None = None,
         timeout: float | None = None,
     ) -> str:
         """A new ticket with which others can `join` or `connect`, for `valid` seconds (None: as long as can be).
@@ -354,12 +355,13 @@ class Node(Messaging):
         Whoever holds it can: treat it like a password. It allows what `roles` say, "client" (use the store) or "member"
         (hold its data, vote, and change who the members are), and never more than this node's own ticket; None is all
         that can be. With a `prefix`, of at most 255 bytes, it is for clients, and only for the keys that begin with it.
+        With `allow`, such as ["kv-read:app/", "subscribe:news/"], it is for clients and has only those permissions.
         It names the members there are now; one of them has to be there when it is used. Any node but an embedded one
         can make tickets, a client too. `timeout` is in seconds (10 when None). Errors: Unsupported on an embedded node,
         PermissionDenied (more than this node may itself), InvalidArgument (also when its own ticket was handed on twice
         before), LimitExceeded (the prefix).
         """
-        return run(_calls.ticket(self._native, valid, roles, prefix, timeout))
+        return run(_calls.ticket(self._native, valid, roles, prefix, allow, timeout))
 
     def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
         """Takes a node out of the members: one that is gone for good, or that is not to be a member any more.

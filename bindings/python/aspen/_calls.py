@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from . import _native
-from ._arguments import to_tags
+from ._arguments import require_list, to_name, to_tags
 from ._keys import to_bounds, to_bytes, to_deleted
 from ._types import (
     Bytes,
@@ -312,12 +312,18 @@ def ticket(
     node: _native.Node,
     valid: float | None,
     roles: Role | Collection[Role] | None,
-    prefix: Bytes,
+    prefix: Bytes | None,
+    allow: Collection[str] | None,
     timeout: float | None,
 ) -> Call[str]:
-    sum_of_roles, p = to_roles(roles), to_bytes(prefix, "prefix")
+    mask = to_roles("client" if roles is None and prefix is not None else roles)
+    p = b"" if prefix is None else to_bytes(prefix, "prefix")
+    entries = None
+    if allow is not None:
+        require_list(allow, "allow")
+        entries = [to_name(entry, "permission") for entry in allow]
     valid_ns, timeout_ns = to_nanoseconds(valid, "valid"), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: node.ticket(sum_of_roles, valid_ns, p, timeout_ns, queue, tag), _native.Op.text)
+    return Call(lambda queue, tag: node.ticket(mask, valid_ns, p, entries, timeout_ns, queue, tag), _native.Op.text)
 
 
 def status(node: _native.Node, timeout: float | None) -> Call[Status]:
@@ -336,6 +342,7 @@ def inspect_ticket(text: str) -> TicketInfo:
         roles=tuple(document["roles"]),
         prefix=bytes.fromhex(document["prefix_hex"]),
         not_after=not_after_ns / 1e9 if not_after_ns else None,
+        allow=tuple(document["allow"]),
     )
 
 

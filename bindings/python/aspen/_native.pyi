@@ -125,7 +125,15 @@ class Node:
     def address(self) -> str: ...
     def close(self, queue: Queue | None, tag: int, /) -> Op: ...
     def ticket(
-        self, roles: int, valid_ns: int, prefix: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+        self,
+        roles: int,
+        valid_ns: int,
+        prefix: bytes,
+        allow: list[str] | None,
+        timeout_ns: int,
+        queue: Queue | None,
+        tag: int,
+        /,
     ) -> Op: ...
     def status(self, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def get(

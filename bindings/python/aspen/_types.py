@@ -231,3 +231,5 @@ class TicketInfo:
     """What all keys that it is for begin with."""
     not_after: float | None
     """Unix time in seconds after which it admits nobody; None: no limit."""
+    allow: tuple[str, ...] = ()
+    """All its permissions, such as "kv-read:app/"."""

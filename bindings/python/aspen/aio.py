@@ -276,11 +276,12 @@ class Node(Messaging):
         valid: float | None = None,
         *,
         roles: Role | Collection[Role] | None = None,
-        prefix: Bytes = b"",
+        prefix: Bytes | None = None,
+        allow: Collection[str] | None = None,
         timeout: float | None = None,
     ) -> str:
         """As `aspen.Node.ticket`."""
-        return await run(_calls.ticket(self._native, valid, roles, prefix, timeout))
+        return await run(_calls.ticket(self._native, valid, roles, prefix, allow, timeout))
 
     async def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Node.remove_member`."""

@@ -223,9 +223,9 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_property_readonly("address", &Node::address)
       .def("close", [](Node& n, OptionalQueue queue, uint64_t tag) { return n.close({queue, tag}); })
       .def("ticket",
-           [](Node& n, uint32_t roles, int64_t valid_ns, const py::bytes& prefix, int64_t timeout_ns,
-              OptionalQueue queue,
-              uint64_t tag) { return n.ticket({roles, valid_ns, prefix, timeout_ns}, {queue, tag}); })
+           [](Node& n, uint32_t roles, int64_t valid_ns, const py::bytes& prefix,
+              const std::optional<std::vector<std::string>>& allow, int64_t timeout_ns, OptionalQueue queue,
+              uint64_t tag) { return n.ticket({roles, valid_ns, prefix, allow, timeout_ns}, {queue, tag}); })
       .def("status", [](Node& n, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
         return n.status(timeout_ns, {queue, tag});
       });

@@ -255,6 +255,13 @@ Op Node::ticket(const TicketOptions& options, Completion to) {
   aspen_ticket_options_init(&out, sizeof out);
   out.roles = options.roles;
   out.valid_ns = options.valid_ns;
+  std::vector<const char*> allow;
+  if (options.allow) {
+    for (const std::string& entry : *options.allow) allow.push_back(entry.c_str());
+    out.allow_count = allow.size();
+    allow.push_back(nullptr);  // an empty list must not become NULL, which allows everything
+    out.allow = allow.data();
+  }
   out.prefix = p.data;
   out.prefix_size = p.size;
   out.timeout_ns = options.timeout_ns;

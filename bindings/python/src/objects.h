@@ -77,6 +77,7 @@ struct TicketOptions {
   uint32_t roles;  // ROLE_*, added up; 0: all that can be
   int64_t valid_ns;
   py::bytes prefix;
+  std::optional<std::vector<std::string>> allow;
   int64_t timeout_ns;
 };
 

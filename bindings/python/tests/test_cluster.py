@@ -185,6 +185,22 @@ def test_a_ticket_of_another_network(tmp_path: Path) -> None:
             aspen.join(tmp_path / "c", "127.0.0.1:0", b.ticket(), timeout=10)
 
 
+def test_a_ticket_with_permissions(tmp_path: Path) -> None:
+    with aspen.found(tmp_path / "a", "127.0.0.1:0") as node:
+        ticket = node.ticket(allow=["kv-write:in/", "kv-read:app/"])
+        assert aspen.inspect_ticket(ticket).allow == ("kv-read:app/", "kv-write:in/")
+        with aspen.connect(f'\ufeff"{ticket.upper()}"') as client:
+            assert client.kv.get("app/k") is None
+            client.kv.put("in/k", "v")
+            client.kv.delete("in/k")
+            with pytest.raises(aspen.PermissionDenied, match="kv-write"):
+                client.kv.put("app/k", "v")
+        for wrong in ([], ["read"]):
+            with pytest.raises(aspen.InvalidArgument):
+                node.ticket(allow=wrong)
+        assert aspen.inspect_ticket(node.ticket(prefix="")).roles == ("client",)
+
+
 def test_what_a_ticket_allows(tmp_path: Path) -> None:
     with aspen.found(tmp_path / "a", "127.0.0.1:0") as node:
         ticket = node.ticket(60, roles="client", prefix=b"t/\xff", timeout=5)

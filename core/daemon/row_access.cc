@@ -1,0 +1,29 @@
+#include "core/daemon/row_access.h"
+
+#include "core/daemon/protocol.h"
+#include "core/module/access.h"
+#include "core/module/system_store.h"
+
+namespace aspen::daemon {
+
+Result<> authorize_subscriptions(const crypto::Membership& who, const std::vector<std::string>& patterns) {
+  for (const std::string& pattern : patterns) {
+    ASPEN_CHECK(module::authorize(who, module::Action::subscribe, pattern));
+  }
+  return {};
+}
+
+Result<> authorize_rows(const crypto::Membership& who, const kv::Transaction& transaction) {
+  for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
+    for (const kv::Op& op : *ops) {
+      for (const kv::Transaction& nested : op.nested) ASPEN_CHECK(authorize_rows(who, nested));
+      if (!op.key.starts_with(module::system_key(module::Area::daemon_record, {}))) continue;
+      // No host acts on a record that it cannot decode.
+      const Result<Record> record = codec::decode<Record>(op.value, "daemon record");
+      if (record) ASPEN_CHECK(authorize_subscriptions(who, record->subscriptions));
+    }
+  }
+  return {};
+}
+
+}  // namespace aspen::daemon
