@@ -1,5 +1,7 @@
 #include "core/base/log.h"
 
+#include <pthread.h>
+
 #include <atomic>
 #include <memory>
 #include <mutex>
@@ -18,6 +20,12 @@ Sink& sink() {
   static Sink& instance = *new Sink;
   return instance;
 }
+
+// The thread that held the mutex does not exist in a forked child.
+[[maybe_unused]] const int kSinkUnlockedInChild = [] {
+  sink();
+  return pthread_atfork(nullptr, nullptr, [] { std::construct_at(&sink().mutex); });
+}();
 
 std::atomic<LogLevel> threshold{LogLevel::off};
 

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "core/base/fork.h"
 #include "core/base/log.h"
 
 namespace aspen::net {
@@ -79,29 +80,29 @@ UdpSocket::UdpSocket(rt::Loop& loop, int fd)
 
 UdpSocket::~UdpSocket() {
   watch_.reset();
-  ::close(fd_);
+  close_private(fd_);
 }
 
 Result<std::unique_ptr<UdpSocket>> UdpSocket::open(rt::Loop& loop, std::string_view listen) {
   constexpr int kType = SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
   if (!listen.empty()) {
     ASPEN_TRY(Address address, Address::resolve(listen));
-    int fd = ::socket(address.family(), kType, 0);
+    int fd = open_private([&] { return ::socket(address.family(), kType, 0); });
     if (fd < 0) return std::unexpected(system_error(Code::IO, "cannot open a UDP socket for", listen));
     std::unique_ptr<UdpSocket> socket(new UdpSocket(loop, fd));
     ASPEN_CHECK(socket->bind(address, listen));
     return socket;
   }
-  int fd = ::socket(AF_INET6, kType, 0);
+  int fd = open_private([&] { return ::socket(AF_INET6, kType, 0); });
   int off = 0;
   if (fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) {
     std::unique_ptr<UdpSocket> socket(new UdpSocket(loop, fd));
     socket->dual_stack_ = true;
     if (socket->bind(*Address::parse("[::]:0"), "[::]:0")) return socket;
   } else if (fd >= 0) {
-    ::close(fd);
+    close_private(fd);
   }
-  fd = ::socket(AF_INET, kType, 0);
+  fd = open_private([&] { return ::socket(AF_INET, kType, 0); });
   if (fd < 0) return std::unexpected(system_error(Code::IO, "cannot open a UDP socket for", "0.0.0.0:0"));
   std::unique_ptr<UdpSocket> socket(new UdpSocket(loop, fd));
   ASPEN_CHECK(socket->bind(*Address::parse("0.0.0.0:0"), "0.0.0.0:0"));

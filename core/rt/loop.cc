@@ -10,6 +10,7 @@
 #include <system_error>
 #include <utility>
 
+#include "core/base/fork.h"
 #include "core/base/mutant.h"
 
 namespace aspen::rt {
@@ -54,8 +55,8 @@ void FdWatch::set_events(uint32_t events) {
 
 Loop::Loop(Env& env)
     : executor_(env),
-      epoll_fd_(check_fd(epoll_create1(EPOLL_CLOEXEC), "epoll_create1")),
-      wake_fd_(check_fd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), "eventfd")) {
+      epoll_fd_(check_fd(open_private([] { return epoll_create1(EPOLL_CLOEXEC); }), "epoll_create1")),
+      wake_fd_(check_fd(open_private([] { return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); }), "eventfd")) {
   executor_.watch_steps();
   wake_.emplace(*this, wake_fd_, EPOLLIN, [this](uint32_t) {
     uint64_t count;
@@ -70,8 +71,8 @@ Loop::~Loop() {
     while (posted != nullptr) delete std::exchange(posted, posted->next);
   }
   wake_.reset();
-  ::close(wake_fd_);
-  ::close(epoll_fd_);
+  close_private(wake_fd_);
+  close_private(epoll_fd_);
 }
 
 void Loop::post(std::move_only_function<void()> work) {
