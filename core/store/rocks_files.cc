@@ -22,6 +22,8 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/store/rocks_compat.h"
+#include "core/store/rocks_process.h"
 
 namespace aspen::store {
 namespace {
@@ -45,6 +47,10 @@ constexpr double kBloomBitsPerKey = 10;
 // Files that are not merged yet make reads slow. RocksDB lets any number be added.
 constexpr uint64_t kUnmergedFilesMax = 24 * kFilesOfLayer;
 constexpr auto kMergePatience = std::chrono::seconds(10);  // without any progress
+
+std::string companion_path(const std::string& directory, int number) {
+  return directory + kUnfinishedCompanion + (number > 0 ? std::to_string(number) : "");
+}
 
 rocksdb::Slice slice(BytesView bytes) {
   return {bytes.data(), bytes.size()};
@@ -265,6 +271,7 @@ class RocksReader final : public Reader {
 }  // namespace
 
 Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
+  ASPEN_CHECK(claim_rocksdb());
   std::error_code error;
   if (!std::filesystem::exists(path + "/CURRENT", error)) {
     for (const auto& entry : std::filesystem::directory_iterator(path, error)) {
@@ -278,10 +285,9 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
   rocksdb::Options options = tuned_options({.path = path});
   options.create_if_missing = false;
   options.avoid_unnecessary_blocking_io = false;  // RocksDB 7.8 asserts that only a store for writing does
-  rocksdb::DB* raw = nullptr;
-  rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, path, &raw);
+  std::unique_ptr<rocksdb::DB> db;
+  rocksdb::Status status = open_db(options, path, true, db);
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
-  std::unique_ptr<rocksdb::DB> db(raw);
   status = db->VerifyChecksum();
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", path, status.ToString());
   return std::make_unique<RocksReader>(std::move(db), path);
@@ -289,6 +295,7 @@ Result<std::unique_ptr<Reader>> check_rocksdb(const std::string& path) {
 
 Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options) {
   if (options.path.empty()) return fail(Code::INVALID_ARGUMENT, "a store's path is empty");
+  ASPEN_CHECK(claim_rocksdb());
   ASPEN_CHECK(create_directory(options.path));
   auto filters = std::make_shared<ObsoleteFilters>();
   size_t layer_bytes_max = options.memtable_bytes;
@@ -304,8 +311,12 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   tuned.disable_auto_compactions = true;  // DiskSpace decides
   tuned.compaction_filter_factory = filters;
   tuned.periodic_compaction_seconds = kRewriteSeconds;
-  rocksdb::DB* db = nullptr;
-  rocksdb::Status status = rocksdb::DB::Open(tuned, options.path, &db);
+  std::unique_ptr<rocksdb::DB> owned;
+  rocksdb::Status status = open_db(tuned, options.path, false, owned);
+  if (status.ToString().contains(std::strerror(EACCES))) {
+    return fail(Code::IO, "{}: a file cannot be opened: {}; check the files' owner and permissions",
+                options.path, std::strerror(EACCES));
+  }
   if (lock_is_held(status)) {
     return fail(Code::IN_USE, "{} is in use by another process; stop it, or use another directory",
                 options.path);
@@ -313,7 +324,6 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   if (status.IsIOError() && !status.IsPathNotFound()) return failure(status, options.path);
   // None of our settings is invalid and the directory exists: what it misses or rejects are its files.
   if (!status.ok()) return fail(Code::CORRUPT, "{}: {}", options.path, status.ToString());
-  std::unique_ptr<rocksdb::DB> owned(db);
   remove_empty_logs(*owned, options.path);
   return std::unique_ptr<RocksFiles>(
       new RocksFiles(std::move(owned), std::move(filters), options.path, layer_bytes_max));
@@ -345,6 +355,7 @@ std::unique_ptr<Reader> RocksFiles::snapshot() const {
 }
 
 size_t RocksFiles::passed() {
+  enable_perf_counts();
   const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
   return counts.internal_delete_skipped_count + counts.internal_key_skipped_count;
 }
@@ -361,23 +372,29 @@ Result<> RocksFiles::add(const Layer& layer) {
   Result<> written = add_file(layer);
   if (written) return {};
   // What there is of it takes the room from others.
-  for (const char* name : {kUnfinishedFile, kUnfinishedCompanion}) (void)::unlink((path_ + name).c_str());
+  (void)::unlink((path_ + kUnfinishedFile).c_str());
+  for (int i = 0; i < db_->NumberLevels(); ++i) (void)::unlink(companion_path(path_, i).c_str());
   return written;
 }
 
 Result<> RocksFiles::add_file(const Layer& layer) {
   ASPEN_TRY(const std::vector<KeyRange> erased, with_ends(layer.erased));
   if (layer.rows.empty() && erased.empty()) return {};  // RocksDB takes no empty files
-  std::vector<std::string> paths = {path_ + kUnfinishedCompanion,
-                                    path_ + kUnfinishedFile};  // the later counts
   // The system keeps the file in memory: it is merged soon.
   rocksdb::SstFileWriter file(rocksdb::EnvOptions(db_->GetDBOptions()), db_->GetOptions(), nullptr, false);
   TreeCursor at(layer.rows);
+  at.seek_to_last();
+  const BytesView last = at.valid() ? at.row().key() : BytesView(erased.front().start);
   at.seek({});
-  ASPEN_CHECK(begin_file(file, paths.front()));
-  ASPEN_CHECK(check(file.Delete(slice(at.valid() ? at.row().key() : BytesView(erased.front().start)))));
-  ASPEN_CHECK(check(file.Finish()));
+  const BytesView first = at.valid() ? at.row().key() : last;
+  std::vector<std::string> paths;
+  for (int i = companions_needed(*db_, first, last); i-- > 0;) {
+    ASPEN_CHECK(begin_file(file, paths.emplace_back(companion_path(path_, i))));
+    ASPEN_CHECK(check(file.Delete(slice(first))));
+    ASPEN_CHECK(check(file.Finish()));
+  }
 
+  paths.push_back(path_ + kUnfinishedFile);  // the later counts
   ASPEN_CHECK(begin_file(file, paths.back()));
   for (const KeyRange& range : erased) {
     ASPEN_CHECK(check(file.DeleteRange(slice(range.start), slice(range.end))));
@@ -397,7 +414,7 @@ Result<> RocksFiles::add_file(const Layer& layer) {
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;
-  if (ASPEN_MUTANT("store-merges-all-at-once")) paths.erase(paths.begin());
+  if (ASPEN_MUTANT("store-merges-all-at-once")) paths = {paths.back()};
   ASPEN_CHECK(check(db_->IngestExternalFile(paths, options)));
   space_.added({.bytes = written.file_size, .erased = erased_rows});
   return {};

@@ -1,10 +1,10 @@
-// What a store has on disk: a RocksDB 7.8 database to which no row is written by itself. A layer becomes a
+// What a store has on disk: a RocksDB database to which no row is written by itself. A layer becomes a
 // file as a whole, and RocksDB merges it with the others as far as there is room (disk_space.h).
 //
 // A layer's keys are from all over. Left to itself RocksDB puts its file into the deepest level above those
 // that have any of them, where it can only be merged with all of the next one at once: that may be the whole
 // store, and take as much room again. Files that come together and overlap go into level 0, from where they
-// are cut to size. So each comes with a companion, of one row that it replaces.
+// are cut to size. So each comes with a companion, of one row that it replaces (or several: rocks_compat.h).
 //
 // What RocksDB would do by itself and must not: write an information log beside the data. Warnings go to our
 // log.
