@@ -222,7 +222,6 @@ int Program::run(int argc, char** argv) {
     if (std::ferror(stdout) == 0) result = fail(ASPEN_IO, "{}", error.what());
   }
   aspen_log_set(nullptr, nullptr, ASPEN_LOG_OFF);
-  if (result && answer_reader_left()) return kExitFailed;  // `aspen ... | head` needs no message
   if (Result<> flushed = flush_answer(); result && !flushed) result = std::unexpected(flushed.error());
   if (result) return *result;
   if (result.error().code == kUsage && result.error().hint.empty()) result.error().hint = usage_hint();

@@ -14,7 +14,8 @@ bool has_parent(const std::string& dir) {
   if (!path.has_filename()) path = path.parent_path();  // DIR/
   const std::filesystem::path parent = path.parent_path();
   std::error_code error;
-  return parent.empty() || std::filesystem::is_directory(parent, error);
+  return parent.empty() || std::filesystem::is_directory(parent, error) ||
+         error == std::errc::permission_denied;
 }
 
 Result<> make_directory(const std::string& dir) {

@@ -74,12 +74,7 @@ Result<> flush_answer() {
   const int error = answer_errno.exchange(0);
   if (error == 0) return {};
   return fail_hint(ASPEN_IO, fmt::format("cannot write the answer: {}", std::strerror(error)),
-                   "standard output is closed or full; any change that the command made still stands");
-}
-
-bool answer_reader_left() {
-  (void)std::fflush(stdout);
-  return answer_errno == EPIPE;
+                   "the reader of standard output has ended, or its disk is full; any change was still made");
 }
 
 void log_line(std::string_view line) {

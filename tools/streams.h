@@ -16,9 +16,6 @@ void guard_streams();
 // Flushes stdout. Returns the first write error since the last call.
 Result<> flush_answer();
 
-// True if the reader of stdout has exited, as `head` does.
-bool answer_reader_left();
-
 // Writes one line to stderr, or drops it if the reader has stopped reading. Any thread may call it.
 void log_line(std::string_view line);
 

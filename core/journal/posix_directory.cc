@@ -125,7 +125,7 @@ Result<std::vector<std::string>> PosixDirectory::list() const {
   errno = 0;
   while (const dirent* entry = ::readdir(stream)) {
     const std::string_view name = entry->d_name;
-    if (name != "." && name != "..") names.emplace_back(name);
+    if (name != "." && name != ".." && name != "lost+found") names.emplace_back(name);
   }
   Result<> result;
   if (errno != 0) result = io_error("list", path_);

@@ -1,7 +1,9 @@
 #include "core/node/data_dir.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,6 +12,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "core/base/fork.h"
 #include "core/journal/posix_directory.h"
 
 namespace aspen::node {
@@ -46,7 +49,7 @@ Result<> refuse_foreign(const std::string& path) {
   std::error_code error;
   for (const fs::directory_entry& entry : fs::directory_iterator(path, error)) {
     std::string name = entry.path().filename();
-    if (name == "lock" || name == "node.new" || name == "lost+found") continue;
+    if (name == "lock" || name == "node.new" || name == "last-run" || name == "lost+found") continue;
     return fail(Code::WRONG_NODE, "{} holds '{}' but no aspen node; choose an empty directory", path, name);
   }
   if (error) return fail(Code::IO, "cannot list {}: {}", path, error.message());
@@ -64,12 +67,12 @@ Result<> replace_file(const std::string& path, BytesView bytes, const std::strin
 Result<int> lock(const std::string& path) {
   std::string lock_path = path + "/lock";
   for (;;) {
-    int fd = ::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open_private([&] { return ::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });
     if (fd < 0) return io_error("cannot open", lock_path);
     if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
       char holder[32] = {};
       ssize_t size = ::read(fd, holder, sizeof holder - 1);
-      ::close(fd);
+      close_private(fd);
       return fail(Code::IN_USE, "the data directory {} is in use by process {}", path,
                   size > 0 ? holder : "(unknown)");
     }
@@ -77,15 +80,28 @@ Result<int> lock(const std::string& path) {
     struct stat held{};
     struct stat named{};
     if (::fstat(fd, &held) != 0 || ::stat(lock_path.c_str(), &named) != 0 || held.st_ino != named.st_ino) {
-      ::close(fd);
+      close_private(fd);
       continue;
     }
     std::string pid = std::to_string(::getpid());
     if (::ftruncate(fd, 0) == 0 && ::pwrite(fd, pid.data(), pid.size(), 0) > 0) return fd;
     auto error = io_error("cannot write", lock_path);
-    ::close(fd);
+    close_private(fd);
     return error;
   }
+}
+
+// The journal overwrites segments that it allocated earlier, so that it can go on when the disk is full. With
+// copy-on-write that needs new space. Files inherit the flag when they are created; only btrfs has it.
+void disable_copy_on_write(const std::string& directory) {
+  const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return;
+  int flags = 0;
+  if (::ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) == 0) {
+    flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
+    (void)::ioctl(fd, FS_IOC_SETFLAGS, &flags);
+  }
+  ::close(fd);
 }
 
 }  // namespace
@@ -94,7 +110,10 @@ Result<std::unique_ptr<DataDir>> DataDir::open(const std::string& path) {
   struct stat info{};
   bool exists = ::stat(path.c_str(), &info) == 0;
   if (exists && !S_ISDIR(info.st_mode)) return fail(Code::INVALID_ARGUMENT, "{} is not a directory", path);
-  if (exists && ::access((path + "/node").c_str(), F_OK) != 0) ASPEN_CHECK(refuse_foreign(path));
+  if (exists && ::access((path + "/node").c_str(), F_OK) != 0) {
+    if (errno != ENOENT) return io_error("cannot read", path);
+    ASPEN_CHECK(refuse_foreign(path));
+  }
   bool created = !exists && ::mkdir(path.c_str(), 0700) == 0;
   if (!exists && !created && errno != EEXIST) return io_error("cannot create the data directory", path);
   // Else a power failure could take the whole directory back. Not every parent may be read, and so synced.
@@ -112,7 +131,8 @@ DataDir::~DataDir() {
     ::unlink((path_ + "/node.new").c_str());
     if (created_) ::rmdir(path_.c_str());
   }
-  ::close(lock_fd_);
+  ::flock(lock_fd_, LOCK_UN);  // a child that is just starting may still share the descriptor
+  close_private(lock_fd_);
 }
 
 Result<> DataDir::load() {
@@ -141,6 +161,7 @@ Result<> DataDir::save(NodeFile node) {
 Result<std::unique_ptr<journal::Directory>> DataDir::open_journal() {
   std::string path = path_ + "/journal";
   ASPEN_CHECK(claim(path));
+  disable_copy_on_write(path);
   return journal::PosixDirectory::at(path);
 }
 
@@ -167,6 +188,7 @@ Result<> DataDir::claim(const std::string& path) const {
       fmt::format("node {} of network {}", crypto::KeyPair::from_seed(node_->node_seed).id().to_string(),
                   node_->network.to_string());
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return io_error("cannot create", path);
+  make_files_private(lock_fd_, path);
   std::string owner_path = path + "/OWNER";
   std::string found(2 * owner.size(), '\0');
   int fd = ::open(owner_path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -182,7 +204,7 @@ Result<> DataDir::claim(const std::string& path) const {
   std::error_code error;
   for (const fs::directory_entry& entry : fs::directory_iterator(path, error)) {
     std::string name = entry.path().filename();
-    if (name != "OWNER.new")
+    if (name != "OWNER.new" && name != "lost+found")
       return fail(Code::WRONG_NODE, "{} holds '{}' but does not say whose it is", path, name);
   }
   if (error) return fail(Code::IO, "cannot list {}: {}", path, error.message());

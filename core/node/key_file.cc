@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "core/base/base32.h"
+#include "core/base/fork.h"
 
 namespace aspen::node {
 namespace {
@@ -22,7 +23,7 @@ class LockedKeyFile final : public KeyFile {
   // Unlocks explicitly, because a forked child may share the descriptor.
   ~LockedKeyFile() override {
     ::flock(fd_, LOCK_UN);
-    ::close(fd_);
+    close_private(fd_);
   }
 
  private:
@@ -62,7 +63,9 @@ Result<std::unique_ptr<KeyFile>> open_key_file(const std::string& path) {
     return fail(Code::INVALID_ARGUMENT, "the key file {} is not a regular file; name a file", path);
   }
   // An existing key may be on a read-only mount.
-  const int fd = ::open(path.c_str(), O_CLOEXEC | (info.st_size > 0 ? O_RDONLY : O_RDWR | O_CREAT), 0600);
+  const int fd = open_private([&] {
+    return ::open(path.c_str(), O_CLOEXEC | (info.st_size > 0 ? O_RDONLY : O_RDWR | O_CREAT), 0600);
+  });
   if (fd < 0) return key_file_error("open", path);
   auto file = std::make_unique<LockedKeyFile>(fd);
   if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {

@@ -3,6 +3,7 @@
 #include "core/base/blocked_signals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
+#include "core/node/copy_check.h"
 #include "core/node/engine.h"
 #include "core/node/system_platform.h"
 
@@ -60,8 +61,15 @@ void Node::main(Done<NodeFacts> opened) {
   rt::Region opening(loop_.executor());
   engine_ = &engine;
   opening_ = &opening;
-  auto open = [&engine](rt::Cx& cx) -> rt::Task<Result<NodeFacts>> {
-    Result<NodeFacts> facts = co_await engine.open(cx);
+  auto open = [this, &platform, &engine](rt::Cx& cx) -> rt::Task<Result<NodeFacts>> {
+    const bool member = options_.mode == Mode::found || options_.mode == Mode::join;
+    Result<NodeFacts> facts;
+    if (member) {
+      if (auto unique = co_await refuse_copy(cx, platform, options_.dir); !unique)
+        facts = std::unexpected(unique.error());
+    }
+    if (facts) facts = co_await engine.open(cx);
+    if (facts && member) record_run(options_.dir, facts->address);
     if (!facts) {
       // What came up goes down before the caller hears of it: the directory and the address are free then. It
       // is no part of what was cancelled, and a mask would end with its cleanup budget.

@@ -1,5 +1,6 @@
 #include "core/node/verify.h"
 
+#include <cstring>
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
@@ -13,6 +14,7 @@
 #include "core/node/data_dir.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
+#include "core/store/rocks_process.h"
 
 namespace aspen::node {
 namespace {
@@ -26,6 +28,9 @@ class Problems {
   void add(const Error& error) {
     json_.push_back({{"code", error.name()}, {"message", error.message}});
     if (!first_) first_ = error;
+    for (const int cause : {EACCES, EROFS}) {
+      if (!denied_ && error.message.contains(std::strerror(cause))) denied_ = error.message;
+    }
   }
   // False, and one more problem, when it failed; a cancel is none.
   Result<bool> passed(const Result<>& result) {
@@ -34,17 +39,20 @@ class Problems {
     add(result.error());
     return false;
   }
-  VerifyReport report(Json head, const Json& found) && {
+  // A file that cannot be opened is not evidence of damage.
+  Result<VerifyReport> report(Json head, const Json& found) && {
+    if (denied_) return fail(Code::IO, "the check could not finish: {}", *denied_);
     head["ok"] = !first_;
     head["problems"] = std::move(json_);
     head.update(found);
     // Names of files may be anything.
-    return {head.dump(-1, ' ', false, Json::error_handler_t::replace), std::move(first_)};
+    return VerifyReport{head.dump(-1, ' ', false, Json::error_handler_t::replace), std::move(first_)};
   }
 
  private:
   Json json_ = Json::array();
   std::optional<Error> first_;
+  std::optional<std::string> denied_;
 };
 
 Result<> check_backup(const std::string& path, Json& found, const std::function<bool()>& stop) {
@@ -139,6 +147,7 @@ Result<> check_present(bool present, const std::string& path) {
 Result<VerifyReport> verify_node(const std::string& path, Json head, const std::function<bool()>& stop) {
   Problems problems;
   Json found = Json::object();
+  ASPEN_CHECK(store::claim_rocksdb());
   auto dir = DataDir::open(path);
   if (!dir && dir.error().code == Code::IN_USE) return forward_error(std::move(dir));
   if (!dir) {
@@ -155,17 +164,17 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
   std::error_code error;
   std::optional<Log> log;
   std::optional<kv::StoreContents> state;
-  if (fs::exists(path + "/journal/OWNER", error)) {
+  if (fs::exists(path + "/journal/OWNER", error) || error) {
     ASPEN_CHECK(problems.passed(read_log(**dir, log)));
   } else {
     ASPEN_CHECK(problems.passed(check_present(!node.has_log, path + "/journal")));
   }
-  if (fs::exists(path + "/state/OWNER", error)) {
+  if (fs::exists(path + "/state/OWNER", error) || error) {
     ASPEN_CHECK(problems.passed(read_state(**dir, log, state, stop)));
   } else {
     ASPEN_CHECK(problems.passed(check_present(!node.has_log, path + "/state")));
   }
-  if (fs::exists(path + "/groups/OWNER", error)) {
+  if (fs::exists(path + "/groups/OWNER", error) || error) {
     auto groups = journal::PosixDirectory::existing(path + "/groups");
     if (groups) {
       ProgramMachine::check_files(**groups, [&problems](const Error& problem) { problems.add(problem); });
@@ -188,6 +197,7 @@ Result<VerifyReport> verify_directory(const std::string& path, const std::functi
   crypto::initialize();
   std::error_code error;
   if (fs::exists(path + "/node", error)) return verify_node(path, {{"kind", "node"}, {"path", path}}, stop);
+  if (error) return fail(Code::IO, "cannot read {}: {}", path, error.message());
   Problems problems;
   Json found = Json::object();
   Result<> checked = check_backup(path, found, stop);
