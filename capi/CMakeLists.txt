@@ -14,6 +14,7 @@ function(aspen_shared name)
   target_link_libraries(${name} PRIVATE aspen_node aspen_options)
   target_include_directories(${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
   target_link_options(${name} PRIVATE -Wl,--version-script=${exports} -Wl,--gc-sections ${ARGN})
+  target_link_options(${name} PRIVATE -Wl,-z,nodelete)  # its exit handler must outlive dlclose
   if(NOT ASPEN_SANITIZE)
     target_link_options(${name} PRIVATE -Wl,--no-undefined)
   endif()
@@ -36,6 +37,12 @@ if(ASPEN_TESTS)
     set_target_properties(capi_c_test PROPERTIES LINKER_LANGUAGE CXX)
   endif()
   add_test(NAME capi_c COMMAND capi_c_test ${CMAKE_CURRENT_BINARY_DIR}/capi_c_test.data)
+
+  if(NOT ASPEN_SANITIZE)  # sanitizers do not support new threads after a fork
+    add_executable(capi_fork_test fork_test.c)
+    target_link_libraries(capi_fork_test PRIVATE aspen aspen_options)
+    add_test(NAME capi_fork COMMAND capi_fork_test)
+  endif()
 
   add_executable(capi_test ${tests})
   target_link_libraries(capi_test PRIVATE aspen aspen_options GTest::gtest_main Threads::Threads)

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "core/base/fork.h"
 #include "core/rt/spinner.h"
 
 namespace aspen::capi {
@@ -26,13 +27,13 @@ std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex) {
 }
 
 std::shared_ptr<CompletionQueue> CompletionQueue::create() {
-  int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  int fd = open_private([] { return eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK); });
   if (fd < 0) return nullptr;
   return std::shared_ptr<CompletionQueue>(new CompletionQueue(fd));
 }
 
 CompletionQueue::~CompletionQueue() {
-  ::close(fd_);
+  close_private(fd_);
 }
 
 int CompletionQueue::fd() {
@@ -96,19 +97,19 @@ int32_t aspen_cq_new(aspen_cq_t** out) {
 }
 
 void aspen_cq_free(aspen_cq_t* queue) {
-  delete queue;
+  if (queue != nullptr && !queue->queue->forked()) delete queue;
 }
 
 int aspen_cq_fd(const aspen_cq_t* queue) {
-  return queue != nullptr ? queue->queue->fd() : -1;
+  return queue != nullptr && !queue->queue->forked() ? queue->queue->fd() : -1;
 }
 
 size_t aspen_cq_poll(aspen_cq_t* queue, aspen_event_t* events, size_t max) {
-  if (queue == nullptr || events == nullptr) return 0;
+  if (queue == nullptr || events == nullptr || queue->queue->forked()) return 0;
   return queue->queue->poll(events, max);
 }
 
 int32_t aspen_cq_wait(aspen_cq_t* queue, int64_t timeout_ns) {
-  if (queue == nullptr) return ASPEN_INVALID_ARGUMENT;
+  if (queue == nullptr || queue->queue->forked()) return ASPEN_INVALID_ARGUMENT;
   return queue->queue->wait(timeout_ns) ? ASPEN_OK : ASPEN_DEADLINE_EXCEEDED;
 }

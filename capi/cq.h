@@ -17,6 +17,7 @@
 #include <mutex>
 
 #include "capi/include/aspen.h"
+#include "core/base/fork.h"
 
 namespace aspen::capi {
 
@@ -56,6 +57,8 @@ class CompletionQueue {
   size_t poll(aspen_event_t* events, size_t max);
   bool wait(int64_t timeout_ns);
   int fd();
+  // True in a forked child, where nothing else may be called: a lost thread may hold the lock.
+  bool forked() const { return process_ != fork_generation(); }
   // The operation of the event was freed. It may have been taken out already.
   void forget(uint64_t number);
 
@@ -70,6 +73,7 @@ class CompletionQueue {
       false;            // for who looks again and again, and would be in the way with the lock
   uint64_t taken_ = 0;  // the number of the first event that waits, or of the next one
   size_t waiting_ = 0;  // threads in wait()
+  const uint32_t process_ = fork_generation();
   const int fd_;
   bool fd_given_ = false;
 };

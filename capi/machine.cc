@@ -22,6 +22,8 @@ namespace limits = aspen::limits;
 
 struct aspen_machine {
   std::shared_ptr<JobQueue> queue = std::make_shared<JobQueue>();
+  uint32_t process = aspen::capi::this_process();
+  bool forked() const { return process != aspen::capi::this_process(); }
 };
 
 namespace {
@@ -44,7 +46,8 @@ void answer(const aspen_op_t* op, size_t index, Result<Bytes> answer) {
 
 bool has_job(const aspen_op_t* op, size_t index) {
   const OpResult* result = result_of(op);
-  return result != nullptr && result->jobs != nullptr && index < result->jobs->jobs.size();
+  return result != nullptr && !op->state->forked() && result->jobs != nullptr &&
+         index < result->jobs->jobs.size();
 }
 
 }  // namespace
@@ -67,7 +70,7 @@ int32_t aspen_machine_new(aspen_machine_t** out) {
 }
 
 void aspen_machine_free(aspen_machine_t* machine) {
-  if (machine == nullptr) return;
+  if (machine == nullptr || machine->forked()) return;
   machine->queue->abandon();
   machine->queue->cancel_next();
   delete machine;
@@ -76,7 +79,7 @@ void aspen_machine_free(aspen_machine_t* machine) {
 int32_t aspen_machine_next(aspen_machine_t* machine, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
-  if (machine == nullptr) return ASPEN_INVALID_ARGUMENT;
+  if (machine == nullptr || machine->forked()) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
   state->set_cancel([weak = std::weak_ptr(machine->queue)] {
     if (auto jobs = weak.lock()) jobs->cancel_next();
@@ -132,7 +135,7 @@ int32_t aspen_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* ma
                          const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
                          aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
-  if (machine == nullptr) return ASPEN_INVALID_ARGUMENT;
+  if (machine == nullptr || machine->forked()) return ASPEN_INVALID_ARGUMENT;
   return call(node, options, queue, tag, op, [&](Node& engine, int64_t timeout, const auto& state) {
     auto opened = [jobs = machine->queue, done = complete(state)](Result<> result) mutable {
       // Who waits for its next jobs is not to wait for ever.

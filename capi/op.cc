@@ -1,19 +1,15 @@
 #include "capi/op.h"
 
-#include <pthread.h>
-
-#include <atomic>
-
 namespace aspen::capi {
 namespace {
 
-std::atomic<uint32_t> forks = 0;
-[[maybe_unused]] const int counting_forks = pthread_atfork(nullptr, nullptr, [] { ++forks; });
+const OpResult kLeftInParent{.error = Error(Code::INVALID_ARGUMENT, Applied::MAYBE,
+                                            "this operation belongs to the process that was forked")};
 
 }  // namespace
 
 uint32_t this_process() {
-  return forks.load(std::memory_order_relaxed);
+  return fork_generation();
 }
 
 NodeHandle::NodeHandle() : process_(this_process()) {}
@@ -57,7 +53,7 @@ void OpState::complete(OpResult result) {
 }
 
 bool OpState::wait(int64_t timeout_ns) {
-  if (set_in_a_moment(settled_, timeout_ns)) return true;
+  if (forked() || set_in_a_moment(settled_, timeout_ns)) return true;
   std::unique_lock lock(mutex_);
   return wait(lock, timeout_ns);
 }
@@ -67,16 +63,18 @@ bool OpState::wait(std::unique_lock<std::mutex>& lock, int64_t timeout_ns) {
 }
 
 bool OpState::done() const {
-  if (settled_) return true;
+  if (settled_ || forked()) return true;
   const auto lock = lock_eagerly(mutex_);
   return done_;
 }
 
 const OpResult* OpState::result() const {
+  if (!settled_ && forked()) return &kLeftInParent;
   return done() ? &result_ : nullptr;
 }
 
 std::shared_ptr<NodeHandle> OpState::take_node() {
+  if (forked()) return {};
   std::lock_guard lock(mutex_);
   if (!done_ || result_.error) return nullptr;
   return std::exchange(node_, nullptr);
@@ -94,6 +92,7 @@ void OpState::set_cancel(std::function<void()> cancel) {
 }
 
 void OpState::cancel() {
+  if (forked()) return;
   std::function<void()> cancel;
   {
     std::lock_guard lock(mutex_);
@@ -116,6 +115,7 @@ void OpState::hold_draft(std::shared_ptr<node::SharedDraft> draft, std::weak_ptr
 }
 
 std::pair<std::shared_ptr<node::SharedDraft>, std::shared_ptr<NodeHandle>> OpState::take_draft() {
+  if (forked()) return {};
   std::lock_guard lock(mutex_);
   if (!done_) return {};
   return {std::exchange(draft_, nullptr), draft_node_.lock()};
@@ -129,6 +129,7 @@ bool OpState::hold_watch(WatchHandle watch) {
 }
 
 std::optional<WatchHandle> OpState::take_watch() {
+  if (forked()) return {};
   std::lock_guard lock(mutex_);
   if (!done_) return std::nullopt;
   return std::exchange(watch_, std::nullopt);
@@ -142,6 +143,7 @@ bool OpState::hold_handle(ModuleHandle handle) {
 }
 
 std::optional<ModuleHandle> OpState::take_handle(const HandleKind& kind) {
+  if (forked()) return {};
   std::lock_guard lock(mutex_);
   if (!done_ || !opened_ || opened_->kind != &kind) return std::nullopt;
   return std::exchange(opened_, std::nullopt);
@@ -150,7 +152,6 @@ std::optional<ModuleHandle> OpState::take_handle(const HandleKind& kind) {
 void OpState::hold_thread(std::thread thread) {
   std::lock_guard lock(mutex_);
   thread_ = std::move(thread);
-  thread_process_ = this_process();
 }
 
 void OpState::release() {
@@ -164,11 +165,10 @@ void OpState::release() {
   if (thread_.joinable()) {
     std::thread thread = std::move(thread_);
     lock.unlock();
-    // A child of a fork has the handle, but not the thread.
-    thread_process_ == this_process() ? thread.join() : thread.detach();
+    thread.join();
     lock.lock();
   }
-  if (node_ != nullptr && !node_->forked()) (void)wait(lock, -1);
+  if (node_ != nullptr) (void)wait(lock, -1);
   node = std::exchange(node_, nullptr);
   if (queue_ != nullptr && done_) queue_->forget(event_);
   handle_ = nullptr;
@@ -200,7 +200,7 @@ void aspen_op_cancel(aspen_op_t* op) {
 }
 
 void aspen_op_free(aspen_op_t* op) {
-  if (op == nullptr) return;
+  if (op == nullptr || op->state->forked()) return;
   op->state->release();
   delete op;
 }

@@ -103,13 +103,16 @@ struct OpResult {
 
 class OpState : public std::enable_shared_from_this<OpState> {
  public:
-  OpState(aspen_cq_t* queue, uint64_t tag) : queue_(queue != nullptr ? queue->queue : nullptr), tag_(tag) {}
+  OpState(aspen_cq_t* queue, uint64_t tag)
+      : queue_(queue != nullptr && !queue->queue->forked() ? queue->queue : nullptr), tag_(tag) {}
 
   // Once. The operation's handle is the one given to set_handle. The engine's reference must outlast the
   // call: the caller may let go of the operation before it returns.
   void complete(OpResult result);
   bool wait(int64_t timeout_ns);
   bool done() const;
+  // True in a forked child. There a pending operation has failed, and the lock is never taken.
+  bool forked() const { return process_ != this_process(); }
   // Null while pending.
   const OpResult* result() const;
 
@@ -161,7 +164,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
   std::optional<ModuleHandle> opened_;
   bool released_ = false;
   std::thread thread_;
-  uint32_t thread_process_ = 0;
+  const uint32_t process_ = this_process();
 };
 
 }  // namespace aspen::capi

@@ -30,6 +30,10 @@ aspen::BytesView view(const void* data, size_t size) {
   return {static_cast<const char*>(data), size};
 }
 
+bool usable_txn(const aspen_txn_t* txn) {
+  return txn != nullptr && !txn->node.handle->forked();
+}
+
 int32_t changed(aspen_txn_t& txn, const Result<>& result) {
   if (result) return ASPEN_OK;
   txn.message = result.error().message;
@@ -40,7 +44,7 @@ std::shared_ptr<OpState> begin(aspen_txn_t* txn, const aspen_call_options_t* opt
                                aspen_call_options_t* copied, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
-  return txn != nullptr ? begin(&txn->node, options, copied, queue, tag, op) : nullptr;
+  return usable_txn(txn) ? begin(&txn->node, options, copied, queue, tag, op) : nullptr;
 }
 
 }  // namespace
@@ -57,7 +61,8 @@ int32_t aspen_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const void* pr
                          const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
                          aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
-  if (!readable(prefix, prefix_size)) return ASPEN_INVALID_ARGUMENT;
+  if (!readable(prefix, prefix_size) || (parent != nullptr && !usable_txn(parent)))
+    return ASPEN_INVALID_ARGUMENT;
   aspen_call_options_t call;
   auto state = begin(node, options, &call, queue, tag, op);
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
@@ -88,12 +93,13 @@ aspen_txn_t* aspen_op_take_txn(aspen_op_t* op) {
 }
 
 void aspen_txn_free(aspen_txn_t* txn) {
-  if (txn != nullptr) txn->draft->discard();
+  if (!usable_txn(txn)) return;
+  txn->draft->discard();
   delete txn;
 }
 
 int32_t aspen_txn_reset(aspen_txn_t* txn) {
-  return txn != nullptr ? changed(*txn, txn->draft->reset()) : ASPEN_INVALID_ARGUMENT;
+  return usable_txn(txn) ? changed(*txn, txn->draft->reset()) : ASPEN_INVALID_ARGUMENT;
 }
 
 int32_t aspen_txn_get(aspen_txn_t* txn, const void* key, size_t key_size, const aspen_call_options_t* options,
@@ -133,21 +139,21 @@ int32_t aspen_txn_range(aspen_txn_t* txn, const aspen_range_options_t* options, 
 
 int32_t aspen_txn_put(aspen_txn_t* txn, const void* key, size_t key_size, const void* value,
                       size_t value_size, uint64_t lease) {
-  if (txn == nullptr || !readable(key, key_size) || !readable(value, value_size))
+  if (!usable_txn(txn) || !readable(key, key_size) || !readable(value, value_size))
     return ASPEN_INVALID_ARGUMENT;
   Result<> sizes = check_sizes(key_size, value_size);
   return changed(*txn, sizes ? txn->draft->put(view(key, key_size), view(value, value_size), lease) : sizes);
 }
 
 int32_t aspen_txn_delete(aspen_txn_t* txn, const void* key, size_t key_size) {
-  if (txn == nullptr || !readable(key, key_size)) return ASPEN_INVALID_ARGUMENT;
+  if (!usable_txn(txn) || !readable(key, key_size)) return ASPEN_INVALID_ARGUMENT;
   Result<> sizes = check_key(key_size);
   return changed(*txn, sizes ? txn->draft->erase(view(key, key_size)) : sizes);
 }
 
 int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start_size, const void* end,
                                size_t end_size) {
-  if (txn == nullptr || !readable(start, start_size) || !readable(end, end_size))
+  if (!usable_txn(txn) || !readable(start, start_size) || !readable(end, end_size))
     return ASPEN_INVALID_ARGUMENT;
   Result<> sizes = check_bound(start_size);
   if (sizes) sizes = check_bound(end_size);
@@ -155,7 +161,7 @@ int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start
 }
 
 const char* aspen_txn_message(const aspen_txn_t* txn) {
-  return txn != nullptr ? txn->message.c_str() : "";
+  return usable_txn(txn) ? txn->message.c_str() : "";
 }
 
 int32_t aspen_txn_commit(aspen_txn_t* txn, const aspen_call_options_t* options, aspen_cq_t* queue,

@@ -57,7 +57,8 @@ class Group(_machine.GroupBase[asyncio.Task[None]]):
         if not (self._closed or self._node.closed):
             await run(_machine.close(self._node, self.number, timeout))
             self._closed = True
-        await ended(self._worker, timeout)
+        if not self._node._inherited:
+            await ended(self._worker, timeout)
 
     async def leave(self, *, timeout: float | None = None) -> None:
         """As `aspen.Group.leave`."""

@@ -35,6 +35,8 @@ class Lease(_leases.LeaseBase):
         return self
 
     async def __aexit__(self, type: ExcType, value: BaseException | None, traceback: Traceback) -> None:
+        if self._node._inherited:  # the lease is the parent's
+            return
         try:
             self.drop()
             await self.revoke()

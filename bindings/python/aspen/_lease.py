@@ -45,6 +45,8 @@ class Lease(_leases.LeaseBase):
         return self
 
     def __exit__(self, type: ExcType, value: BaseException | None, traceback: Traceback) -> None:
+        if self._node._inherited:  # the lease is the parent's
+            return
         try:
             self.drop()
             self.revoke()

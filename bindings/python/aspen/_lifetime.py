@@ -24,6 +24,7 @@ class NodeBase:
     def __init__(self, native: _native.Node) -> None:
         self._handle: _native.Node | None = native
         self._closed = False
+        self._inherited = False  # from the parent of a fork
         #: The node's id, 52 characters: its public key.
         self.id: str = native.id
         #: "host:port" that others reach it at; "" without a network.
@@ -46,6 +47,11 @@ class NodeBase:
         if self._handle is None:
             raise Shutdown("the node is closed", applied="no")
         return self._handle
+
+    def _refuse_inherited(self) -> None:
+        """Call before taking a lock, which a thread of the parent may have held at the fork."""
+        if self._inherited:
+            raise RuntimeError("this node belongs to the process that was forked; open or connect again in this one")
 
     def _mark_closed(self) -> None:
         self._closed = True
@@ -83,6 +89,8 @@ def _forget_after_fork() -> None:
     """The parent's nodes are not the child's to close; a call with one raises RuntimeError."""
     for node in list(_open):
         node._mark_closed()
+        node._inherited = True
+        node._workers.clear()
 
 
 os.register_at_fork(after_in_child=_forget_after_fork)

@@ -6,6 +6,7 @@ keeps idle threads and cancelled jobs.
 
 from __future__ import annotations
 
+import os
 import threading
 from collections import OrderedDict
 from collections.abc import Callable
@@ -55,8 +56,13 @@ class Pool:
             self._changed.notify_all()
 
     def _work(self) -> None:
+        pid = os.getpid()
         while job := self._take():
-            job()
+            try:
+                job()
+            finally:
+                if os.getpid() != pid:  # the handler forked, and this is the child: the other jobs are the parent's
+                    raise SystemExit
             del job  # an idle thread must not keep a request alive
 
     def _take(self) -> Callable[[], None] | None:

@@ -94,6 +94,7 @@ class Reader(Handle, Generic[T]):
         Errors: DeadlineExceeded (nothing is lost), Cancelled (the handle is closed), Shutdown (the node is).
         """
         source, deadline_ns = self._source, _deadline_ns(timeout)
+        source.node._refuse_inherited()
         if not self._lock.acquire(timeout=-1 if timeout is None else min(timeout, threading.TIMEOUT_MAX)):
             raise source.timed_out(timeout)
         try:
@@ -130,6 +131,7 @@ class AsyncReader(AsyncHandle, Generic[T]):
     async def next(self, timeout: float | None = None) -> T:
         """As `aspen.Subscription.next`. Cancelling the task loses nothing."""
         source, deadline_ns = self._source, _deadline_ns(timeout)
+        source.node._refuse_inherited()
         try:
             async with asyncio.timeout(timeout):
                 await self._lock.acquire()

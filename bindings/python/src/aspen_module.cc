@@ -299,7 +299,10 @@ void bind_constants(py::module_& module) {
 PYBIND11_MODULE(_native, module) {
   static bool fork_watched = false;  // the module object can be made more than once
   if (!fork_watched) {
-    pthread_atfork(nullptr, nullptr, [] { fork_generation.fetch_add(1); });
+    pthread_atfork(nullptr, nullptr, [] {
+      fork_generation.fetch_add(1);
+      GilReleased::after_fork();
+    });
     fork_watched = true;
   }
   py::class_<Queue>(module, "Queue")

@@ -42,6 +42,9 @@ class GilReleased {
     PyEval_RestoreThread(state);
   }
 
+  // The threads that were asking for the GIL do not exist in a forked child.
+  static void after_fork() { acquiring_.store(0); }
+
  private:
   PyThreadState* state_;
   inline static std::atomic<int> acquiring_{0};

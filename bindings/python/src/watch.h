@@ -10,7 +10,9 @@ class Watch {
   explicit Watch(aspen_watch_t* watch) : handle_(watch) {}
 
   Op next(Completion to);
-  void close() { aspen_watch_close(handle_.get()); }
+  void close() {
+    if (handle_.usable()) aspen_watch_close(handle_.get());
+  }
 
  private:
   Handle<aspen_watch_t, aspen_watch_free> handle_;
