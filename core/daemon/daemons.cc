@@ -72,7 +72,9 @@ class DaemonModule final : public Daemons {
   rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::string name,
                                std::optional<NodeId> on) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    co_return co_await Control(services_, name).spawn(cx, std::move(kind), on);
+    ASPEN_CO_TRY(Info spawned, co_await Control(services_, name).spawn(cx, std::move(kind), on));
+    if (senders_.contains(name)) senders_.at(name)->stall();  // it knows the host of a former life
+    co_return spawned;
   }
 
   rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {

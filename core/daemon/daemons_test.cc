@@ -43,6 +43,10 @@ TEST_F(EmbeddedDaemons, BadInputIsNamed) {
               ContainsRegex("^NOT_FOUND: no other"));
   only_.program->raises = WorkKind::create;
   EXPECT_THAT(only_.spawn("e"), ContainsRegex("^REMOTE_ERROR.*constructor.*boom"));
+  only_.program->hangs = WorkKind::create;
+  EXPECT_THAT(outcome(only_.invoke(&Daemons::spawn, 200 * kMillisecond, "log", "e", std::nullopt)),
+              ContainsRegex("^DEADLINE_EXCEEDED"));
+  EXPECT_TRUE(eventually([&] { return only_.program->objects == 1; }));
   EXPECT_EQ(only_.invoke(&Daemons::list, node::kCallTimeout, "").value().size(), 1U);
   EXPECT_TRUE(only_.invoke(&Daemons::list, node::kCallTimeout, "d").value().empty());
 }

@@ -307,7 +307,7 @@ struct KeptReply {
 
   static void fields(auto& self, auto& field) {
     field("input", self.input);
-    field("reply", self.reply);
+    Reply::fields(self.reply, field);
   }
 };
 

@@ -42,6 +42,8 @@ Sender::Sender(Services& services, const std::string& name)
 
 module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply) {
   if (outbox_.empty()) {
+    // An event sent to a dead host is in doubt, and would fail if the name has been spawned again since.
+    if (services_.node.executor.now() - active_at_ > kRecheckPeriod) stall();
     active_at_ = services_.node.executor.now();
     failure_revision_ = 0;
     backoff_ = {};
@@ -146,6 +148,7 @@ void Sender::abandon(uint64_t sequence, const Error& why) {
 void Sender::stall() {
   for (const auto& [sequence, request] : std::exchange(requests_, {})) services_.links.forget(request);
   outbox_.stall();
+  changed_.notify_all();
 }
 
 }  // namespace aspen::daemon

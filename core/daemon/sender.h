@@ -18,6 +18,8 @@ class Sender : public std::enable_shared_from_this<Sender> {
   module::Ordered<Bytes> submit(Bytes data, bool wants_reply);
   // Returns once the sender is no longer needed.
   rt::Task<void> run(rt::Cx& cx);
+  // Sends nothing more until the host has been looked up again.
+  void stall();
 
  private:
   struct Submission;
@@ -27,7 +29,6 @@ class Sender : public std::enable_shared_from_this<Sender> {
   void transmit();
   void answered(uint64_t sequence, Answer answer);
   void abandon(uint64_t sequence, const Error& why);
-  void stall();
 
   Services& services_;
   std::string name_;

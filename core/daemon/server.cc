@@ -62,9 +62,11 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn reque
   ASPEN_CO_TRY(const auto instance,
                host_.start(Instance::Start::spawn, name, {{.kind = request.kind, .nonce = request.nonce}}));
   rt::Timer timeout(cx.executor(), [&] {
-    if (instance->stage() != Instance::Stage::preparing) return;
-    instance->end({Code::DEADLINE_EXCEEDED, Applied::NO,
-                   fmt::format("the constructor of {} did not return before the deadline", label(name))});
+    if (instance->stage() >= Instance::Stage::acquired) return;
+    const bool writing = instance->stage() == Instance::Stage::acquiring;
+    instance->end({Code::DEADLINE_EXCEEDED, writing ? Applied::MAYBE : Applied::NO,
+                   fmt::format("{} did not start before the deadline: {}", label(name),
+                               writing ? "the store has not answered" : "its constructor has not returned")});
   });
   timeout.arm(cx.after(request.timeout));
   const Result<> running = co_await instance->wait_running(cx);

@@ -13,6 +13,7 @@
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/channel_load.h"
+#include "core/lab/workloads/daemon_load.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
 #include "core/lab/workloads/group_load.h"
@@ -324,6 +325,14 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 80 * kMillisecond,
        .load = load<RpcLoad>},
+      {.info = {"daemon-migration", "daemons migrate and hosts crash; acknowledged events apply once"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .every = 200 * kMillisecond,
+       .load = load<DaemonLoad>},
       {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
        .clients = 1,
        .duration = 15 * kSecond,

@@ -1,0 +1,231 @@
+#include "core/lab/workloads/daemon_load.h"
+
+#include "core/base/codes.h"
+#include "core/base/crc32c.h"
+#include "core/daemon/daemons.h"
+#include "core/daemon/storage.h"
+
+namespace aspen::lab {
+namespace {
+
+using daemon::Daemons;
+using daemon::WorkKind;
+
+constexpr const char* kDaemonKind = "list";
+constexpr const char* kRespawned = "respawned";  // is stopped now and then, so it may lose events
+constexpr std::array kDaemonNames{"one", "one", "two", kRespawned};
+constexpr DurationNs kDaemonQuietTime = 6 * kSecond;  // longer than any visit
+constexpr DurationNs kDaemonRecoveryTime = 60 * kSecond;
+
+Bytes state_checksum(BytesView state) {
+  return std::to_string(crc32c(state));
+}
+
+// A daemon that is not writing has one checkpoint of one chunk, and no input that it includes.
+rt::Task<Result<bool>> has_orphan_rows(rt::Cx& cx, module::SystemStore& store, std::string name) {
+  daemon::Storage storage(store, name);
+  ASPEN_CO_TRY(const daemon::Stored stored, co_await storage.read(cx));
+  ASPEN_CO_TRY(const auto log, co_await storage.read_log(cx, 0));
+  const Bytes prefix = module::system_key(module::Area::daemon_checkpoint, name);
+  ASPEN_CO_TRY(const kv::RangeReply chunks, co_await store.range(cx, {prefix, prefix_end(prefix)}));
+  const daemon::CheckpointId& current = stored.record.checkpoint;
+  if (!stored.exists()) co_return stored.life != 0 || !log.empty() || !chunks.entries.empty();
+  co_return chunks.entries.size() != (current.epoch == 0 ? 0 : 1) ||
+      (!log.empty() && log[0].first != current.position + 1);
+}
+
+}  // namespace
+
+void DaemonLoad::visit(Random& random) {
+  start_programs();
+  lab::visit(world_, cluster_, random, "daemon user", [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    if (at.dead() || stopped_) co_return Result<>();
+    const Result<> done = co_await act(cx, at);
+    if (done || at.dead() || is_circumstance(done.error())) co_return done;
+    constexpr std::array kExpected{Code::NOT_FOUND, Code::ALREADY_EXISTS, code::REMOTE_ERROR,
+                                   Code::UNSUPPORTED};
+    if (std::ranges::count(kExpected, done.error().code) == 0)
+      world_.violate("daemons recover", done.error().to_string());
+    co_return done;
+  });
+}
+
+void DaemonLoad::start_programs() {
+  for (Machine* machine : cluster_.machines()) {
+    Program& program = programs_[machine->index()];
+    if (program.incarnation == machine->incarnation()) continue;
+    const Random random =
+        world_.random(fmt::format("daemon host {} {}", machine->index(), machine->incarnation()));
+    const auto body = [this](rt::Cx& cx, Visit at) { return run_program(cx, at); };
+    if (lab::visit(world_, cluster_, *machine, random, kNever, "daemon host", body))
+      program = {machine->incarnation()};
+  }
+}
+
+rt::Task<Result<>> DaemonLoad::run_program(rt::Cx& cx, Visit at) {
+  if (at.dead()) co_return Result<>();
+  auto& daemons = at.engine->modules().get<Daemons>();
+  ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_kind(cx, kDaemonKind));
+  for (;;) {
+    ASPEN_CO_TRY(const auto batch, co_await daemons.next_work(cx, registration));
+    if (at.random.chance(0.2)) ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(10 * kMillisecond)));
+    if (at.dead() || batch.empty()) co_return Result<>();
+    auto& objects = programs_[at.machine->index()].objects;
+    for (const daemon::Work& work : batch) {
+      Bytes& state = objects.try_emplace(work.instance, work.name, "").first->second.second;
+      state += work.data;
+      if (work.kind == WorkKind::destroy) {
+        objects.erase(work.instance);
+      } else if (work.kind != WorkKind::process && !stopped_ && at.random.chance(0.04)) {
+        daemons.fail(registration, work.id, "injected");
+      } else {
+        daemons.answer(registration, work.id, work.data.empty() ? state : state_checksum(state));
+      }
+    }
+  }
+}
+
+rt::Task<Result<>> DaemonLoad::act(rt::Cx& cx, Visit at) {
+  auto& daemons = at.engine->modules().get<Daemons>();
+  const std::string name = kDaemonNames.at(at.random.below(kDaemonNames.size()));
+  if (name == kRespawned && at.random.chance(0.15)) co_return co_await daemons.stop_daemon(cx, name);
+  if (!spawned_.contains(name)) {
+    const auto spawned = co_await daemons.spawn(cx, kDaemonKind, name, std::nullopt);
+    if (!spawned && spawned.error().code != Code::ALREADY_EXISTS) co_return std::unexpected(spawned.error());
+    if (at.dead()) co_return Result<>();
+    if (name != kRespawned) spawned_.insert(name);
+  }
+  if (at.random.chance(0.1)) co_return co_await daemons.subscribe(cx, name, name);
+  if (at.random.chance(0.75)) co_return co_await send_events(cx, at, name);
+
+  rt::Region traffic(cx);
+  // Keeps events in flight at the cutover.
+  traffic.spawn("daemon traffic", [&](rt::Cx& task) -> rt::Task<Result<>> {
+    for (int burst = 0; burst < 40 && traffic.state() == rt::RegionState::open; ++burst) {
+      ASPEN_CO_CHECK(co_await send_events(task, at, name));
+    }
+    co_return Result<>();
+  });
+  const auto migrated = co_await daemons.migrate(cx, name, std::nullopt);
+  co_await traffic.close();
+  co_return migrated ? Result<>() : std::unexpected(migrated.error());
+}
+
+Bytes DaemonLoad::new_event(const Visit& at, const std::string& name, const char* route) {
+  sent_.push_back({name, fmt::format("{} {} {}", route, at.machine->index(), at.machine->incarnation())});
+  return fmt::format("{},", sent_.size() - 1);
+}
+
+rt::Task<Result<>> DaemonLoad::send_events(rt::Cx& cx, Visit at, std::string name) {
+  rt::Region events(cx);
+  for (uint64_t left = 1 + at.random.below(3); left > 0 && !at.dead(); --left) {
+    events.spawn(
+        "daemon event",
+        [&](rt::Cx& task) -> rt::Task<Result<>> {
+          if (at.dead()) co_return Result<>();
+          module::ModuleSet& modules = at.engine->modules();
+          if (at.random.chance(0.2)) {
+            co_return co_await modules.get<channel::Channels>().publish(
+                name, {new_event(at, name, "channel")})(task);
+          }
+          const size_t index = sent_.size();
+          const Bytes data = new_event(at, name, "direct");
+          Result<std::optional<Bytes>> reply;
+          if (at.random.chance(0.6)) {
+            reply = co_await modules.get<Daemons>().call(name, data)(task);
+          } else if (const Result<> sent = co_await modules.get<Daemons>().send(name, data)(task); !sent) {
+            reply = std::unexpected(sent.error());
+          }
+          if (at.dead()) co_return Result<>();
+          if (reply || reply.error().applied == Applied::NO) sent_[index].applied = reply.has_value();
+          if (reply) sent_[index].reply = *reply;
+          if (!reply && reply.error().code == Code::LIMIT_EXCEEDED)
+            world_.violate("events apply once", reply.error().message);
+          co_return Result<>();
+        },
+        at.random.chance(0.1) ? cx.after(at.random.exponential(5 * kMillisecond)) : kNever);
+    if (!co_await cx.sleep(at.random.exponential(200 * kMicrosecond))) break;
+  }
+  co_await events.close();
+  co_return Result<>();
+}
+
+std::string DaemonLoad::check_events(const std::string& name, const Bytes& state) const {
+  std::set<size_t> applied;
+  std::map<std::string, size_t> latest;
+  for (size_t at = 0, end = 0; at < state.size(); at = end) {
+    end = state.find(',', at) + 1;
+    const size_t index = std::stoul(state.substr(at, end - at));
+    const Sent& event = sent_.at(index);
+    if (!applied.insert(index).second) return fmt::format("event {} was applied twice", index);
+    if (event.daemon != name || event.applied == false)
+      return fmt::format("event {} must not be applied", index);
+    if (std::exchange(latest[event.sender], index) > index)
+      return fmt::format("event {} is out of order", index);
+    if (event.reply && event.reply != state_checksum(BytesView(state).substr(0, end))) {
+      return fmt::format("the reply to event {} came from another history", index);
+    }
+  }
+  for (size_t index = 0; index < sent_.size() && name != kRespawned; ++index) {
+    const bool acknowledged = sent_[index].daemon == name && sent_[index].applied == true;
+    if (acknowledged && !applied.contains(index))
+      return fmt::format("event {} was acknowledged and lost", index);
+  }
+  return "";
+}
+
+size_t DaemonLoad::count_objects(const std::string& name) const {
+  size_t count = 0;
+  for (const auto& [machine, program] : programs_) {
+    for (const auto& [instance, object] : program.objects) count += object.first == name ? 1 : 0;
+  }
+  return count;
+}
+
+rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
+  auto& daemons = at.engine->modules().get<Daemons>();
+  const auto settle = [&](std::string name, size_t objects) -> rt::Task<Result<>> {
+    for (;;) {
+      ASPEN_CO_TRY(const bool orphans, co_await has_orphan_rows(cx, at.engine->system_store(), name));
+      if (!orphans && count_objects(name) == objects) co_return Result<>();
+      if (cx.after(kSecond) > cx.deadline()) {
+        world_.violate(
+            orphans ? "no orphan rows" : "daemons recover",
+            fmt::format("{} has {} objects and should have {}", name, count_objects(name), objects));
+      }
+      ASPEN_CO_CHECK(co_await cx.sleep(200 * kMillisecond));
+    }
+  };
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const auto page, co_await daemons.list(cx, after));
+    if (page.empty()) break;
+    for (const daemon::Info& info : page) spawned_.insert(info.name);
+    after = page.back().name;
+  }
+  for (const std::string& name : spawned_) {
+    ASPEN_CO_CHECK(co_await settle(name, 1));
+    ASPEN_CO_TRY(const Bytes state, co_await daemons.call(name, "")(cx));
+    const std::string wrong = check_events(name, state);
+    if (!wrong.empty()) world_.violate("events apply once", fmt::format("daemon {}: {}", name, wrong));
+    ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, name));
+  }
+  for (const char* name : kDaemonNames) ASPEN_CO_CHECK(co_await settle(name, 0));
+  co_return Result<>();
+}
+
+void DaemonLoad::finish() {
+  start_programs();
+  world_.run_for(kDaemonQuietTime);
+  lab::visit(world_, cluster_, cluster_.member(0), Random(0), kDaemonRecoveryTime, "daemon audit",
+             [this](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+               const Result<> outcome = co_await audit(cx, at);
+               if (!at.dead()) audited_ = outcome;
+               co_return outcome;
+             });
+  const TimeNs end = world_.now() + (2 * kDaemonRecoveryTime);
+  while (!audited_ && !world_.violation() && world_.now() < end) world_.run_for(100 * kMillisecond);
+  const Result<> outcome = audited_.value_or(fail(Code::INTERNAL, "the audit did not end"));
+  if (!outcome) world_.violate("daemons recover", outcome.error().to_string());
+}
+
+}  // namespace aspen::lab

@@ -1,0 +1,55 @@
+// Nodes send events to daemons and migrate them while members and storeless nodes fail. Every node is a host.
+// A daemon's state is the list of its events, and a reply is a checksum of that list.
+//
+// Oracles, after the faults end:
+//   "daemons recover"      without any message, each daemon has exactly one object, and then it answers
+//   "events apply once"    an acknowledged event is in the list, a refused one is not, none is there twice or
+//                          out of its sender's order, and every reply agrees with the list
+//   "no orphan rows"       only the current checkpoint is stored, and nothing once the daemons are stopped
+#pragma once
+
+#include "core/lab/workloads/load.h"
+#include "core/lab/workloads/visit.h"
+
+namespace aspen::lab {
+
+class DaemonLoad final : public Load {
+ public:
+  DaemonLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
+  void visit(Random& random) override;
+  void stop() override { stopped_ = true; }
+  void finish() override;
+
+ private:
+  struct Sent {
+    std::string daemon;
+    std::string sender;
+    std::optional<bool> applied = {};  // none: unknown
+    std::optional<Bytes> reply = {};
+  };
+  struct Program {
+    uint64_t incarnation = UINT64_MAX;
+    std::map<uint64_t, std::pair<std::string, Bytes>> objects = {};  // name and state, by instance
+  };
+
+  void start_programs();
+  rt::Task<Result<>> run_program(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> act(rt::Cx& cx, Visit at);
+  rt::Task<Result<>> send_events(rt::Cx& cx, Visit at, std::string name);
+  // Records a new event and returns its data.
+  Bytes new_event(const Visit& at, const std::string& name, const char* route);
+  rt::Task<Result<>> audit(rt::Cx& cx, Visit at);
+  size_t count_objects(const std::string& name) const;
+  // Empty if the daemon's final state is right.
+  std::string check_events(const std::string& name, const Bytes& state) const;
+
+  World& world_;
+  Cluster& cluster_;
+  std::map<uint64_t, Program> programs_;  // by machine
+  std::vector<Sent> sent_;
+  std::set<std::string> spawned_;
+  bool stopped_ = false;
+  std::optional<Result<>> audited_;
+};
+
+}  // namespace aspen::lab

@@ -1,0 +1,92 @@
+"""daemon.json: "Daemons" in docs/wire.md."""
+
+from messages import Fixed, Row, Some, invalid, valid
+
+NODE = Fixed(range(32))
+RAISED = Some({"code": 27, "maybe_applied": True, "message": "division by zero"})
+ORIGIN: Row = {"node": NODE, "session": 2**64 - 1, "since": 0, "subscription": 0}
+MARK: Row = {"origin": ORIGIN, "sequence": 3, "position": 300, "epoch": 2}
+STEP: Row = {"message": 5, "phase": 4, "migration": 77, "position": 300}
+EVENT: Row = {
+    "message": 1,
+    "life": 12,
+    "epoch": 2,
+    "session": 2**64 - 1,
+    "since": 0,
+    "sequence": 3,
+    "previous": 0,
+    "floor": 3,
+    "wants_reply": True,
+    "data": b"\0\xff",
+}
+RECORD: Row = {
+    "message": 1,
+    "daemon_kind": "counter",
+    "nonce": 9,
+    "host": NODE,
+    "epoch": 2,
+    "restart_epoch": 1,
+    "phase": 0,
+    "migration": 0,
+    "checkpoint": {"epoch": 1, "number": 4, "position": 300},
+    "subscriptions": ["pages/>"],
+    "failure": None,
+}
+INPUT: Row = {
+    "origin": ORIGIN | {"subscription": 1},
+    "sequence": 8,
+    "floor": 0,
+    "wants_reply": False,
+    "channel": "pages/home",
+    "missed": 2,
+    "data": b"1",
+}
+CHECKPOINT: Row = {
+    "message": 4,
+    "position": 300,
+    "horizon": 1,
+    "senders": [MARK],
+    "replies": [{"input": MARK, "data": b"41", "error": None}],
+    "state": b"41",
+}
+
+
+def request(command: Row, name: str = "visits") -> Row:
+    return {"message": 1, "id": 7, "name": name, "command": command}
+
+
+def response(answer: Row) -> Row:
+    return {"message": 2, "id": 7, "answer": answer}
+
+
+def daemon() -> Row:
+    frames = {
+        "event": request(EVENT),
+        "spawn": request({"message": 2, "daemon_kind": "counter", "nonce": 9, "timeout": 10**9}),
+        "subscribe": request({"message": 3, "pattern": "pages/>"}),
+        "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
+        "step": request(STEP),
+        "reply": response({"message": 1, "data": b"41", "error": None}),
+        "raised": response({"message": 1, "data": b"", "error": RAISED}),
+        "retry": response({"message": 2, "reason": "it has migrated", "maybe_applied": True}),
+        "expired": response({"message": 3, "position": 300}),
+        "moved": response({"message": 4, "epoch": 3, "pause": 2_000_000}),
+    }
+    rows = {
+        "record": RECORD,
+        "failed restart": RECORD | {"phase": 7, "failure": RAISED},
+        "owner": {"message": 2, "host": NODE, "session": 5, "instance": 1, "epoch": 2},
+        "batch": {"message": 3, "epoch": 2, "first": 1, "inputs": [INPUT]},
+        "checkpoint": CHECKPOINT,
+    }
+    return {
+        "valid": [valid("frame", *one) for one in frames.items()] + [valid("row", *one) for one in rows.items()],
+        "invalid": [
+            invalid("frame", "command 6", request({"message": 6}), "unknown kind"),
+            invalid("frame", "sequence 0", request(EVENT | {"sequence": 0}), "out of range"),
+            invalid("frame", "a phase of the source", request(STEP | {"phase": 2}), "out of range"),
+            invalid("frame", "a long name", request(STEP, "n" * 256), "too long"),
+            invalid("row", "phase 9", RECORD | {"phase": 9}, "out of range"),
+            invalid("row", "a newer format", RECORD | {"message": 5}, "unknown kind"),
+        ],
+    }
