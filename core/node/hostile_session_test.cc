@@ -10,6 +10,12 @@ Request request(const kv::Command& command) {
 
 class HostileSessionTest : public HostileTest {
  protected:
+  // The first session of a client's ticket raises the cluster version, and a RawPeer does not retry.
+  void SetUp() override {
+    HostileTest::SetUp();
+    TestNode client = ClusterTest::open(options(Mode::client, "", ticket_for(crypto::kRoleClient, "")));
+    ASSERT_TRUE(client.erase("nothing"));
+  }
   kv::SessionId open(RawPeer& peer) {
     auto reply = peer.request(request({.kind = kv::Command::Kind::open_session}));
     EXPECT_TRUE(reply) << reply.error().to_string();

@@ -86,7 +86,10 @@ class PermissionsTest : public ClusterTest {
         {"attach", write, operation({.kind = OpKind::attach, .key = "app/k"})},
         {"erase range", write, operation({.kind = OpKind::erase_range, .range = range})},
         {"erase range in steps", write,
-         [](Holder& h) { return attempt<RangeErased>(h, &Node::erase_range, kv::KeyRange{"app/", "app0"}); }},
+         [this](Holder& h) {
+           EXPECT_TRUE(admin_.put("app/k", "v"));
+           return attempt<RangeErased>(h, &Node::erase_range, kv::KeyRange{"app/", "app0"});
+         }},
         {"put, previous", both, operation({.key = "app/k", .previous = true})},
         {"erase, previous", both, operation({.kind = OpKind::erase, .key = "app/k", .previous = true})},
         {"erase range, previous", both,
