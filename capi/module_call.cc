@@ -27,6 +27,12 @@ bool OpenHandle::begin_wait(const std::shared_ptr<OpState>& state) {
 
 void ModuleCompletion::fail(Error error) const {
   if (read_only) error.applied = Applied::NO;
+  // The runtime names the task, which means nothing to a user.
+  const std::string internal = fmt::format("task {}: the deadline passed", name);
+  if (const size_t at = error.message.find(internal); at != std::string::npos) {
+    error.message.replace(at, internal.size(),
+                          waits ? "nothing arrived before the deadline" : "the deadline passed");
+  }
   error.message = repaired_text(error.message);  // part of it may come from a peer
   OpResult result;
   result.error = std::move(error);
@@ -72,7 +78,8 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
   }
   *op_ = nullptr;
   if (malformed()) return std::nullopt;
-  ModuleCompletion completion{make_op(queue_, tag_, op_), node_, nullptr, traits_.read_only};
+  ModuleCompletion completion{make_op(queue_, tag_, op_), node_, nullptr, traits_.name, traits_.waits,
+                              traits_.read_only};
   if (const std::optional<Error>& refused = error()) {
     completion.fail(*refused);
   } else if (node_ == nullptr) {

@@ -64,6 +64,8 @@ struct ModuleCompletion {
   std::shared_ptr<OpState> state;
   std::weak_ptr<NodeHandle> owner;
   node::Node* node;  // outlives its callbacks
+  const char* name;
+  bool waits;
   bool read_only;
 
   void fail(Error error) const;

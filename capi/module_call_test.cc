@@ -145,7 +145,8 @@ TEST_F(ModuleCalls, TimeoutsAndCancellationsLoseNothing) {
   const Subscription subscription = subscribe(node(), "a");
   auto brief = defaults(aspen_receive_options_init);
   brief.timeout_ns = kMillisecondNs / 50;
-  EXPECT_TRUE(fails(start(aspen_subscription_next, subscription.get(), &brief), ASPEN_DEADLINE_EXCEEDED));
+  EXPECT_TRUE(fails(start(aspen_subscription_next, subscription.get(), &brief), ASPEN_DEADLINE_EXCEEDED,
+                    "nothing arrived before the deadline"));
   for (uint64_t sequence = 1; sequence <= 200; ++sequence) {
     const bool timed = sequence % 2 == 0;
     Op op = start(aspen_subscription_next, subscription.get(), timed ? &brief : nullptr);
