@@ -186,6 +186,13 @@ TEST_F(HostedDaemons, LargeEventsAndStatesMove) {
   EXPECT_THAT(member_.call("?"), ContainsRegex("^LIMIT_EXCEEDED: the reply"));
 }
 
+TEST_F(HostedDaemons, AWildcardInAPrefixOpensNoChannel) {
+  DaemonNode limited = client(member_.ticket({.scope = "*"}).value());
+  EXPECT_EQ(limited.spawn("*d"), "ok");
+  EXPECT_THAT(limited.subscribe("*/a", "*d"), ContainsRegex("^PERMISSION_DENIED"));
+  EXPECT_EQ(member_.subscribe("*/a", "*d"), "ok");
+}
+
 TEST_F(HostedDaemons, APrefixLimitsNamesButNotKinds) {
   node::TicketOptions ticket;
   ticket.roles = crypto::kRoleClient;

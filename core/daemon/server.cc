@@ -11,7 +11,9 @@ Retry Server::not_here() const {
 void Server::handle(const net::Connection& from, Request request, Respond respond) {
   Result<> allowed = check_daemon(from.membership(), request.name);
   if (const auto* subscribe = std::get_if<Subscribe>(&request.command); allowed && subscribe != nullptr) {
-    allowed = module::authorize(from.membership(), module::Action::subscribe, subscribe->pattern);
+    // A ticket's prefix is literal: the prefix "*" must not allow all that "*/a" matches on the host.
+    const std::string literal = subscribe->pattern.substr(0, subscribe->pattern.find_first_of("*>"));
+    allowed = module::authorize(from.membership(), module::Action::subscribe, literal);
   }
   if (!allowed) return respond(Reply{.error = allowed.error()});
 
