@@ -123,6 +123,38 @@ TEST_F(ChannelsTest, NewNodesNeedNoSleepAndClosingDelivers) {
   }
 }
 
+TEST_F(ChannelsTest, ClosingWaitsForASubscriberThatReceivesSlowly) {
+  const auto members = cluster(1);
+  TestNode reader = client();
+  TestNode writer = client();
+  const uint64_t id = subscribe(reader, "a").value();
+  ASSERT_TRUE(publish(writer, "a", {"first"}));
+  EXPECT_THAT(read(reader, id, 1), ElementsAre("first"));
+  auto stalling = std::async(std::launch::async, [&] {
+    for (int i = 0; i < 10; ++i) {
+      EXPECT_TRUE(start(reader, [](Channels& channels) {
+                    std::this_thread::sleep_for(std::chrono::milliseconds(250));
+                    return channels.flush();
+                  }).get());
+    }
+  });
+  const std::vector<Bytes> data(128, Bytes(64u << 10, 'x'));
+  ASSERT_TRUE(publish(writer, "a", data));
+  writer.close();
+  EXPECT_TRUE(read(reader, id, data.size()) == data);
+}
+
+TEST_F(ChannelsTest, TheFirstPublishOfAStorelessNodeWaitsForAMember) {
+  auto members = cluster(1);
+  TestNode writer = client();
+  members[0].close();
+  EXPECT_THAT(error_of(publish(writer, "a", {"never"}, 6 * kSecond)), HasSubstr("waiting for the mesh"));
+  reopen(members[0]);
+  const uint64_t id = subscribe(members[0], "a").value();
+  ASSERT_TRUE(publish(writer, "a", {"x"}));
+  EXPECT_THAT(read(members[0], id, 1), ElementsAre("x"));
+}
+
 TEST_F(ChannelsTest, OneCallMayExceedTheWindowWithTheLargestMessages) {
   auto members = cluster(1);
   TestNode reader = client();

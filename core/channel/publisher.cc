@@ -174,7 +174,7 @@ rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
   Result<> flushed = co_await last(cx);
   for (const auto& [node, outbox] : router_.outboxes()) {
     if (outbox.bytes() == 0 || !outbox.live()) continue;
-    log(LogLevel::info, "closing with {} bytes of messages unacknowledged by {}", outbox.bytes(),
+    log(LogLevel::warn, "closing with {} bytes of messages unacknowledged by {}", outbox.bytes(),
         node.short_string());
   }
   phase_ = Phase::stopped;

@@ -116,6 +116,7 @@ class MeshDriver final : public Mesh {
   uint64_t rounds_wanted_ = 0;
   uint64_t rounds_started_ = 0;
   uint64_t rounds_finished_ = 0;
+  bool answered_once_ = false;
   Result<> supported_;  // whether the last round met a member that runs the mesh
 };
 
@@ -244,6 +245,13 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
       if (answered || is_member_ || connection == nullptr || connection->version(module::kMesh)) continue;
       supported_ = fail(Code::UNSUPPORTED, "member {} runs a release without the mesh; upgrade it",
                         member.short_string());
+    }
+    // Until its first answer a storeless node knows no subscriber, and would discard what it publishes.
+    answered_once_ |= answered;
+    if (!is_member_ && !answered_once_ && supported_) {
+      ASPEN_CO_CHECK(co_await cx.sleep(kTickPeriod));
+      rounds_wanted_ = rounds_started_ + 1;
+      continue;
     }
     rounds_finished_ = rounds_started_;
     round_finished_.notify_all();

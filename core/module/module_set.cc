@@ -3,6 +3,12 @@
 #include "core/rt/timeout.h"
 
 namespace aspen::module {
+namespace {
+
+// For each module. Only channels use much of it, and only while their subscribers keep receiving.
+constexpr DurationNs kStopTimeMax = 30 * kSecond;
+
+}  // namespace
 
 ModuleSet::~ModuleSet() {
   while (!modules_.empty()) modules_.pop_back();
@@ -32,7 +38,7 @@ rt::Task<Result<>> ModuleSet::start(rt::Cx& cx) {
 rt::Task<void> ModuleSet::stop(rt::Cx& cx) {
   for (; running_ > 0; --running_) {
     Module& last = *modules_[running_ - 1];
-    auto stopped = co_await rt::timeout(cx, kStopTime, [&last](rt::Cx& task) { return last.stop(task); });
+    auto stopped = co_await rt::timeout(cx, kStopTimeMax, [&last](rt::Cx& task) { return last.stop(task); });
     if (!stopped)
       log(LogLevel::info, "{} did not stop cleanly: {}", last.name(), stopped.error().to_string());
   }
