@@ -236,6 +236,7 @@ Json spell(const kv::Command& command) {
   Json out{{"kind", number(kv::encoded_kind(command.kind, command.keyspace))}};
   if (command.kind != open_session) out["session"] = number(command.session);
   if (command.owner != NodeId()) out["owner"] = hex(command.owner.view());
+  if (command.share != kMembersShare) out["share"] = number(command.share);
   if (command.kind != open_session && command.kind != close_session) {
     out["sequence"] = number(command.sequence);
     out["acknowledged_below"] = number(command.acknowledged_below);

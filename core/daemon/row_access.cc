@@ -8,7 +8,9 @@ namespace aspen::daemon {
 
 Result<> authorize_subscriptions(const crypto::Membership& who, const std::vector<std::string>& patterns) {
   for (const std::string& pattern : patterns) {
-    ASPEN_CHECK(module::authorize(who, module::Action::subscribe, pattern));
+    // A ticket's prefix is literal: the prefix "*" must not allow all that "*/a" matches on the host.
+    const std::string literal = pattern.substr(0, pattern.find_first_of("*>"));
+    ASPEN_CHECK(module::authorize(who, module::Action::subscribe, literal));
   }
   return {};
 }

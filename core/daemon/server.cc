@@ -1,6 +1,7 @@
 #include "core/daemon/server.h"
 
 #include "core/daemon/migration.h"
+#include "core/daemon/row_access.h"
 
 namespace aspen::daemon {
 
@@ -11,9 +12,7 @@ Retry Server::not_here() const {
 void Server::handle(const net::Connection& from, Request request, Respond respond) {
   Result<> allowed = check_daemon(from.membership(), request.name);
   if (const auto* subscribe = std::get_if<Subscribe>(&request.command); allowed && subscribe != nullptr) {
-    // A ticket's prefix is literal: the prefix "*" must not allow all that "*/a" matches on the host.
-    const std::string literal = subscribe->pattern.substr(0, subscribe->pattern.find_first_of("*>"));
-    allowed = module::authorize(from.membership(), module::Action::subscribe, literal);
+    allowed = authorize_subscriptions(from.membership(), {subscribe->pattern});
   }
   if (!allowed) return respond(Reply{.error = allowed.error()});
 

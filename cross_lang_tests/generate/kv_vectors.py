@@ -61,7 +61,7 @@ COMMAND_BODIES = {
 
 def command_fields(row):
     if row["kind"] == 1:
-        return row.get("owner", b"")
+        return row.get("owner", b"") + (varint(row["share"]) if "share" in row else b"")
     if row["kind"] == 3:
         return varint(row["session"])
     out = varint(row["session"]) + varint(row["sequence"]) + varint(row["acknowledged_below"])
@@ -276,6 +276,7 @@ KV_VALID = [
     ("record", "the highest", dict.fromkeys(RECORD, MOST) | {"value": b"\xff"}),
     ("command", "open_session", {"kind": 1}),
     ("command", "open_session of an owner", {"kind": 1, "owner": OWNER}),
+    ("command", "open_session with a share", {"kind": 1, "owner": OWNER, "share": 2**57}),
     ("command", "close_session", {"kind": 3, "session": 300}),
     ("command", "a write of nothing", write()),
     ("command", "put", write([PUT])),
@@ -359,7 +360,7 @@ KV_INVALID = [
     ("command", "a step of no records", message(12, bytes(4)), "value"),
     ("command", "a quota_set of no records", QUOTA | {"rows_max": 0}, "value"),
     ("command", "an owner of 31 bytes", message(1, OWNER[1:]), "truncated"),
-    ("command", "an owner of 33 bytes", message(1, OWNER + b"\0"), "left_over"),
+    ("command", "a field after the share", message(1, OWNER + b"\2\0"), "left_over"),
     ("command", "an owner of zeros", message(1, bytes(32)), "value"),
     ("command", "a write that says that it does not forget", message(2, command_fields(write()) + b"\0"), "value"),
     ("command", "a field too many", message(2, command_fields(write()) + b"\1\0"), "left_over"),

@@ -342,12 +342,20 @@ def numbered(body: Callable[[Decoder], Row]) -> Callable[[Decoder], Row]:
     return read
 
 
+def share(d: Decoder, of_lease: bool = False) -> Row:
+    row = fields(d, share="u64") if d.position < d.end else {}
+    if of_lease and d.position < d.end:
+        row["prefixes"] = d.value({"list": {"bytes": 255}, "max": 32})
+    require(all(row.values()))
+    return row
+
+
 def owner(d: Decoder) -> Row:
     if d.position == d.end:
         return {}
     row = fields(d, owner={"fixed": 32})
     require(row["owner"] != bytes(32))
-    return row
+    return {**row, **share(d)}
 
 
 def rows_max(d: Decoder) -> Row:
@@ -371,7 +379,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     2: numbered(lambda d: {"transaction": transaction(d), **forgets(d)}),
     3: lambda d: fields(d, session="u64"),
     4: numbered(lambda d: fields(d, revision="u64")),
-    5: numbered(lambda d: fields(d, ttl="i64", prefix=KEY)),
+    5: numbered(lambda d: {**fields(d, ttl="i64", prefix=KEY), **share(d, of_lease=True)}),
     6: numbered(lambda d: {**fields(d, lease="u64", prefix=KEY), **forgets(d)}),
     7: numbered(lambda d: {**leases(d), **forgets(d)}),
     8: numbered(lambda d: {**fields(d, prefix=KEY, bytes_max="u64", keys_max="u64"), **rows_max(d)}),
@@ -650,7 +658,8 @@ def lease_row(rest: bytes, d: Decoder) -> Row:
     row["prefix"] = d.value(KEY)
     if d.position < d.end:
         row["value_bytes"] = d.limited(33_554_432)
-        require(row["value_bytes"] > 0)
+        require(row["value_bytes"] > 0 or d.position < d.end)
+        row.update(share(d, of_lease=True))
     return row
 
 
