@@ -10,6 +10,7 @@
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
+#include "core/revocation/ids.h"
 #include "core/rt/env.h"
 
 namespace {
@@ -189,6 +190,7 @@ int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op) {
     const aspen::crypto::Membership holder{
         .roles = invitation.roles, .scope = invitation.scope, .allow = invitation.allow};
     for (const auto& allow : holder.permissions()) json["allow"].push_back(format_allow(allow));
+    json["id"] = aspen::revocation::ticket_id(*parsed);
     for (const auto& peer : parsed->peers) {
       json["peers"].push_back({{"node_id", peer.node.to_string()}, {"address", peer.address}});
     }

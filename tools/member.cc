@@ -1,6 +1,7 @@
 // aspen member: who the members are no more, and who leads them.
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/revoke.h"
 
 namespace aspen::tools {
 namespace {
@@ -30,7 +31,7 @@ Examples:
   aspen member lead                        any other member
   aspen member lead wv5jlkpq7n3c...)";
 
-Result<int> remove(const Common& common, const std::string& id) {
+Result<int> remove(const Common& common, const std::string& id, bool revoke) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   const aspen_call_options_t options = call_options(deadline);
@@ -38,6 +39,7 @@ Result<int> remove(const Common& common, const std::string& id) {
               return aspen_member_remove(node.get(), id.c_str(), &options, nullptr, 0, out);
             }));
   const bool was_member = aspen_op_succeeded(op.get()) != 0;
+  if (revoke) return revoke_removed(common, node, deadline, id, was_member);
   if (common.format == Format::JSON) {
     print_json({{"node_id", id}, {"was_member", was_member}});
   } else {
@@ -68,10 +70,14 @@ void add_member(Program& program) {
   CLI::App* group = program.group("member", "remove members, and say who leads", kFooter);
 
   auto removed = std::make_shared<std::string>();
+  auto revoke = std::make_shared<bool>();
   CLI::App* remove_command =
       program.command(group, "remove", "take a node out of the members", kRemoveExamples,
-                      [&program, removed] { return remove(program.common(), *removed); });
+                      [&program, removed, revoke] { return remove(program.common(), *removed, *revoke); });
   remove_command->add_option("NODE_ID", *removed, "as `aspen status` shows it")->option_text(" ")->required();
+  remove_command->add_flag(
+      "--revoke", *revoke,
+      "also revoke the node, and its ticket unless another member or this command uses it");
   program.add_network(remove_command);
 
   auto leader = std::make_shared<std::string>();

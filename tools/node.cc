@@ -36,6 +36,7 @@ struct NodeArguments {
   std::string dir, listen, advertise, join, ticket_file, restore_from;
   std::vector<std::string> tags;
   bool bootstrap = false;
+  bool no_print_ticket = false;
   NodeOptions options;  // those that need no second thought
 };
 
@@ -117,7 +118,7 @@ Result<> announce(const Node& node, const NodeArguments& arguments, aspen_cq_t* 
   print_json({{"event", "ready"},
               {"node_id", aspen_node_id(node.get())},
               {"listen", aspen_node_address(node.get())},
-              {"ticket", ticket ? Json(*ticket) : Json(nullptr)}});
+              {"ticket", ticket && !arguments.no_print_ticket ? Json(*ticket) : Json(nullptr)}});
   if (const Result<> flushed = flush_answer(); !flushed)
     log_line("aspen: serving, but " + flushed.error().message);
   return {};
@@ -242,6 +243,8 @@ void add_node(Program& program) {
   command
       ->add_option("--ticket-file", arguments->ticket_file, "also write the ticket to this file, mode 0600")
       ->option_text("FILE");
+  command->add_flag("--no-print-ticket", arguments->no_print_ticket,
+                    "keep the ticket out of the ready line, and so out of service logs");
   NodeOptions& options = arguments->options;
   Program::add_time(command, "--history-time", options.history_ns,
                     "how long earlier revisions can be read at least (the default: 1m)");

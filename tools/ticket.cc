@@ -3,6 +3,7 @@
 
 #include "tools/entry.h"
 #include "tools/output.h"
+#include "tools/revoke.h"
 
 namespace aspen::tools {
 namespace {
@@ -117,7 +118,8 @@ Result<int> inspect(const Common& common) {
     return exit_code;
   }
   const std::string until = date(document.value("not_after_unix_ns", int64_t{0}));
-  print_fields({{"network", text_of(document.value("network_id", Json("")))},
+  print_fields({{"id", document.value("id", "")},
+                {"network", text_of(document.value("network_id", Json("")))},
                 {"roles", text_of(document.value("roles", Json("")))},
                 {"keys", keys_of(document)},
                 {"allow", permissions_of(document)},
@@ -134,7 +136,7 @@ Result<int> inspect(const Common& common) {
 }  // namespace
 
 void add_ticket(Program& program) {
-  CLI::App* group = program.group("ticket", "invite others, and look at a ticket", kExamples);
+  CLI::App* group = program.group("ticket", "create, inspect and revoke tickets", kExamples);
   auto wanted = std::make_shared<CreateArguments>();
   CLI::App* creation = program.command(group, "create", "make a ticket for others", kCreateExamples,
                                        [&program, wanted] { return create(program.common(), *wanted); });
@@ -169,6 +171,7 @@ void add_ticket(Program& program) {
                                       });
   command->add_option("TICKET", common->ticket, "its text, or @FILE; else $ASPEN_TICKET")->option_text(" ");
   program.add_output(command);
+  add_revoke(program, group);
 }
 
 }  // namespace aspen::tools

@@ -94,6 +94,7 @@ type Peer struct {
 
 // TicketInfo is what a ticket says.
 type TicketInfo struct {
+	ID             string   `json:"id"` // names the ticket to Revoke; not a secret
 	NetworkID      string   `json:"network_id"`
 	Peers          []Peer   `json:"peers"`
 	Roles          []string `json:"roles"`             // what its holder may become: client, member

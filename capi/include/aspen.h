@@ -332,8 +332,8 @@ ASPEN_API void aspen_node_id_format(const uint8_t id[32], char text[53]);
 /* ASPEN_OK, or ASPEN_INVALID_ARGUMENT when `text` is not a node id in canonical form. */
 ASPEN_API int32_t aspen_node_id_parse(const char* text, uint8_t id[32]);
 /* Checks a ticket without using it. The operation is complete when this returns. Text: JSON
- * {"network_id","peers":[{"node_id","address"}],"roles","prefix_hex","not_after_unix_ns","version","allow"},
- * where `allow` lists all its permissions, and `version` is 2 if it was made with `allow`. Errors:
+ * {"network_id","peers":[{"node_id","address"}],"roles","prefix_hex","not_after_unix_ns","version","allow",
+ * "id"}, where `allow` lists its permissions, and `version` is 2 if it was made with `allow`. Errors:
  * TICKET_INVALID; GRANT_EXPIRED, and then the text is there too. */
 ASPEN_API int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op);
 
@@ -1546,6 +1546,52 @@ ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_opt
  * batch is the end of the stream. Result: aspen_op_peer_list. */
 ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* ---- Revocation ------------------------------------------------------------------------------------- */
+
+/* Ends the access of a ticket or a node for good. Every operation needs the admin permission. */
+
+/* A revoked ticket or node. */
+typedef struct aspen_revocation {
+  const char* id; /* a ticket id (ticket-...) or a node id */
+  const char* by; /* a node id; the node that asked for it */
+  uint64_t time_unix_ms;
+} aspen_revocation_t;
+ASPEN_API const aspen_revocation_t* aspen_op_revocation(const aspen_op_t* op);
+ASPEN_API const aspen_revocation_t* const* aspen_op_revocation_list(const aspen_op_t* op, size_t* count);
+
+/* What was revoked with a removed member. */
+typedef struct aspen_revoked_member {
+  const char* const* revoked; /* the node's id, then its ticket's if that was revoked */
+  size_t revoked_count;
+  const char* warning; /* why its ticket was not revoked; otherwise empty */
+} aspen_revoked_member_t;
+ASPEN_API const aspen_revoked_member_t* aspen_op_revoked_member(const aspen_op_t* op);
+
+typedef struct aspen_revocation_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_revocation_options_t;
+ASPEN_API void aspen_revocation_options_init(aspen_revocation_options_t* options, size_t struct_size);
+
+/* Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
+ * id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
+ * caller. Result: aspen_op_revocation. Errors: PERMISSION_DENIED, TICKET_INVALID, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_revoke(aspen_node_t* node, const char* target,
+                               const aspen_revocation_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                               aspen_op_t** op);
+
+/* Removes a member and revokes it. Also revokes the ticket it joined with, unless another member or the
+ * caller depends on that. `member`: a node id. Result: aspen_op_revoked_member. Errors:
+ * PERMISSION_DENIED, NOT_FOUND, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_revoke_member(aspen_node_t* node, const char* member,
+                                      const aspen_revocation_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+/* Lists the revoked tickets and nodes, oldest first. Result: aspen_op_revocation_list. Errors:
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_revocations(aspen_node_t* node, const aspen_revocation_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- RPC -------------------------------------------------------------------------------------------- */
 

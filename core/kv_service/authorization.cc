@@ -92,6 +92,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
     {module::Area::daemon_input, kDaemonRule, kDaemonRule},
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
+    {module::Area::revocation, {Need::leader}, {Need::leader}},
 };
 
 enum class KeyUse : uint8_t { read, write };

@@ -26,6 +26,22 @@ bool may_observe(const Caller& caller, BytesView prefix) {
 
 }  // namespace
 
+namespace {
+
+// A removed member keeps its ticket. It may only repeat its own removal, whose reply may have been lost.
+Result<> check_not_removed(const raft::Config& config, const NodeId& caller, const Request& request) {
+  if (config.find(caller) != nullptr ||
+      std::ranges::count(config.removed, caller, &raft::RemovedMember::node) == 0)
+    return {};
+  if (request.kind == RequestKind::remove_member) {
+    ASPEN_TRY(const MemberRequest removal, decode_member_request(request.body));
+    if (removal.node == caller) return {};
+  }
+  return fail(Code::PERMISSION_DENIED, "a removed member cannot remove others or choose the leader");
+}
+
+}  // namespace
+
 Response Service::failure(Error error) const {
   return failure(replica_.group(), std::move(error));
 }
@@ -99,6 +115,10 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
       return join(caller, request.body, std::move(counted));
     case RequestKind::remove_member:
     case RequestKind::transfer_leadership:
+      if (auto allowed = check_not_removed(replica_.driver().core().config(), caller.node, request);
+          !allowed) {
+        return counted(failure(allowed.error()));
+      }
       return change_members(request, std::move(counted));
     case RequestKind::group_command:
       return group_command(request.body, std::move(counted));

@@ -21,7 +21,13 @@
 namespace aspen::module {
 
 // Stored on disk: values never change.
-enum class Area : uint8_t { daemon_record = 1, daemon_owner = 2, daemon_input = 3, daemon_checkpoint = 4 };
+enum class Area : uint8_t {
+  daemon_record = 1,
+  daemon_owner = 2,
+  daemon_input = 3,
+  daemon_checkpoint = 4,
+  revocation = 5
+};
 
 inline Bytes system_key(Area area, BytesView rest) {
   return Bytes(1, static_cast<char>(area)).append(rest);

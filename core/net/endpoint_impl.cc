@@ -123,6 +123,7 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
 }
 
 void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now) {
+  if (!failed_.allows(from.to_string(), now)) return;  // the dialer repeats its packet
   std::optional<ngtcp2_cid> original;
   if (initial.token.len > 0) original = stateless_.verify_retry(initial, from);
   // Half-open connections are cheap to ask for with a forged address; when they are many, the address has

@@ -21,6 +21,7 @@
 #include "core/net/closed_links.h"
 #include "core/net/connection_state.h"
 #include "core/net/endpoint.h"
+#include "core/net/failed_attempts.h"
 #include "core/net/link.h"
 #include "core/rt/blocking.h"
 
@@ -121,6 +122,7 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   std::vector<uint64_t> dead_links_;
   size_t half_open_ = 0;  // accepted links without an accepted hello
   ClosedLinks closed_links_;
+  FailedAttempts failed_;  // by socket address and by key
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;
   std::vector<std::unique_ptr<ConnectionState>> ended_;
   std::unique_ptr<rt::BlockingPool> resolver_;

@@ -147,6 +147,10 @@ Hello EndpointImpl::own_hello(const Link& link) const {
 }
 
 void EndpointImpl::refuse(Link& link, const Error& why) {
+  if (!link.dialed()) {
+    failed_.add(link.remote().to_string(), executor_.now());
+    if (why.code != Code::OVERLOADED) failed_.add(link.peer()->to_string(), executor_.now());
+  }
   log(LogLevel::info, "net: refused {}: {}", link.remote().to_string(), why.to_string());
   link.close(why, to_wire(why.code), why.message);
 }
@@ -156,6 +160,9 @@ void EndpointImpl::link_secured(Link& link) {
 }
 
 void EndpointImpl::link_hello(Link& link, Bytes frame) {
+  if (!link.dialed() && !failed_.allows(link.peer()->to_string(), executor_.now())) {
+    return refuse(link, Error(Code::OVERLOADED, "too many failed connection attempts; try again later"));
+  }
   Result<Hello> hello = decode_hello(frame);
   if (!hello) return refuse(link, hello.error());
   Hello ours = own_hello(link);

@@ -9,6 +9,7 @@
 #include "core/module/peer_table.h"
 #include "core/net/address.h"
 #include "core/node/modules.h"
+#include "core/node/revocation_host.h"
 
 namespace aspen::node {
 namespace {
@@ -106,11 +107,15 @@ Result<> Engine::identify_by_dir() {
 }
 
 // A member that joined by a ticket of a limited time is one until then, or until it is started with a later
-// one.
+// one. Another ticket that lasts as long is adopted too, so that the old one can be revoked.
 Result<> Engine::renew_membership() {
   const WallNs ends = identity_->membership.back().not_after;
   const WallNs later = identity_->invitation->chain.back().not_after;
-  if (ends == 0 || (later != 0 && later <= ends)) return {};
+  const crypto::GrantChain& offered = identity_->invitation->chain;
+  const crypto::GrantChain used(identity_->membership.begin(), identity_->membership.end() - 1);
+  const bool for_members = offered.back().roles == crypto::kRolesAll && offered.back().scope.empty();
+  const bool replaces = later == ends && for_members && !used.empty() && offered != used;
+  if (!replaces && (ends == 0 || (later != 0 && later <= ends))) return {};
   ASPEN_TRY(identity_->membership, crypto::admit(*identity_->invitation, key_->id(), crypto::kRolesAll));
   return home_->save(*identity_);
 }
@@ -181,9 +186,11 @@ Result<> Engine::make_modules() {
                                                [this] { return members(); });
   system_store_ = make_system_client(*router_, *watch_client_.system);
   modules_ = std::make_unique<module::ModuleSet>();
-  return add_modules(*modules_,
-                     {platform_.executor(), background_, *module_identity_, *peers_, system_store_.get()},
-                     options_);
+  const module::Context context{platform_.executor(), background_, *module_identity_, *peers_,
+                                system_store_.get()};
+  revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
+  router_->may_retry = [this] { return check_grant(); };
+  return add_modules(*modules_, context, options_);
 }
 
 Result<> Engine::open_endpoint() {
@@ -217,7 +224,10 @@ Result<> Engine::open_endpoint() {
     options.subprotocols = {store, watch, backup, system_watch};
   }
   std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
+  options.admit = std::bind_front(&revocation::Revocations::admit, revocations_);
   options.on_connected = [this](net::Connection& connection) {
+    revocations_->connection_began(connection);
+    if (!connection.connected()) return;
     router_->on_connected(connection);
     peers_->on_connected(connection);
     modules_->on_connected(connection);
@@ -228,6 +238,7 @@ Result<> Engine::open_endpoint() {
                          std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
     log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
         connection.peer().short_string(), why.to_string());
+    revocations_->connection_ended(connection.peer(), why);
     router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);
@@ -328,6 +339,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
                                        identity_->network, key_->id());
   router_->attach(endpoint_.get(), service_.get());
   peers_->attach(endpoint_.get(), address_, modules_->subprotocols());
+  ASPEN_CO_CHECK(revocations_->activate());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_client_[keyspace]->attach(watch_service_[keyspace].get());
   }
@@ -373,8 +385,8 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
 
 Result<> Engine::check_grant() const {
   const WallNs ends = identity_->membership.back().not_after;
-  if (ends == 0 || env_.wall_now() < ends) return {};
-  return fail(Code::GRANT_EXPIRED, "the ticket of this node has run out; open it with a later one");
+  if (ends == 0 || env_.wall_now() < ends) return access();
+  return fail(Code::GRANT_EXPIRED, "this node's ticket has expired; open it with a new one");
 }
 
 rt::Task<Result<>> Engine::serve(rt::Cx& cx) {

@@ -25,6 +25,7 @@
 #include "core/kv_service/router.h"
 #include "core/kv_service/service.h"
 #include "core/node/node.h"
+#include "core/revocation/revocations.h"
 
 namespace aspen::node {
 
@@ -39,6 +40,8 @@ class Engine {
 
   // Between a successful open and the end of operations. Requires, of all that follow: serving().
   bool serving() const { return serving_; }
+  // Fails when this node is revoked, or is a client whose ticket has expired.
+  const Result<>& access() const { return revocations_->check(); }
   Router& router() { return *router_; }
   WatchClient& watches() { return *watch_client_.user; }
   OpenWatches& open_watches() { return *open_watches_; }
@@ -53,6 +56,7 @@ class Engine {
   // As Node says.
   rt::Task<Result<bool>> remove_member(rt::Cx& cx, MemberRequest member);
   rt::Task<Result<NodeId>> transfer_leadership(rt::Cx& cx, raft::GroupId group, NodeId to);
+  rt::Task<Result<NodeId>> leader_of(rt::Cx& cx, raft::GroupId group);
   rt::Task<Result<>> open_program_group(rt::Cx& cx, ProgramGroup program, ProgramMachine::Ways ways);
   rt::Task<Result<>> leave_group(rt::Cx& cx, raft::GroupId id);
   rt::Region& operations() { return operations_; }
@@ -68,7 +72,6 @@ class Engine {
 
  private:
   rt::Task<Result<Bytes>> change_members(rt::Cx& cx, raft::GroupId group, Request request);
-  rt::Task<Result<NodeId>> leader_of(rt::Cx& cx, raft::GroupId group);
   Result<> identify();
   Result<> identify_by_dir();
   Result<> renew_membership();
@@ -129,6 +132,7 @@ class Engine {
   std::unique_ptr<module::PeerTable> peers_;
   std::unique_ptr<module::SystemStore> system_store_;
   std::unique_ptr<module::ModuleSet> modules_;
+  revocation::Revocations* revocations_ = nullptr;  // one of modules_
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

@@ -72,6 +72,7 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
     lag = status.commit - std::min(progress->second.match, status.commit);
     if (progress->second.reluctant) trouble = "its disk is nearly full, or does not keep up; it knows more";
   }
+  if (trouble.empty()) trouble = revocations_->notice(member.node);
   const uint32_t version = replica_->version().reported(member.node);
   return {{"node_id", member.node.to_string()},
           {"address", member.address},
@@ -85,7 +86,10 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
 
 std::string Engine::trouble() const {
   const auto& failure = replica_->driver().failure();
-  return failure ? failure->to_string() : replica_->driver().trouble();
+  if (failure) return failure->to_string();
+  const std::string disk = replica_->driver().trouble();
+  const std::string ticket = revocations_->notice(key_->id());
+  return disk + (disk.empty() || ticket.empty() ? "" : "; ") + ticket;
 }
 
 std::string Engine::member_status() const {

@@ -14,6 +14,11 @@ TimeNs after(TimeNs now, DurationNs duration) {
   return duration > kNever - now ? kNever : now + duration;
 }
 
+// A revoked member can still say what happened, and clean up.
+bool works_without_access(Engine& engine, std::string_view operation) {
+  return engine.replica() != nullptr && (operation == "status" || operation == "close group");
+}
+
 // Waits for something that may never come. There is one of it for each watch, and those have a limit.
 struct NextBody {
   uint64_t watch;
@@ -149,6 +154,9 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
       operation->finish(std::unexpected(Error(code, std::move(message))));
     };
     if (!engine.serving()) return refuse(Code::UNAVAILABLE, "the node is not open");
+    if (const Result<>& access = engine.access(); !access && !works_without_access(engine, name)) {
+      return refuse(access.error().code, access.error().message);
+    }
     try {
       operation->prepare(engine, id);
     } catch (...) {
@@ -162,7 +170,12 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
     join.then([this, &engine, id, counts, operation = std::move(operation)](rt::Outcome<> outcome) {
       engine.cancels.erase(id);
       in_flight_.fetch_sub(counts, std::memory_order_relaxed);
-      operation->finish(std::move(outcome).result());
+      Result<> result = std::move(outcome).result();
+      if (!result && engine.serving() && !engine.access()) {
+        const Error& cause = engine.access().error();
+        result.error() = Error(cause.code, result.error().applied, cause.message);
+      }
+      operation->finish(std::move(result));
     });
   });
   return id;

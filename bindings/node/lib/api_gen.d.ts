@@ -215,6 +215,41 @@ export function meshWatchNext(
   meshWatch: MeshWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Peer[]>;
 
+/** A revoked ticket or node. */
+export interface Revocation {
+  /** a ticket id (ticket-...) or a node id */
+  id: string;
+  /** the node that asked for it */
+  by: string;
+  timeUnixMs: bigint;
+}
+
+/** What was revoked with a removed member. */
+export interface RevokedMember {
+  /** the node's id, then its ticket's if that was revoked */
+  revoked: string[];
+  /** why its ticket was not revoked; otherwise empty */
+  warning: string;
+}
+
+/** Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
+ * id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
+ * caller. */
+export function revoke(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string,
+): Promise<Revocation>;
+
+/** Removes a member and revokes it. Also revokes the ticket it joined with, unless another member or the
+ * caller depends on that. */
+export function revokeMember(
+  node: NodeHandle, tag: number, timeoutNs: number, member: string,
+): Promise<RevokedMember>;
+
+/** Lists the revoked tickets and nodes, oldest first. */
+export function revocations(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<Revocation[]>;
+
 /** uninterpreted bytes */
 export const ENCODING_RAW: 0;
 

@@ -142,6 +142,51 @@ exports.meshWatchOpen = native.meshWatchOpen;
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);
 
 /** @param {unknown[]} flat */
+function readRevocation(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      id: flat[at + 0],
+      by: flat[at + 1],
+      timeUnixMs: flat[at + 2],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readRevokedMember(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      revoked: flat[at + 0],
+      warning: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readRevocationList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      id: flat[at + 0],
+      by: flat[at + 1],
+      timeUnixMs: flat[at + 2],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} args */
+exports.revoke = (...args) => native.revoke(...args).then(readRevocation);
+/** @param {unknown[]} args */
+exports.revokeMember = (...args) => native.revokeMember(...args).then(readRevokedMember);
+/** @param {unknown[]} args */
+exports.revocations = (...args) => native.revocations(...args).then(readRevocationList);
+
+/** @param {unknown[]} flat */
 function readRpcBody(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 2) {

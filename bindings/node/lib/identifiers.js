@@ -27,6 +27,7 @@ function inspectTicket(ticket) {
   // Nanoseconds since 1970 are beyond what a number holds exactly.
   const parsed = JSON.parse(document.replace(/("not_after_unix_ns":\s*)(-?\d+)/, '$1"$2"'));
   return {
+    id: parsed.id,
     networkId: parsed.network_id,
     peers: parsed.peers.map((peer) => ({ nodeId: peer.node_id, address: peer.address })),
     roles: parsed.roles,

@@ -25,6 +25,7 @@ import type { Branch, TransactOptions, Transaction } from './transaction.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type { Mesh } from './types/mesh.js';
+import type { RevocationMethods } from './types/revocation.js';
 import type { RpcMethods } from './types/rpc.js';
 
 export {
@@ -44,6 +45,7 @@ export * from './types/channel.js';
 export * from './types/daemon.js';
 export * from './types/handle.js';
 export * from './types/mesh.js';
+export * from './types/revocation.js';
 export * from './types/rpc.js';
 
 /** Bytes: a string is taken as UTF-8. */
@@ -400,7 +402,7 @@ export class Node {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface Node extends ChannelMethods, RpcMethods {
+export interface Node extends ChannelMethods, RevocationMethods, RpcMethods {
   readonly mesh: Mesh;
   readonly daemons: Daemons;
 }
@@ -562,6 +564,8 @@ export function formatNodeId(bytes: Uint8Array): string;
 export type Role = 'client' | 'member';
 
 export interface TicketInfo {
+  /** Names the ticket to `revoke`; not a secret. */
+  readonly id: string;
   readonly networkId: string;
   readonly peers: readonly { readonly nodeId: string; readonly address: string }[];
   /** What its holder may become. */

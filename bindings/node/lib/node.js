@@ -9,6 +9,7 @@ const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
 const { Mesh } = require('./mesh.js');
 const { knownOptions, tagList } = require('./operation.js');
+const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
 const { serve } = require('./service.js');
 
@@ -101,6 +102,18 @@ class Node {
 
   async removeMember(nodeId, options) {
     return removeMember(this.#handle, nodeId, options);
+  }
+
+  async revoke(target, options) {
+    return revocation.revoke(this.#owner, target, options);
+  }
+
+  async revokeMember(nodeId, options) {
+    return revocation.revokeMember(this.#owner, nodeId, options);
+  }
+
+  async revocations(options) {
+    return revocation.list(this.#owner, options);
   }
 
   async transferLeadership(nodeId, options) {

@@ -387,6 +387,67 @@ Napi::Value mesh_watch_next(Info info) {
   return Instance::of(info.Env()).promise(c_tag, convert_records<aspen_op_peer_list, flatten_peer>, start);
 }
 
+void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
+  to.add(from.id);
+  to.add(from.by);
+  to.add(from.time_unix_ms);
+}
+
+void flatten_revoked_member(FlatArray& to, const aspen_revoked_member_t& from) {
+  to.add(from.revoked, from.revoked_count);
+  to.add(from.warning);
+}
+
+Napi::Value revoke(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  if (!in.valid()) return in.throw_error();
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_revoke(node, c_target, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_revocation, flatten_revocation>, start);
+}
+
+Napi::Value revoke_member(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_member = in.text("member");
+  if (!in.valid()) return in.throw_error();
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_revoke_member(node, c_member, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_revoked_member, flatten_revoked_member>, start);
+}
+
+Napi::Value revocations(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_revocations(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_revocation_list, flatten_revocation>, start);
+}
+
 void flatten_rpc_body(FlatArray& to, const aspen_rpc_body_t& from) {
   to.add(from.data, from.data_size);
   to.add(from.encoding);
@@ -590,6 +651,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "meshWatchOpen", mesh_watch_open);
   add_function(exports, "meshWatchNext", mesh_watch_next);
   add_function(exports, "meshWatchClose", close_handle<aspen_mesh_watch_t, aspen_mesh_watch_close>);
+  add_function(exports, "revoke", revoke);
+  add_function(exports, "revokeMember", revoke_member);
+  add_function(exports, "revocations", revocations);
   add_function(exports, "rpcCall", rpc_call);
   add_function(exports, "rpcCallStream", rpc_call_stream);
   add_function(exports, "rpcStreamNext", rpc_stream_next);

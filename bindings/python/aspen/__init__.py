@@ -43,6 +43,7 @@ from ._leases import LeaseInfo
 from ._machine import Command, StateMachine
 from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Service, Stream, Subscription
+from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
 from ._rpc_server import CallContext, current_call
 from ._transaction import Branch, Transaction
@@ -144,6 +145,8 @@ _MESSAGING: Sequence[type] = (
     Daemons,
     Mesh,
     MeshPeer,
+    Revocation,
+    RevokedMember,
     MeshWatch,
     Message,
     Migration,
@@ -258,6 +261,8 @@ __all__ = [
     "RangeResult",
     "Registration",
     "RemoteError",
+    "Revocation",
+    "RevokedMember",
     "Revision",
     "Service",
     "ServiceInfo",

@@ -6,7 +6,7 @@ from asyncio import get_running_loop
 from collections.abc import Iterable
 from typing import Any
 
-from . import _channels, _daemon_host, _daemons, _mesh, _rpc, _rpc_server
+from . import _channels, _daemon_host, _daemons, _mesh, _revocation, _rpc, _rpc_server
 from ._aio_run import Items, run
 from ._channels import Message
 from ._daemon_host import Factory
@@ -16,6 +16,7 @@ from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._reader import AsyncReader
+from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
 from ._rpc_server import Handlers
 from ._types import Bytes
@@ -127,6 +128,18 @@ class Messaging(NodeBase):
     def daemons(self) -> Daemons:
         """The daemons of the network."""
         return Daemons(self)
+
+    async def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
+        """As `aspen.Node.revoke`."""
+        return await run(_revocation.revoke(self, target, timeout))
+
+    async def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
+        """As `aspen.Node.revoke_member`."""
+        return await run(_revocation.revoke_member(self, node_id, timeout))
+
+    async def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
+        """As `aspen.Node.revocations`."""
+        return await run(_revocation.revocations(self, timeout))
 
     async def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
         """As `aspen.Node.publish`."""

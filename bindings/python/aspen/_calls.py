@@ -337,6 +337,7 @@ def inspect_ticket(text: str) -> TicketInfo:
     document = json.loads(Call(lambda queue, tag: op, _native.Op.text).finish(op))
     not_after_ns = document["not_after_unix_ns"]
     return TicketInfo(
+        id=document["id"],
         network_id=document["network_id"],
         peers=tuple(Peer(p["node_id"], p["address"]) for p in document["peers"]),
         roles=tuple(document["roles"]),

@@ -20,7 +20,7 @@ from . import _aio_run, _run
 from ._calls import Call
 from ._handles import AsyncHandle, Closable, Handle
 from ._lifetime import NodeBase
-from .errors import Overloaded, Shutdown
+from .errors import GrantExpired, Overloaded, PermissionDenied, Shutdown
 
 Loop = asyncio.AbstractEventLoop | None  # None on a blocking node
 
@@ -105,6 +105,8 @@ class Dispatcher(ABC):
                 time.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
+        except (GrantExpired, PermissionDenied) as error:
+            log.error("%s stopped: %s", self.name, error)
         finally:
             self.close()
             self._abandon()
@@ -121,6 +123,8 @@ class Dispatcher(ABC):
                 await asyncio.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
+        except (GrantExpired, PermissionDenied) as error:
+            log.error("%s stopped: %s", self.name, error)
         finally:
             self.close()
             self._abandon()

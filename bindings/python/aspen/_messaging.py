@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from . import _channels, _daemon_host, _daemons, _mesh, _rpc, _rpc_server
+from . import _channels, _daemon_host, _daemons, _mesh, _revocation, _rpc, _rpc_server
 from ._channels import Message
 from ._daemon_host import Factory
 from ._daemons import DaemonInfo, Migration
@@ -14,6 +14,7 @@ from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._reader import Reader
+from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
 from ._rpc_server import Handlers
 from ._run import run, walk
@@ -143,6 +144,21 @@ class Messaging(NodeBase):
     def daemons(self) -> Daemons:
         """The daemons of the network."""
         return Daemons(self)
+
+    def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
+        """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.
+
+        `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or this node.
+        """
+        return run(_revocation.revoke(self, target, timeout))
+
+    def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
+        """Removes a member and revokes it, with its ticket unless another member or this node depends on that."""
+        return run(_revocation.revoke_member(self, node_id, timeout))
+
+    def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
+        """The revoked tickets and nodes, oldest first."""
+        return run(_revocation.revocations(self, timeout))
 
     def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
         """Queues a message of up to 4 MiB for every subscriber, waiting if one is far behind.

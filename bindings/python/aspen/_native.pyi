@@ -542,6 +542,33 @@ def mesh_watch_next(
     """Waits for peers that changed. A reader that is behind gets only the latest state of each. An empty
     batch is the end of the stream. Result: read_peer_list."""
 
+def read_revocation(op: Op, /) -> tuple[str, str, int]:
+    """(id, by, time_unix_ms)"""
+
+def read_revoked_member(op: Op, /) -> tuple[list[str], str]:
+    """(revoked, warning)"""
+
+def read_revocation_list(op: Op, /) -> list[tuple[str, str, int]]:
+    """(id, by, time_unix_ms)"""
+
+def revoke(
+    node: Node, target: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a
+    ticket id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum
+    or the caller. Result: read_revocation."""
+
+def revoke_member(
+    node: Node, member: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a member and revokes it. Also revokes the ticket it joined with, unless another member or
+    the caller depends on that. Result: read_revoked_member."""
+
+def revocations(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the revoked tickets and nodes, oldest first. Result: read_revocation_list."""
+
 ENCODING_RAW: int
 ENCODING_JSON: int
 REQUEST_KIND_UNARY: int

@@ -233,3 +233,5 @@ class TicketInfo:
     """Unix time in seconds after which it admits nobody; None: no limit."""
     allow: tuple[str, ...] = ()
     """All its permissions, such as "kv-read:app/"."""
+    id: str = ""
+    """Names the ticket to `Node.revoke`; not a secret."""

@@ -287,6 +287,47 @@ Op mesh_watch_next(MeshWatch& mesh_watch, int64_t timeout_ns, Queue* queue, uint
   return made(status, op, "aspen_mesh_watch_next");
 }
 
+py::tuple revocation_tuple(const aspen_revocation_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.by), to_python(from.time_unix_ms));
+}
+
+py::tuple revoked_member_tuple(const aspen_revoked_member_t& from) {
+  return py::make_tuple(to_python(from.revoked, from.revoked_count), to_python(from.warning));
+}
+
+Op revoke(Node& node, const py::str& target, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_revoke(node.handle(), c_target, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_revoke");
+}
+
+Op revoke_member(Node& node, const py::str& member, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_member = c_text("member", member);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_revoke_member(node.handle(), c_member, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_revoke_member");
+}
+
+Op revocations(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_revocations(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_revocations");
+}
+
 using RpcStream = Handle<aspen_rpc_stream_t, aspen_rpc_stream_free>;
 
 using Service = Handle<aspen_service_t, aspen_service_free>;
@@ -461,6 +502,12 @@ void bind_api(py::module_& module) {
   module.def("mesh_find", &mesh_find);
   module.def("mesh_watch_open", &mesh_watch_open);
   module.def("mesh_watch_next", &mesh_watch_next);
+  module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
+  module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
+  module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
+  module.def("revoke", &revoke);
+  module.def("revoke_member", &revoke_member);
+  module.def("revocations", &revocations);
   module.attr("ENCODING_RAW") = 0;
   module.attr("ENCODING_JSON") = 1;
   module.attr("REQUEST_KIND_UNARY") = 1;

@@ -1,0 +1,47 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"time"
+)
+
+// A Revocation is a revoked ticket or node.
+type Revocation struct {
+	ID   string // a ticket id (ticket-...) or a node id
+	By   string // the node that asked for it
+	Time time.Time
+}
+
+// A RevokedMember says what was revoked with a removed member.
+type RevokedMember struct {
+	Revoked []string // the node's id, then its ticket's if that was revoked
+	Warning string   // why its ticket was not revoked; otherwise empty
+}
+
+func toRevocation(r apiRevocation) Revocation {
+	return Revocation{ID: r.id, By: r.by, Time: time.UnixMilli(int64(r.timeUnixMs))}
+}
+
+// Revoke revokes a ticket, with everything made from it, or one node, for good. The target is a ticket, a ticket id or
+// a node id. It needs the admin permission, and fails with ErrInvalidArgument if it would cut off a quorum or this node.
+func (n *Node) Revoke(ctx context.Context, target string) (Revocation, error) {
+	entry, err := apiRevoke(ctx, n, target)
+	if err != nil {
+		return Revocation{}, err
+	}
+	return toRevocation(entry), nil
+}
+
+// RevokeMember removes a member and revokes it, with its ticket unless another member or this node depends on that.
+func (n *Node) RevokeMember(ctx context.Context, nodeID string) (RevokedMember, error) {
+	member, err := apiRevokeMember(ctx, n, nodeID)
+	return RevokedMember{Revoked: member.revoked, Warning: member.warning}, err
+}
+
+// Revocations returns the revoked tickets and nodes, oldest first. It needs the admin permission.
+func (n *Node) Revocations(ctx context.Context) ([]Revocation, error) {
+	entries, err := apiRevocations(ctx, n)
+	return convertAll(entries, toRevocation), err
+}

@@ -1,0 +1,26 @@
+package aspen
+
+import "testing"
+
+func TestRevocation(t *testing.T) {
+	ctx := background(t)
+	_, nodes, ticket := network(t, 2)
+	client := connect(t, ticket)
+	entry, err := nodes[0].Revoke(ctx, client.ID())
+	if err != nil || entry.ID != client.ID() || entry.By != nodes[0].ID() {
+		t.Fatalf("got %+v, %v", entry, err)
+	}
+	_, err = client.Status(ctx)
+	_ = wantCode(t, err, ErrPermissionDenied)
+	if all, err := nodes[0].Revocations(ctx); err != nil || len(all) != 1 || all[0] != entry {
+		t.Fatalf("got %+v, %v", all, err)
+	}
+	info, err := InspectTicket(ticket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	member, err := nodes[0].RevokeMember(ctx, nodes[1].ID())
+	if err != nil || len(member.Revoked) != 2 || member.Revoked[1] != info.ID {
+		t.Fatalf("got %+v, %v", member, err)
+	}
+}

@@ -1,0 +1,20 @@
+// Revoking tickets and nodes. See types/revocation.d.ts.
+'use strict';
+
+const api = require('./api_gen.js');
+const { text } = require('./call.js');
+const { invoke } = require('./operation.js');
+
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
+/** @type {(owner: Owner, target: string, options?: aspen.CallOptions) => Promise<aspen.Revocation>} */
+const revoke = (owner, target, options) => invoke(api.revoke, owner.handle, options, text(target, 'target'));
+
+/** @type {(owner: Owner, nodeId: string, options?: aspen.CallOptions) => Promise<aspen.RevokedMember>} */
+const revokeMember = (owner, nodeId, options) => invoke(api.revokeMember, owner.handle, options, text(nodeId, 'nodeId'));
+
+/** @type {(owner: Owner, options?: aspen.CallOptions) => Promise<aspen.Revocation[]>} */
+const list = (owner, options) => invoke(api.revocations, owner.handle, options);
+
+module.exports = { list, revoke, revokeMember };

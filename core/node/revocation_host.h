@@ -1,0 +1,13 @@
+// Gives the revocation module access to its engine.
+#pragma once
+
+#include "core/revocation/host.h"
+
+namespace aspen::node {
+
+class Engine;
+
+// `engine` outlives it.
+std::unique_ptr<revocation::Host> make_revocation_host(Engine& engine);
+
+}  // namespace aspen::node

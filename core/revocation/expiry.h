@@ -1,0 +1,16 @@
+// What a member says about a ticket that expires.
+#pragma once
+
+#include <string>
+
+#include "core/base/time.h"
+
+namespace aspen::revocation {
+
+// 0 until a week before `not_after`. Rises a day, an hour, ten minutes and a minute before it, at the expiry,
+// and every hour after it. The member logs each step.
+int64_t expiry_stage(WallNs not_after, WallNs now);
+// Empty in stage 0.
+std::string expiry_notice(WallNs not_after, WallNs now);
+
+}  // namespace aspen::revocation
