@@ -42,23 +42,22 @@ std::vector<crypto::TicketPeer> PeerTable::members() const {
 
 void PeerTable::set_addresses(const NodeId& node, std::vector<std::string> addresses) {
   if (addresses.empty()) return void(addresses_.erase(node));
-  std::vector<std::string>& known = addresses_[node];
-  if (!std::ranges::is_permutation(known, addresses)) known = std::move(addresses);
+  addresses_[node] = std::move(addresses);
 }
 
 Result<> PeerTable::dial(const NodeId& node) {
   if (endpoint_ == nullptr) return fail(Code::UNAVAILABLE, "this node has no network");
-  auto dial_at = [&](const std::string& address) -> Result<> {
-    ASPEN_CHECK(endpoint_->connect(node, address));
-    return {};
-  };
-  // There is one dial per peer at a time, so an old record must not keep the store from reaching a member.
-  for (const crypto::TicketPeer& member : members_()) {
-    if (member.node == node) return dial_at(member.address);
-  }
   Result<> dialed = fail(Code::UNAVAILABLE, "no address of node {} is known", node.short_string());
+  // The endpoint races all addresses that it is given.
+  auto dial_at = [&](const std::string& address) {
+    const Result<net::Connection*> connection = endpoint_->connect(node, address);
+    dialed = connection ? Result<>() : std::unexpected(connection.error());
+  };
+  for (const crypto::TicketPeer& member : members_()) {
+    if (member.node == node) dial_at(member.address);
+  }
   if (auto known = addresses_.find(node); known != addresses_.end()) {
-    for (size_t i = 0; !dialed && i < known->second.size(); ++i) dialed = dial_at(known->second[i]);
+    for (const std::string& address : known->second) dial_at(address);
   }
   return dialed;
 }
@@ -85,9 +84,6 @@ void PeerTable::on_connected(net::Connection& connection) {
 }
 
 void PeerTable::on_disconnected(net::Connection& connection, const Error& why) {
-  if (auto known = addresses_.find(connection.peer()); known != addresses_.end()) {
-    std::ranges::rotate(known->second, known->second.begin() + 1);
-  }
   wake(connection.peer(), std::unexpected(why));
 }
 

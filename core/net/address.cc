@@ -44,6 +44,11 @@ uint16_t Address::port() const {
   return ntohs(family() == AF_INET ? storage_.in.sin_port : storage_.in6.sin6_port);
 }
 
+bool Address::is_wildcard() const {
+  if (family() == AF_INET) return storage_.in.sin_addr.s_addr == INADDR_ANY;
+  return IN6_IS_ADDR_UNSPECIFIED(&storage_.in6.sin6_addr);
+}
+
 std::string Address::to_string() const {
   char host[INET6_ADDRSTRLEN] = "";
   if (family() == AF_INET) {
@@ -92,7 +97,7 @@ Result<std::pair<std::string, std::string>> split_host_port(std::string_view tex
   return std::pair(std::string(host), std::string(port));
 }
 
-Result<Address> Address::look_up(std::string_view text, int flags) {
+Result<std::vector<Address>> Address::look_up(std::string_view text, int flags) {
   ASPEN_TRY(auto host_port, split_host_port(text));
   addrinfo hints{};
   hints.ai_socktype = SOCK_DGRAM;
@@ -103,16 +108,23 @@ Result<Address> Address::look_up(std::string_view text, int flags) {
     return fail(Code::INVALID_ARGUMENT, "cannot resolve the host of address \"{}\": {}", text,
                 gai_strerror(status));
   }
-  Address address(found->ai_addr);
+  std::vector<Address> addresses;
+  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) addresses.emplace_back(one->ai_addr);
   freeaddrinfo(found);
-  return address;
+  return addresses;
 }
 
 Result<Address> Address::parse(std::string_view text) {
-  return look_up(text, AI_NUMERICHOST);
+  ASPEN_TRY(auto addresses, look_up(text, AI_NUMERICHOST));
+  return addresses.front();
 }
 
 Result<Address> Address::resolve(std::string_view text) {
+  ASPEN_TRY(auto addresses, resolve_all(text));
+  return addresses.front();
+}
+
+Result<std::vector<Address>> Address::resolve_all(std::string_view text) {
   return look_up(text, 0);
 }
 

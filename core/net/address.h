@@ -9,6 +9,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "core/base/error.h"
 
@@ -24,9 +25,13 @@ class Address {
   static Result<Address> parse(std::string_view text);
   // Also names; asks the system's resolver and may block. Errors: INVALID_ARGUMENT.
   static Result<Address> resolve(std::string_view text);
+  // The same with all addresses of the name, at least one.
+  static Result<std::vector<Address>> resolve_all(std::string_view text);
 
   int family() const { return storage_.any.sa_family; }
   uint16_t port() const;
+  // 0.0.0.0 or [::].
+  bool is_wildcard() const;
   const sockaddr* data() const { return &storage_.any; }
   socklen_t size() const { return family() == AF_INET ? sizeof storage_.in : sizeof storage_.in6; }
   // As an IPv6 socket that also speaks IPv4 wants it.
@@ -36,7 +41,7 @@ class Address {
   bool operator==(const Address& other) const;
 
  private:
-  static Result<Address> look_up(std::string_view text, int flags);
+  static Result<std::vector<Address>> look_up(std::string_view text, int flags);
   void unmap();
 
   union {

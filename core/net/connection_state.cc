@@ -4,6 +4,15 @@
 
 namespace aspen::net {
 
+void DialRace::finish(const Link* winner) {
+  const DialRace finished = std::exchange(*this, {});
+  for (Link* link : finished.links) {
+    if (link == winner) continue;
+    link->connection = nullptr;
+    link->close(Error(Code::CANCELLED, "the dial is over"), kWireDuplicate, {});
+  }
+}
+
 ConnectionState::ConnectionState(EndpointImpl& endpoint, const NodeId& peer, rt::Executor& executor)
     : owner(endpoint), peer_id(peer), wait(executor, [this] { owner.dial_timed_out(*this); }) {}
 

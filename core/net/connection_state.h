@@ -5,6 +5,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 
 #include "core/net/connection.h"
@@ -14,6 +15,23 @@
 namespace aspen::net {
 
 class EndpointImpl;
+
+// The handshakes of a dial until one has proved the peer's key.
+struct DialRace {
+  bool open() const { return !links.empty() || !resolving.empty(); }
+  // For an address that could not be dialed. The error of a handshake says more, and is kept.
+  void note(const Error& why) {
+    if (!failure) failure = why;
+  }
+  // Closes all handshakes but `winner`, which may be null.
+  void finish(const Link* winner);
+
+  std::set<std::string> asked;      // as given to connect()
+  std::set<std::string> resolving;  // the names among them whose lookup is running
+  std::set<std::string> dialed;     // numeric addresses
+  std::vector<Link*> links;
+  std::optional<Error> failure;
+};
 
 struct ConnectionState final : Connection {
   ConnectionState(EndpointImpl& endpoint, const NodeId& peer, rt::Executor& executor);
@@ -38,12 +56,13 @@ struct ConnectionState final : Connection {
   ConnectionPhase current_phase = ConnectionPhase::connecting;
   // The user knows of it: its end must be told.
   bool announced = false;
+  DialRace race;
   Link* link = nullptr;
   bool was_dialed = false;  // the link it was connected by
   TimeNs connected_at = 0;
   Acceptance acceptance;
   std::optional<Error> why;
-  // Gives up a dial that has no link: the name did not resolve, or the other side's dial never came.
+  // Gives up a dial that has no link: no address answered, or the other side's dial never came.
   rt::Timer wait;
 };
 

@@ -31,12 +31,17 @@ class DatagramSocket {
   virtual uint8_t* reserve() = 0;
   // Sends the first `size` bytes of the reserved room. A packet that cannot be sent is lost, as on a wire.
   virtual void commit(size_t size, const Address& to) = 0;
+  // The same from `source`, an earlier result of arrived_at(). With an empty one the system chooses.
+  virtual void commit_from(size_t size, const Address& to, const Address& /*source*/) { commit(size, to); }
   virtual void flush() = 0;
   // The system's buffer is full: what was committed waits, and more is better made after `writable`.
   virtual bool blocked() const = 0;
 
   // Hands over packets that have arrived, a bounded number. `readable` is called again while there are more.
   virtual void receive(const Receive& packet) = 0;
+  // During receive(): the local host that the packet was sent to, from which its sender expects the answer.
+  // Empty if the socket has only one.
+  virtual Address arrived_at() const { return {}; }
 };
 
 // The largest UDP payload sent.

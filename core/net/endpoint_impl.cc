@@ -79,21 +79,21 @@ void EndpointImpl::remove_cid(BytesView cid) {
   if (auto found = cids_.find(cid); found != cids_.end()) cids_.erase(found);
 }
 
-void EndpointImpl::send(const uint8_t* packet, size_t size, const Address& to) {
+void EndpointImpl::send(const uint8_t* packet, size_t size, const Address& to, const Address& source) {
   if (size == 0) return;
   std::memcpy(socket_->reserve(), packet, size);
-  socket_->commit(size, to);
+  socket_->commit_from(size, to, source);
   executor_.at_turn_end(flush_);
 }
 
 void EndpointImpl::receive(const Address& from, BytesView packet, TimeNs now) {
-  if (stopped_ || ASPEN_BUGGIFY("net-packet-ignored")) return;
+  if (stopped_ || packet.empty() || ASPEN_BUGGIFY("net-packet-ignored")) return;
   ngtcp2_version_cid header;
   int status = ngtcp2_pkt_decode_version_cid(&header, byte_data(packet), packet.size(), kCidBytes);
   if (status == NGTCP2_ERR_VERSION_NEGOTIATION) {
     if (packet.size() < NGTCP2_MAX_UDP_PAYLOAD_SIZE) return;
     uint8_t answer[kPacketBytesMax];
-    return send(answer, stateless_.negotiate_version(header, answer, sizeof answer), from);
+    return reply(answer, stateless_.negotiate_version(header, answer, sizeof answer), from);
   }
   if (status != 0) return;  // not QUIC
   if (auto found = cids_.find(as_bytes(header.dcid, header.dcidlen)); found != cids_.end()) {
@@ -109,13 +109,13 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
                                    TimeNs now) {
   BytesView cid = as_bytes(header.dcid, header.dcidlen);
   BytesView answer;
-  if (closed_links_.find(cid, now, answer)) return send(byte_data(answer), answer.size(), from);
+  if (closed_links_.find(cid, now, answer)) return reply(byte_data(answer), answer.size(), from);
   if (header.version == 0) {
     if (std::optional<ResetToken> token = reset_token_in(packet)) {
       if (auto found = tokens_.find(*token); found != tokens_.end()) return found->second->reset_by_peer();
     }
     uint8_t reset[kPacketBytesMax];
-    return send(reset, stateless_.reset(packet, cid, reset, sizeof reset), from);
+    return reply(reset, stateless_.reset(packet, cid, reset, sizeof reset), from);
   }
   ngtcp2_pkt_hd initial;
   if (closing_ || ngtcp2_accept(&initial, byte_data(packet), packet.size()) != 0) return;
@@ -125,20 +125,20 @@ void EndpointImpl::receive_unknown(const Address& from, BytesView packet, const 
 void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now) {
   if (!failed_.allows(from.to_string(), now)) return;  // the dialer repeats its packet
   std::optional<ngtcp2_cid> original;
-  if (initial.token.len > 0) original = stateless_.verify_retry(initial, from);
+  if (!quic::token(initial).empty()) original = stateless_.verify_retry(initial, from);
   // Half-open connections are cheap to ask for with a forged address; when they are many, the address has
   // to be proven first, and when they are too many newcomers wait.
   if (half_open_ >= options_.handshakes_max) return;
   uint8_t answer[kPacketBytesMax];
   bool prove = half_open_ >= options_.handshakes_max / 2 || ASPEN_BUGGIFY("net-prove-address");
   if (!original && prove) {
-    return send(answer, stateless_.retry(initial, from, answer, sizeof answer), from);
+    return reply(answer, stateless_.retry(initial, from, answer, sizeof answer), from);
   }
   if (links_.size() >= options_.connections_max) {
     ngtcp2_ssize size =
         ngtcp2_crypto_write_connection_close(answer, sizeof answer, initial.version, &initial.scid,
                                              &initial.dcid, NGTCP2_CONNECTION_REFUSED, nullptr, 0);
-    return send(answer, size > 0 ? static_cast<size_t>(size) : 0, from);
+    return reply(answer, size > 0 ? static_cast<size_t>(size) : 0, from);
   }
   Result<std::unique_ptr<Link>> made = Link::accept(context_, from, initial, original);
   if (!made) {
@@ -146,6 +146,7 @@ void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pk
     return;
   }
   Link& link = adopt(*std::move(made));
+  link.source = socket_->arrived_at();
   link.counted = true;
   ++half_open_;
   link.receive(from, packet, now);
@@ -218,10 +219,11 @@ void EndpointImpl::link_closed(Link& link, Bytes packet) {
   Address remote = link.remote();
   std::vector<Bytes> cids = link.cids();
   for (const Bytes& cid : cids) remove_cid(cid);
-  send(byte_data(packet), packet.size(), remote);
+  send(byte_data(packet), packet.size(), remote, link.source);
   closed_links_.add(std::move(cids), std::move(packet), executor_.env().now());
   ConnectionState* state = link.connection;
-  if (state == nullptr || state->link != &link) return;
+  if (state == nullptr) return;
+  if (state->link != &link) return handshake_failed(*state, link);
   if (link.gave_way() && state->current_phase == ConnectionPhase::connecting && !stopped_) {
     // The peer prefers its own dial, which is about to arrive.
     link.connection = nullptr;
@@ -237,7 +239,8 @@ void EndpointImpl::link_ended(Link& link) {
   ConnectionState* state = std::exchange(link.connection, nullptr);
   if (state != nullptr) state->link = nullptr;
   bool told = link.dialed() || link.gave_way() || (state != nullptr && state->announced);
-  if (told || !options_.on_refused) return;
+  // A client that races the members may exit before all of its dials are complete.
+  if (told || link.why().code == Code::SHUTDOWN || !options_.on_refused) return;
   executor_.contained([&] { options_.on_refused(link.remote().to_string(), link.why()); });
 }
 

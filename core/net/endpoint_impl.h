@@ -23,7 +23,7 @@
 #include "core/net/endpoint.h"
 #include "core/net/failed_attempts.h"
 #include "core/net/link.h"
-#include "core/rt/blocking.h"
+#include "core/net/resolver.h"
 
 namespace aspen::net {
 
@@ -48,6 +48,7 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void dial_timed_out(ConnectionState& state);
 
   Endpoint* face = nullptr;
+  Resolver::LookUp look_up = Address::resolve_all;  // tests replace it
 
  private:
   struct Deliver final : rt::Runnable {
@@ -83,12 +84,24 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void receive(const Address& from, BytesView packet, TimeNs now);
   void receive_unknown(const Address& from, BytesView packet, const ngtcp2_version_cid& header, TimeNs now);
   void accept(const Address& from, BytesView packet, const ngtcp2_pkt_hd& initial, TimeNs now);
-  void send(const uint8_t* packet, size_t size, const Address& to);
+  void send(const uint8_t* packet, size_t size, const Address& to, const Address& source);
+  // Answers the packet that is being received.
+  void reply(const uint8_t* packet, size_t size, const Address& to) {
+    send(packet, size, to, socket_->arrived_at());
+  }
   Link& adopt(std::unique_ptr<Link> link);
   void no_longer_half_open(Link& link);
   void flush();
   void deliver();
   void reap();
+
+  // Dialing; endpoint_dial.cc.
+  Result<> add_to_race(ConnectionState& state, const std::string& address);
+  Result<> dial(ConnectionState& state, const Address& address);
+  void dial_all(ConnectionState& state, const std::vector<Address>& addresses);
+  void resolved(const std::string& name, const Resolver::Addresses& addresses);
+  void handshake_failed(ConnectionState& state, Link& link);
+  void end_if_lost(ConnectionState& state);
 
   // Peers; endpoint_peers.cc.
   Hello own_hello(const Link& link) const;
@@ -96,8 +109,6 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   ConnectionState* claim(Link& link);
   void attach(ConnectionState& state, Link& link);
   void connected(ConnectionState& state);
-  void dial(ConnectionState& state, const Address& address);
-  Result<> resolve(ConnectionState& state, const std::string& address);
   ConnectionState& add_peer(const NodeId& peer);
   // Ends a state that has no open link. Its end is told from deliver().
   void end_state(ConnectionState& state, Error why);
@@ -125,7 +136,7 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   FailedAttempts failed_;  // by socket address and by key
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;
   std::vector<std::unique_ptr<ConnectionState>> ended_;
-  std::unique_ptr<rt::BlockingPool> resolver_;
+  std::unique_ptr<Resolver> resolver_;
 
   rt::List<Link, LinkReadyTag> ready_;
   rt::List<Link, LinkDirtyTag> dirty_;

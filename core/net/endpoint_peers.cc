@@ -1,5 +1,4 @@
-// The part of EndpointImpl that knows peers: dialing, the hello, which of two connections stays, and the
-// subprotocols.
+// The part of EndpointImpl that knows peers: the hello, which of two connections stays, and the subprotocols.
 #include <algorithm>
 
 #include "core/base/buggify.h"
@@ -8,83 +7,17 @@
 
 namespace aspen::net {
 
-// Dialing.
-
 ConnectionState& EndpointImpl::add_peer(const NodeId& peer) {
   auto& slot = peers_[peer];
   slot = std::make_unique<ConnectionState>(*this, peer, executor_);
   return *slot;
 }
 
-Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string& address) {
-  if (closing_ || stopped_) return fail(Code::SHUTDOWN, "the endpoint is closing");
-  if (peer == tls_->id()) return fail(Code::INVALID_ARGUMENT, "a node does not connect to itself");
-  if (auto known = peers_.find(peer); known != peers_.end()) {
-    known->second->announced = true;
-    return known->second.get();
-  }
-  if (peers_.size() >= options_.connections_max) {
-    return fail(Code::OVERLOADED, "{} peers are connected; at most {}", peers_.size(),
-                options_.connections_max);
-  }
-  ASPEN_CHECK(split_host_port(address));
-  Result<Address> numeric = Address::parse(address);
-  if (!numeric && loop_ == nullptr) return forward_error(std::move(numeric));
-  if (numeric && !socket_->reaches(*numeric)) {
-    return fail(Code::INVALID_ARGUMENT, "address {} cannot be reached from {}", address,
-                context_.local.to_string());
-  }
-  if (numeric && numeric->port() == 0) {
-    return fail(Code::INVALID_ARGUMENT, "address {} has no port to connect to", address);
-  }
-  ConnectionState& state = add_peer(peer);
-  state.address = address;
-  state.announced = true;
-  state.was_dialed = true;
-  if (numeric) {
-    dial(state, *numeric);
-  } else if (Result<> asked = resolve(state, address); !asked) {
-    peers_.erase(peer);
-    return forward_error(std::move(asked));
-  }
-  return &state;
-}
-
-void EndpointImpl::dial(ConnectionState& state, const Address& address) {
-  Result<std::unique_ptr<Link>> link = Link::dial(context_, address, state.peer_id);
-  if (!link) return end_state(state, link.error());
-  attach(state, adopt(*std::move(link)));
-}
-
-Result<> EndpointImpl::resolve(ConnectionState& state, const std::string& address) {
-  if (!resolver_) resolver_ = std::make_unique<rt::BlockingPool>(*loop_, 1);
-  state.wait.arm(executor_.env().now() + options_.handshake_timeout);
-  auto answer = std::make_shared<Result<Address>>();
-  auto ask = [answer, address] { *answer = Address::resolve(address); };
-  // The state may be gone by then, or have been connected by the peer's own dial.
-  auto done = [answer, peer = state.peer_id, weak = weak_from_this()] {
-    std::shared_ptr<EndpointImpl> self = weak.lock();
-    if (!self || self->stopped_) return;
-    auto found = self->peers_.find(peer);
-    if (found == self->peers_.end() || found->second->link != nullptr) return;
-    ConnectionState& state = *found->second;
-    if (!*answer) return self->end_state(state, answer->error());
-    state.wait.disarm();
-    self->dial(state, **answer);
-  };
-  return resolver_->submit(ask, done);
-}
-
-void EndpointImpl::dial_timed_out(ConnectionState& state) {
-  end_state(state, Error(Code::UNAVAILABLE, fmt::format("no connection to node {} at {} within {} ms",
-                                                        state.peer_id.short_string(), state.address,
-                                                        options_.handshake_timeout / kMillisecond)));
-}
-
 // Which link carries a connection.
 
 void EndpointImpl::attach(ConnectionState& state, Link& link) {
   state.wait.disarm();
+  state.race.finish(&link);
   if (Link* old = std::exchange(state.link, &link); old != nullptr) {
     old->connection = nullptr;
     old->close(Error(Code::CANCELLED, "gave way to another connection to the peer"), kWireDuplicate, {});
@@ -156,7 +89,9 @@ void EndpointImpl::refuse(Link& link, const Error& why) {
 }
 
 void EndpointImpl::link_secured(Link& link) {
-  if (link.dialed()) link.send_hello(encode_hello(own_hello(link)), false);
+  if (!link.dialed()) return;
+  attach(*link.connection, link);
+  link.send_hello(encode_hello(own_hello(link)), false);
 }
 
 void EndpointImpl::link_hello(Link& link, Bytes frame) {
@@ -260,6 +195,7 @@ void EndpointImpl::end_state(ConnectionState& state, Error why) {
   state.current_phase = ConnectionPhase::closed;
   state.why = std::move(why);
   state.wait.disarm();
+  state.race.finish(nullptr);
   auto own = peers_.find(state.peer_id);
   ended_.push_back(std::move(own->second));
   peers_.erase(own);

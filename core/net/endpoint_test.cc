@@ -378,7 +378,7 @@ TEST_F(EndpointTest, ResolvesNames) {
   ASSERT_TRUE(a.endpoint->connect(other, "no-such-host.invalid:4000"));
   ASSERT_TRUE(
       run_until(loop, [&] { return !a.disconnected.empty() && a.disconnected.back().first == other; }));
-  EXPECT_EQ(a.disconnected.back().second.code, Code::INVALID_ARGUMENT);
+  EXPECT_EQ(a.disconnected.back().second.code, Code::UNAVAILABLE);
   EXPECT_THAT(a.disconnected.back().second.message, HasSubstr("cannot resolve"));
 }
 

@@ -42,21 +42,25 @@ Address Link::remote() const {
 
 DurationNs Link::round_trip() const {
   if (closed()) return 0;
-  ngtcp2_conn_stat stat;
-  ngtcp2_conn_get_conn_stat(quic_, &stat);
-  return static_cast<DurationNs>(stat.smoothed_rtt);
+  return static_cast<DurationNs>(quic::path_info(quic_).smoothed_rtt);
 }
 
 // Packets and time.
 
+ngtcp2_tstamp Link::quic_time(TimeNs now) {
+  latest_time_ = std::max(latest_time_, now);
+  return to_ngtcp2(latest_time_);
+}
+
 void Link::receive(const Address& from, BytesView packet, TimeNs now) {
+  expire_pacing(now);
   if (closed()) return;
   ngtcp2_path path = make_path(context_.local, from);
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;
   unanswered_.data = false;
   unanswered_.full = packet.size() >= NGTCP2_MAX_UDP_PAYLOAD_SIZE;
-  after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), to_ngtcp2(now)));
+  after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (!closed()) context_.owner.link_dirty(*this);
 }
 
@@ -79,6 +83,7 @@ void Link::arm_timer(TimeNs now) {
 }
 
 void Link::handle_timer(TimeNs now) {
+  expire_pacing(now);
   if (closed()) return;
   if (phase_ < LinkPhase::established && now >= created_at_ + context_.handshake_timeout) {
     std::string what = fmt::format("{} at {} did not answer within {} ms",
@@ -87,7 +92,7 @@ void Link::handle_timer(TimeNs now) {
     return close(Error(Code::UNAVAILABLE, std::move(what)), to_wire(Code::UNAVAILABLE),
                  "the handshake took too long");
   }
-  after_call(ngtcp2_conn_handle_expiry(quic_, to_ngtcp2(now)));
+  after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(now)));
   if (!closed()) mark_dirty();
 }
 
@@ -220,7 +225,7 @@ void Link::reset_stream(StreamState& stream, const Error& why) {
   if (!closed()) {
     if (stream.id >= 0) {
       ngtcp2_conn_set_stream_user_data(quic_, stream.id, nullptr);
-      ngtcp2_conn_shutdown_stream(quic_, stream.id, to_wire(why.code));
+      quic::shutdown_stream(quic_, stream.id, to_wire(why.code));
     }
     mark_dirty();
   }

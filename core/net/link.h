@@ -24,10 +24,13 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
+#include "core/net/mtu_guard.h"
+#include "core/net/quic_compat.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
 #include "core/net/tls.h"
@@ -149,6 +152,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   ConnectionState* connection = nullptr;  // once the peer's membership is accepted, or it was dialed
   uint64_t age = 0;                       // its key in the endpoint
   bool counted = false;                   // among the endpoint's half-open handshakes
+  Address source;                         // of its packets: the host that the peer dialed
 
  private:
   friend struct LinkCallbacks;
@@ -165,9 +169,14 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void want_to_send(StreamState& stream);
   // In link_send.cc.
   ngtcp2_ssize write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now);
-  ngtcp2_ssize write_datagram(uint8_t* out, ngtcp2_path_storage& path, TimeNs now);
-  ngtcp2_ssize write_stream(uint8_t* out, ngtcp2_path_storage& path, TimeNs now);
+  ngtcp2_ssize write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
+  ngtcp2_ssize write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   StreamState* next_sender();
+  size_t burst_packets_max() const;
+  void pace(TimeNs now);
+  void expire_pacing(TimeNs now);
+  void begin_mtu_check(TimeNs now);
+  void end_mtu_check(TimeNs now);
   void deliver_hello();
   void deliver_datagrams();
   void deliver_streams();
@@ -176,7 +185,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void fail(int status);
   void peer_closed();
   void end(Error why, Bytes packet);
-  Bytes close_packet(const ngtcp2_connection_close_error& error);
+  Bytes close_packet(const quic::CloseError& error);
   void mark_dirty() {
     must_write_ = true;
     context_.owner.link_dirty(*this);
@@ -185,11 +194,16 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void mark_ready() { context_.owner.link_ready(*this); }
   void arm_timer(TimeNs now);
   TimeNs next_timer() const;
+  // A batch of packets shares one `now`, which may be older than a time that ngtcp2 has already seen.
+  ngtcp2_tstamp quic_time(TimeNs now);
 
   const LinkContext& context_;
   const bool dialed_;
   Address remote_;
   const TimeNs created_at_;
+  TimeNs latest_time_ = created_at_;
+  TimeNs pause_ends_ = kNever;  // a pacing pause that timer_ does not cover
+  MtuGuard mtu_;
   LinkPhase phase_ = LinkPhase::handshaking;
   bool admitted_ = false;  // we accepted the peer's hello
   bool was_established_ = false;

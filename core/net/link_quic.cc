@@ -51,8 +51,8 @@ struct LinkCallbacks {
   }
 
   // The peer's id in use changes when a path does; its reset token changes with it.
-  static int peer_cid_changed(ngtcp2_conn*, int type, uint64_t, const ngtcp2_cid*, const uint8_t* token,
-                              void* user) {
+  static int peer_cid_changed(ngtcp2_conn*, quic::CidStatus type, uint64_t, const ngtcp2_cid*,
+                              const uint8_t* token, void* user) {
     if (token == nullptr || type != NGTCP2_CONNECTION_ID_STATUS_TYPE_ACTIVATE) return 0;
     ResetToken copy;
     std::memcpy(copy.data(), token, copy.size());
@@ -228,11 +228,11 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
     status = ngtcp2_conn_client_new(&quic_, &dcid, &scid, &path, NGTCP2_PROTO_VER_V1, &callbacks, &settings,
                                     &params, nullptr, this);
   } else {
-    params.original_dcid = original ? *original : initial->dcid;
+    quic::set_original_cid(params, original ? *original : initial->dcid);
     if (original) {
       params.retry_scid_present = 1;
       params.retry_scid = initial->dcid;
-      settings.token = initial->token;
+      quic::set_retry_token(settings, *initial);
     }
     params.stateless_reset_token_present = 1;
     std::memcpy(params.stateless_reset_token, own_reset_token_.data(), own_reset_token_.size());
@@ -287,7 +287,7 @@ void Link::after_call(int status) {
   if (status != 0) return fail(status);
   for (int64_t id : reset_by_peer_) {
     ngtcp2_conn_set_stream_user_data(quic_, id, nullptr);
-    ngtcp2_conn_shutdown_stream(quic_, id, to_wire(Code::CANCELLED));
+    quic::shutdown_stream(quic_, id, to_wire(Code::CANCELLED));
   }
   reset_by_peer_.clear();
   if (phase_ == LinkPhase::secured && !secured_told_) {
@@ -299,8 +299,7 @@ void Link::after_call(int status) {
 // The QUIC library gave up the connection.
 void Link::fail(int status) {
   if (closed()) return;
-  ngtcp2_connection_close_error error;
-  ngtcp2_connection_close_error_default(&error);
+  quic::CloseError error{};
   std::string peer_name = tls_->peer() ? tls_->peer()->short_string() : "?";
   switch (status) {
     case NGTCP2_ERR_DRAINING:
@@ -319,13 +318,13 @@ void Link::fail(int status) {
       if (alert == 120) why = Error(Code::UNSUPPORTED, "the peer does not speak this protocol");
       std::string reason = printable_reason(why.message);
       auto* bytes = reinterpret_cast<const uint8_t*>(reason.data());
-      ngtcp2_connection_close_error_set_transport_error_tls_alert(&error, alert, bytes, reason.size());
+      quic::set_tls_alert(&error, alert, bytes, reason.size());
       return end(std::move(why), close_packet(error));
     }
     default:
       break;
   }
-  ngtcp2_connection_close_error_set_transport_error_liberr(&error, status, nullptr, 0);
+  quic::set_library_error(&error, status, nullptr, 0);
   end(Error(Code::PROTOCOL, fmt::format("node {} at {} broke the protocol: {}", peer_name,
                                         remote().to_string(), ngtcp2_strerror(status))),
       close_packet(error));
@@ -333,11 +332,9 @@ void Link::fail(int status) {
 
 void Link::peer_closed() {
   if (reset_received_) return reset_by_peer();
-  ngtcp2_connection_close_error error;
-  ngtcp2_connection_close_error_default(&error);
-  ngtcp2_conn_get_connection_close_error(quic_, &error);
+  const quic::CloseError error = quic::received_close(quic_);
   BytesView reason = as_bytes(error.reason, error.reasonlen);
-  if (error.type == NGTCP2_CONNECTION_CLOSE_ERROR_CODE_TYPE_APPLICATION) {
+  if (error.type == quic::kApplicationClose) {
     if (error.error_code == kWireDuplicate) {
       gave_way_ = true;
       return end(Error(Code::CONNECTION_LOST, "gave way to another connection to the peer"), {});
@@ -346,17 +343,19 @@ void Link::peer_closed() {
         phase_ == LinkPhase::established ? "the peer closed the connection" : "the peer refused";
     return end(from_wire(error.error_code, reason, what), {});
   }
+  // During the handshake QUIC hides the application's code: this is a dialer dropping a loser of its race.
+  gave_way_ = !dialed_ && error.error_code == NGTCP2_APPLICATION_ERROR;
   end(from_transport(error.error_code, reason), {});
 }
 
-Bytes Link::close_packet(const ngtcp2_connection_close_error& error) {
-  Bytes packet(kPacketBytesMax, '\0');
+Bytes Link::close_packet(const quic::CloseError& error) {
+  Bytes packet(MtuGuard::kSafeBytes, '\0');
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
   ngtcp2_pkt_info info{};
   ngtcp2_ssize size =
       ngtcp2_conn_write_connection_close(quic_, &path.path, &info, reinterpret_cast<uint8_t*>(packet.data()),
-                                         packet.size(), &error, to_ngtcp2(context_.executor.env().now()));
+                                         packet.size(), &error, quic_time(context_.executor.env().now()));
   packet.resize(size > 0 ? static_cast<size_t>(size) : 0);
   return packet;
 }
@@ -364,14 +363,13 @@ Bytes Link::close_packet(const ngtcp2_connection_close_error& error) {
 void Link::close(Error why, uint64_t code, std::string_view reason) {
   if (closed()) return;
   std::string text = printable_reason(reason);
-  ngtcp2_connection_close_error error;
-  ngtcp2_connection_close_error_set_application_error(
-      &error, code, reinterpret_cast<const uint8_t*>(text.data()), text.size());
+  quic::CloseError error{};
+  quic::set_application_error(&error, code, reinterpret_cast<const uint8_t*>(text.data()), text.size());
   end(std::move(why), close_packet(error));
 }
 
 std::vector<Bytes> Link::cids() const {
-  std::vector<ngtcp2_cid> live(ngtcp2_conn_get_num_scid(quic_));
+  std::vector<ngtcp2_cid> live(quic::own_cid_count(quic_));
   ngtcp2_conn_get_scid(quic_, live.data());
   std::vector<Bytes> out;
   for (const ngtcp2_cid& cid : live) out.emplace_back(cid_view(cid));

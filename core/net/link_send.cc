@@ -13,6 +13,8 @@ namespace {
 
 // Then other connections get their turn.
 constexpr size_t kPacketsPerFlushMax = 128;
+// A paced burst carries at least this much time's worth of data: timers are not more precise.
+constexpr ngtcp2_duration kBurstTime = NGTCP2_MILLISECONDS;
 constexpr size_t kUnansweredPacketsMax = 32;
 constexpr size_t kPiecesMax = 8;
 // QUIC's smallest packet less what stands before and after a datagram in it: a short header of at most 25
@@ -71,17 +73,57 @@ bool Link::holds_ack(TimeNs now) const {
          now < unanswered_.since + kAckDelayMax;
 }
 
+size_t Link::burst_packets_max() const {
+  const quic::PathInfo path = quic::path_info(quic_);
+  const uint64_t bytes = std::max<uint64_t>(ngtcp2_conn_get_send_quantum(quic_),
+                                            path.cwnd * kBurstTime / (path.smoothed_rtt + 1));
+  return std::clamp<size_t>(bytes / kPacketBytesMax, 1, kPacketsPerFlushMax);
+}
+
+// Runs after arm_timer(), so the pause costs a wakeup only if a later flush has to wait for it.
+void Link::pace(TimeNs now) {
+  // During the handshake the round-trip time is still a guess.
+  if (phase_ == LinkPhase::handshaking || ASPEN_MUTANT("net-unpaced")) return;
+  const TimeNs armed = next_timer();
+  ngtcp2_conn_update_pkt_tx_time(quic_, quic_time(now));
+  const TimeNs due = next_timer();
+  pause_ends_ = due < armed ? due : kNever;
+}
+
+// Ends the pause as if a timer had fired on time: ngtcp2 1.x makes up for lateness with a larger burst.
+void Link::expire_pacing(TimeNs now) {
+  if (closed() || pause_ends_ > now + quic::kPacingSlack) return;
+  const TimeNs ended = std::min(now, std::exchange(pause_ends_, kNever));
+  after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(ended)));
+}
+
+void Link::begin_mtu_check(TimeNs now) {
+  mtu_.begin_check(now, static_cast<DurationNs>(ngtcp2_conn_get_pto(quic_)));
+  for (auto& [serial, stream] : streams_) stream->mtu_check_offset = stream->out.taken();
+}
+
+// Needs no timer: while data is unacknowledged, its retransmissions call flush().
+void Link::end_mtu_check(TimeNs now) {
+  const bool stalled = std::ranges::any_of(streams_, [](const auto& entry) {
+    const StreamState& stream = *entry.second;
+    return !stream.ended() && stream.out.acknowledged() < stream.mtu_check_offset;
+  });
+  mtu_.end_check(now, !stalled || ASPEN_MUTANT("net-mtu-never-shrinks"));
+}
+
 bool Link::flush(DatagramSocket& socket, TimeNs now) {
+  expire_pacing(now);
   if (closed()) return false;
   if (holds_ack(now) && !ASPEN_BUGGIFY("net-ack-each-packet")) {
     timer_.arm(unanswered_.since + kAckDelayMax);
     return false;
   }
+  if (mtu_.check_due(now)) end_mtu_check(now);
   open_pending_streams();
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
   bool more = false;
-  size_t packets_max = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : kPacketsPerFlushMax;
+  size_t packets_max = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_packets_max();
   for (size_t packets = 0; !closed(); ++packets) {
     if (packets == packets_max || socket.blocked()) {
       more = true;
@@ -93,18 +135,26 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
       break;
     }
     if (size == 0) break;
-    socket.commit(static_cast<size_t>(size), Address(path.path.remote.addr));
+    const auto bytes = static_cast<size_t>(size);
+    const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
+    if (!probe) mtu_.sent(bytes);
+    socket.commit_from(bytes, Address(path.path.remote.addr), source);
   }
   unanswered_ = {};
   must_write_ = more;
-  if (!closed()) arm_timer(now);
+  if (closed()) return false;
+  if (mtu_.needs_check()) begin_mtu_check(now);
+  arm_timer(now);
+  pace(now);
   return more;
 }
 
 ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now) {
+  // The MTU check would not notice the loss of datagrams, so they travel in packets that always fit.
+  const std::span room(out, datagrams_out_.empty() ? mtu_.packet_bytes_max(now) : MtuGuard::kSafeBytes);
   for (;;) {
     bool datagrams = datagrams_begin_ < datagrams_out_.size() && admitted_;
-    ngtcp2_ssize size = datagrams ? write_datagram(out, path, now) : write_stream(out, path, now);
+    ngtcp2_ssize size = datagrams ? write_datagram(room, path, now) : write_stream(room, path, now);
     switch (size) {
       case NGTCP2_ERR_WRITE_MORE:
       case NGTCP2_ERR_STREAM_DATA_BLOCKED:
@@ -117,14 +167,14 @@ ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs 
   }
 }
 
-ngtcp2_ssize Link::write_datagram(uint8_t* out, ngtcp2_path_storage& path, TimeNs now) {
+ngtcp2_ssize Link::write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now) {
   Bytes& next = datagrams_out_[datagrams_begin_];
   ngtcp2_vec piece{reinterpret_cast<uint8_t*>(next.data()), next.size()};
   ngtcp2_pkt_info info{};
   int accepted = 0;
   ngtcp2_ssize size =
-      ngtcp2_conn_writev_datagram(quic_, &path.path, &info, out, kPacketBytesMax, &accepted,
-                                  NGTCP2_WRITE_DATAGRAM_FLAG_MORE, 0, &piece, 1, to_ngtcp2(now));
+      ngtcp2_conn_writev_datagram(quic_, &path.path, &info, out.data(), out.size(), &accepted,
+                                  NGTCP2_WRITE_DATAGRAM_FLAG_MORE, 0, &piece, 1, quic_time(now));
   if (accepted != 0) {
     next = Bytes();
     if (++datagrams_begin_ == datagrams_out_.size()) {
@@ -135,7 +185,7 @@ ngtcp2_ssize Link::write_datagram(uint8_t* out, ngtcp2_path_storage& path, TimeN
   return size;
 }
 
-ngtcp2_ssize Link::write_stream(uint8_t* out, ngtcp2_path_storage& path, TimeNs now) {
+ngtcp2_ssize Link::write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now) {
   StreamState* stream = next_sender();
   SendBuffer::Piece pieces[kPiecesMax];
   ngtcp2_vec vectors[kPiecesMax];
@@ -154,8 +204,8 @@ ngtcp2_ssize Link::write_stream(uint8_t* out, ngtcp2_path_storage& path, TimeNs 
   ngtcp2_pkt_info info{};
   ngtcp2_ssize taken = -1;
   ngtcp2_ssize size =
-      ngtcp2_conn_writev_stream(quic_, &path.path, &info, out, kPacketBytesMax, &taken, flags,
-                                stream != nullptr ? stream->id : -1, vectors, count, to_ngtcp2(now));
+      ngtcp2_conn_writev_stream(quic_, &path.path, &info, out.data(), out.size(), &taken, flags,
+                                stream != nullptr ? stream->id : -1, vectors, count, quic_time(now));
   if (stream == nullptr) return size;
   if (taken >= 0) {
     auto bytes = static_cast<size_t>(taken);

@@ -6,6 +6,7 @@
 #include "core/base/bytes.h"
 #include "core/base/time.h"
 #include "core/net/address.h"
+#include "core/net/quic_compat.h"
 #include "core/rt/env.h"
 
 namespace aspen::net {

@@ -26,6 +26,10 @@ class SendBuffer {
   size_t buffered() const { return static_cast<size_t>(appended_ - acknowledged_); }
   size_t untaken() const { return static_cast<size_t>(appended_ - taken_); }
 
+  // Stream offsets: the end of what was handed out, and of what was acknowledged without a gap.
+  uint64_t taken() const { return taken_; }
+  uint64_t acknowledged() const { return acknowledged_; }
+
   // The next bytes to send, in at most `max` pieces; returns the number of pieces.
   struct Piece {
     const uint8_t* data;

@@ -80,6 +80,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   uint32_t subprotocol_version = 0;
 
   SendBuffer out;
+  uint64_t mtu_check_offset = 0;  // what must be acknowledged for the link's MTU check to pass
   bool finish_wanted = false;
   bool finish_sent = false;
   bool flow_blocked = false;  // by the peer's window

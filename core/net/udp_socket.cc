@@ -7,6 +7,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 
 #include "core/base/fork.h"
 #include "core/base/log.h"
@@ -26,6 +27,64 @@ Error system_error(Code code, const char* what, std::string_view address) {
   return Error(code, fmt::format("{} {}: {}", what, address, std::strerror(errno)));
 }
 
+// Room for a segment size and a local address.
+struct alignas(cmsghdr) Control {
+  char bytes[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(in6_pktinfo))];
+};
+
+template <typename T>
+void add_control(msghdr& header, int level, int type, const T& value) {
+  auto* c = reinterpret_cast<cmsghdr*>(static_cast<char*>(header.msg_control) + header.msg_controllen);
+  c->cmsg_level = level;
+  c->cmsg_type = type;
+  c->cmsg_len = CMSG_LEN(sizeof value);
+  std::memcpy(CMSG_DATA(c), &value, sizeof value);
+  header.msg_controllen += CMSG_SPACE(sizeof value);
+}
+
+template <typename T>
+std::optional<T> find_control(msghdr& header, int level, int type) {
+  for (cmsghdr* c = CMSG_FIRSTHDR(&header); c != nullptr; c = CMSG_NXTHDR(&header, c)) {
+    if (c->cmsg_level != level || c->cmsg_type != type) continue;
+    T value;
+    std::memcpy(&value, CMSG_DATA(c), sizeof value);
+    return value;
+  }
+  return std::nullopt;
+}
+
+void set_source(msghdr& header, const Address& source) {
+  if (source.family() == AF_INET) {
+    in_pktinfo info{};
+    info.ipi_spec_dst = reinterpret_cast<const sockaddr_in*>(source.data())->sin_addr;
+    add_control(header, IPPROTO_IP, IP_PKTINFO, info);
+  } else if (source.family() == AF_INET6) {
+    const auto* in6 = reinterpret_cast<const sockaddr_in6*>(source.data());
+    add_control(header, IPPROTO_IPV6, IPV6_PKTINFO, in6_pktinfo{in6->sin6_addr, in6->sin6_scope_id});
+  }
+}
+
+Address destination_of(msghdr& header) {
+  if (auto info = find_control<in_pktinfo>(header, IPPROTO_IP, IP_PKTINFO)) {
+    sockaddr_in in{};
+    in.sin_family = AF_INET;
+    in.sin_addr = info->ipi_addr;
+    return Address(reinterpret_cast<const sockaddr*>(&in));
+  }
+  if (auto info = find_control<in6_pktinfo>(header, IPPROTO_IPV6, IPV6_PKTINFO)) {
+    sockaddr_in6 in6{};
+    in6.sin6_family = AF_INET6;
+    in6.sin6_addr = info->ipi6_addr;
+    if (IN6_IS_ADDR_LINKLOCAL(&in6.sin6_addr)) in6.sin6_scope_id = info->ipi6_ifindex;
+    return Address(reinterpret_cast<const sockaddr*>(&in6));
+  }
+  return {};
+}
+
+bool set_option(int fd, int level, int name, int value) {
+  return setsockopt(fd, level, name, &value, sizeof value) == 0;
+}
+
 }  // namespace
 
 struct UdpSocket::ReceiveBuffers {
@@ -33,9 +92,6 @@ struct UdpSocket::ReceiveBuffers {
   std::array<mmsghdr, kReceiveSlots> messages{};
   std::array<iovec, kReceiveSlots> vectors{};
   std::array<sockaddr_in6, kReceiveSlots> from{};
-  struct alignas(cmsghdr) Control {
-    char bytes[CMSG_SPACE(sizeof(int))];
-  };
   std::array<Control, kReceiveSlots> control{};
 
   // The kernel shortens the lengths; they are put back before every call.
@@ -55,14 +111,8 @@ struct UdpSocket::ReceiveBuffers {
 
   // The size of the packets merged into message `i`; its whole size when it is one packet.
   size_t segment_bytes(size_t i) {
-    msghdr& header = messages[i].msg_hdr;
-    for (cmsghdr* c = CMSG_FIRSTHDR(&header); c != nullptr; c = CMSG_NXTHDR(&header, c)) {
-      if (c->cmsg_level != SOL_UDP || c->cmsg_type != UDP_GRO) continue;
-      int size = 0;
-      std::memcpy(&size, CMSG_DATA(c), sizeof size);
-      if (size > 0) return static_cast<size_t>(size);
-    }
-    return messages[i].msg_len;
+    int size = find_control<int>(messages[i].msg_hdr, SOL_UDP, UDP_GRO).value_or(0);
+    return size > 0 ? static_cast<size_t>(size) : messages[i].msg_len;
   }
 };
 
@@ -76,6 +126,9 @@ UdpSocket::UdpSocket(rt::Loop& loop, int fd)
   setsockopt(fd_, SOL_UDP, UDP_GRO, &on, sizeof on);  // absent before Linux 5.0: packets come one by one
   int segment = 0;
   segmentation_ = setsockopt(fd_, SOL_UDP, UDP_SEGMENT, &segment, sizeof segment) == 0;
+  // PROBE forbids fragmentation and ignores ICMP, which may be forged. A dual-stack socket needs both.
+  set_option(fd_, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE);
+  set_option(fd_, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);
 }
 
 UdpSocket::~UdpSocket() {
@@ -94,13 +147,9 @@ Result<std::unique_ptr<UdpSocket>> UdpSocket::open(rt::Loop& loop, std::string_v
     return socket;
   }
   int fd = open_private([&] { return ::socket(AF_INET6, kType, 0); });
-  int off = 0;
-  if (fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) {
+  if (fd >= 0) {
     std::unique_ptr<UdpSocket> socket(new UdpSocket(loop, fd));
-    socket->dual_stack_ = true;
-    if (socket->bind(*Address::parse("[::]:0"), "[::]:0")) return socket;
-  } else if (fd >= 0) {
-    close_private(fd);
+    if (socket->bind(*Address::parse("[::]:0"), "[::]:0") && socket->dual_stack_) return socket;
   }
   fd = open_private([&] { return ::socket(AF_INET, kType, 0); });
   if (fd < 0) return std::unexpected(system_error(Code::IO, "cannot open a UDP socket for", "0.0.0.0:0"));
@@ -110,6 +159,12 @@ Result<std::unique_ptr<UdpSocket>> UdpSocket::open(rt::Loop& loop, std::string_v
 }
 
 Result<> UdpSocket::bind(const Address& address, std::string_view text) {
+  if (address.is_wildcard() && address.family() == AF_INET) {
+    set_option(fd_, IPPROTO_IP, IP_PKTINFO, 1);
+  } else if (address.is_wildcard()) {
+    dual_stack_ = set_option(fd_, IPPROTO_IPV6, IPV6_V6ONLY, 0);
+    set_option(fd_, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
+  }
   if (::bind(fd_, address.data(), address.size()) != 0) {
     if (errno == EADDRINUSE) {
       return fail(Code::IN_USE, "address {} is in use by another process; choose another port", text);
@@ -150,20 +205,20 @@ uint8_t* UdpSocket::reserve() {
   return send_buffer_.data() + send_bytes_;
 }
 
-void UdpSocket::commit(size_t size, const Address& to) {
-  packets_.push_back({send_bytes_, size, dual_stack_ ? to.mapped() : to});
+void UdpSocket::commit_from(size_t size, const Address& to, const Address& source) {
+  packets_.push_back({send_bytes_, size, dual_stack_ ? to.mapped() : to, source});
   send_bytes_ += size;
 }
 
 size_t UdpSocket::run_length(size_t first) const {
-  if (!segmentation_) return 1;
+  if (!segmentation_ || packets_[first].alone) return 1;
   size_t segment = packets_[first].size;
   size_t total = segment;
   size_t next = first + 1;
   // All but the last have the first one's size.
   while (next < packets_.size() && next - first < kSegmentsMax && packets_[next - 1].size == segment &&
          packets_[next].size <= segment && total + packets_[next].size <= kSegmentedBytesMax &&
-         packets_[next].to == packets_[first].to) {
+         packets_[next].to == packets_[first].to && packets_[next].source == packets_[first].source) {
     total += packets_[next++].size;
   }
   return next - first;
@@ -174,9 +229,7 @@ void UdpSocket::flush() {
     constexpr size_t kBatch = 64;
     mmsghdr messages[kBatch];
     iovec vectors[kBatch];
-    struct alignas(cmsghdr) Control {
-      char bytes[CMSG_SPACE(sizeof(uint16_t))];
-    } control[kBatch];
+    Control control[kBatch];
     size_t runs[kBatch];
     size_t count = 0;
     for (size_t first = sent_; first < packets_.size() && count < kBatch; ++count) {
@@ -190,24 +243,22 @@ void UdpSocket::flush() {
       header.msg_namelen = head.to.size();
       header.msg_iov = &vectors[count];
       header.msg_iovlen = 1;
-      if (runs[count] > 1) {
-        header.msg_control = control[count].bytes;
-        header.msg_controllen = sizeof control[count].bytes;
-        cmsghdr* c = CMSG_FIRSTHDR(&header);
-        c->cmsg_level = SOL_UDP;
-        c->cmsg_type = UDP_SEGMENT;
-        c->cmsg_len = CMSG_LEN(sizeof(uint16_t));
-        auto segment = static_cast<uint16_t>(head.size);
-        std::memcpy(CMSG_DATA(c), &segment, sizeof segment);
-      }
+      header.msg_control = control[count].bytes;
+      if (runs[count] > 1) add_control(header, SOL_UDP, UDP_SEGMENT, static_cast<uint16_t>(head.size));
+      set_source(header, head.source);
       first += runs[count];
     }
     int n = sendmmsg(fd_, messages, static_cast<unsigned>(count), 0);
     if (n < 0) {
       if (errno == EINTR) continue;
       if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS) return set_blocked(true);
+      // Segments over the device's MTU (EINVAL on older kernels). The shorter last one may still fit.
+      if (runs[0] > 1 && (errno == EMSGSIZE || errno == EINVAL)) {
+        for (size_t i = 0; i < runs[0]; ++i) packets_[sent_ + i].alone = true;
+        continue;
+      }
       // Segmentation is refused by some devices and tunnels only when it is used.
-      if (runs[0] > 1 && (errno == EIO || errno == EINVAL || errno == EOPNOTSUPP)) {
+      if (runs[0] > 1 && (errno == EIO || errno == EOPNOTSUPP)) {
         log(LogLevel::info, "net: segmented sends refused ({}); sending packets one by one",
             std::strerror(errno));
         segmentation_ = false;
@@ -238,6 +289,7 @@ void UdpSocket::receive(const Receive& packet) {
     const auto* from = reinterpret_cast<const sockaddr*>(&receive_->from[slot]);
     if (from->sa_family != AF_INET && from->sa_family != AF_INET6) continue;
     Address address(from);
+    arrived_at_ = destination_of(receive_->messages[slot].msg_hdr);
     BytesView bytes =
         as_bytes(receive_->bytes.data() + slot * kReceiveSlotBytes, receive_->messages[slot].msg_len);
     size_t segment = receive_->segment_bytes(slot);

@@ -1,6 +1,8 @@
 // A nonblocking UDP socket on an event loop. Runs of packets to one peer go out as one segmented send
 // (UDP_SEGMENT) and come in merged (UDP_GRO), many of them per system call (sendmmsg, recvmmsg); where the
 // kernel refuses segmentation, packets go out one by one.
+//
+// Packets are never fragmented (RFC 9000, section 14). A socket on [::] also speaks IPv4.
 #pragma once
 
 #include <memory>
@@ -22,10 +24,12 @@ class UdpSocket final : public DatagramSocket {
   bool reaches(const Address& to) const override { return dual_stack_ || to.family() == local_.family(); }
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
   uint8_t* reserve() override;
-  void commit(size_t size, const Address& to) override;
+  void commit(size_t size, const Address& to) override { commit_from(size, to, {}); }
+  void commit_from(size_t size, const Address& to, const Address& source) override;
   void flush() override;
   bool blocked() const override { return blocked_; }
   void receive(const Receive& packet) override;
+  Address arrived_at() const override { return arrived_at_; }
 
   // For tests: as on a kernel without segmentation.
   void disable_segmentation() { segmentation_ = false; }
@@ -35,6 +39,8 @@ class UdpSocket final : public DatagramSocket {
     size_t offset;
     size_t size;
     Address to;
+    Address source;
+    bool alone = false;  // its segmented send was refused
   };
   struct ReceiveBuffers;
 
@@ -50,6 +56,7 @@ class UdpSocket final : public DatagramSocket {
   bool segmentation_ = true;
   bool blocked_ = false;
   Address local_;
+  Address arrived_at_;
   std::vector<uint8_t> send_buffer_;
   size_t send_bytes_ = 0;
   std::vector<Packet> packets_;

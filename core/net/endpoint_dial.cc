@@ -1,0 +1,106 @@
+// The part of EndpointImpl that dials. A dial races one handshake per address of the peer. The first to prove
+// the peer's key wins and alone sends a hello, so the peer sees one connection.
+#include <algorithm>
+
+#include "core/net/endpoint_impl.h"
+#include "core/net/limits.h"
+
+namespace aspen::net {
+
+Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string& address) {
+  if (closing_ || stopped_) return fail(Code::SHUTDOWN, "the endpoint is closing");
+  if (peer == tls_->id()) return fail(Code::INVALID_ARGUMENT, "a node does not connect to itself");
+  if (auto known = peers_.find(peer); known != peers_.end()) {
+    ConnectionState& state = *known->second;
+    state.announced = true;
+    if (state.race.open()) {
+      if (const Result<> added = add_to_race(state, address); !added) state.race.note(added.error());
+    }
+    return &state;
+  }
+  if (peers_.size() >= options_.connections_max) {
+    return fail(Code::OVERLOADED, "{} peers are connected; at most {}", peers_.size(),
+                options_.connections_max);
+  }
+  ConnectionState& state = add_peer(peer);
+  state.address = address;
+  state.announced = true;
+  state.was_dialed = true;
+  state.wait.arm(executor_.env().now() + options_.handshake_timeout);
+  if (Result<> added = add_to_race(state, address); !added) {
+    peers_.erase(peer);
+    return forward_error(std::move(added));
+  }
+  return &state;
+}
+
+Result<> EndpointImpl::add_to_race(ConnectionState& state, const std::string& address) {
+  DialRace& race = state.race;
+  if (race.asked.size() >= kDialAddressesMax || !race.asked.insert(address).second) return {};
+  ASPEN_CHECK(split_host_port(address));
+  Result<Address> numeric = Address::parse(address);
+  if (numeric) return dial(state, *numeric);
+  if (loop_ == nullptr) return forward_error(std::move(numeric));
+  if (!resolver_) {
+    resolver_ = std::make_unique<Resolver>(*loop_, look_up, std::bind_front(&EndpointImpl::resolved, this));
+  }
+  ASPEN_TRY(const std::vector<Address> remembered, resolver_->start(address));
+  race.resolving.insert(address);
+  dial_all(state, remembered);
+  return {};
+}
+
+Result<> EndpointImpl::dial(ConnectionState& state, const Address& address) {
+  const std::string text = address.to_string();
+  if (!socket_->reaches(address)) {
+    return fail(Code::INVALID_ARGUMENT, "address {} cannot be reached from {}", text, local_address());
+  }
+  if (address.port() == 0) return fail(Code::INVALID_ARGUMENT, "address {} has no port to connect to", text);
+  DialRace& race = state.race;
+  if (race.dialed.size() >= kDialAddressesMax || !race.dialed.insert(text).second) return {};
+  ASPEN_TRY(std::unique_ptr<Link> link, Link::dial(context_, address, state.peer_id));
+  link->connection = &state;
+  race.links.push_back(&adopt(std::move(link)));
+  return {};
+}
+
+void EndpointImpl::dial_all(ConnectionState& state, const std::vector<Address>& addresses) {
+  for (const Address& address : addresses) {
+    if (const Result<> dialed = dial(state, address); !dialed) state.race.note(dialed.error());
+  }
+}
+
+void EndpointImpl::resolved(const std::string& name, const Resolver::Addresses& addresses) {
+  for (auto next = peers_.begin(); next != peers_.end() && !stopped_;) {
+    ConnectionState& state = *(next++)->second;  // end_if_lost() may erase it
+    if (state.race.resolving.erase(name) == 0) continue;
+    if (addresses) {
+      dial_all(state, *addresses);
+    } else {
+      state.race.note(addresses.error());
+    }
+    end_if_lost(state);
+  }
+}
+
+void EndpointImpl::handshake_failed(ConnectionState& state, Link& link) {
+  link.connection = nullptr;
+  std::erase(state.race.links, &link);
+  state.race.failure = link.why();
+  end_if_lost(state);
+}
+
+void EndpointImpl::end_if_lost(ConnectionState& state) {
+  if (state.race.open()) return;
+  end_state(state, state.race.failure.value_or(Error(Code::UNAVAILABLE, "the host name has no address")));
+}
+
+void EndpointImpl::dial_timed_out(ConnectionState& state) {
+  std::string message = fmt::format("node {} at {} did not answer within {} ms", state.peer_id.short_string(),
+                                    state.address, options_.handshake_timeout / kMillisecond);
+  if (!state.race.resolving.empty()) message += "; its host name is still being resolved";
+  if (state.race.failure) message += "; " + state.race.failure->message;
+  end_state(state, Error(Code::UNAVAILABLE, std::move(message)));
+}
+
+}  // namespace aspen::net

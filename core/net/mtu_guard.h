@@ -1,0 +1,59 @@
+// Black hole detection for one connection (RFC 8899, section 4.3).
+//
+// ngtcp2 raises the packet size by probing and never lowers it, so a path whose MTU shrinks would lose the
+// same data forever. After a large packet, the stream data then in flight must be acknowledged by a deadline.
+// Otherwise packets return to QUIC's minimum size, for a period that doubles with each failure. This needs no
+// ICMP. A false alarm only makes packets a sixth smaller for a second.
+//
+// Thread safety: none.
+#pragma once
+
+#include <algorithm>
+
+#include "core/base/time.h"
+#include "core/net/datagram_socket.h"
+
+namespace aspen::net {
+
+class MtuGuard {
+ public:
+  // Fits every path that QUIC supports.
+  static constexpr size_t kSafeBytes = 1200;
+
+  size_t packet_bytes_max(TimeNs now) const { return now < small_until_ ? kSafeBytes : kPacketBytesMax; }
+  // For every packet but MTU probes.
+  void sent(size_t bytes) { unchecked_bytes_ = std::max(unchecked_bytes_, bytes); }
+
+  bool needs_check() const { return unchecked_bytes_ > kSafeBytes && deadline_ == kNever; }
+  void begin_check(TimeNs now, DurationNs probe_timeout) {
+    checked_bytes_ = std::exchange(unchecked_bytes_, 0);
+    deadline_ = now + std::max(3 * probe_timeout, kCheckTimeMin);
+  }
+  bool check_due(TimeNs now) const { return now >= deadline_; }
+  void end_check(TimeNs now, bool acknowledged) {
+    deadline_ = kNever;
+    if (acknowledged) {
+      if (checked_bytes_ >= failed_bytes_) fallback_ = kFallbackMin;
+      return;
+    }
+    failed_bytes_ = checked_bytes_;
+    unchecked_bytes_ = 0;
+    small_until_ = now + fallback_;
+    fallback_ = std::min(2 * fallback_, kFallbackMax);
+  }
+
+ private:
+  static constexpr DurationNs kCheckTimeMin = 30 * kMillisecond;
+  static constexpr DurationNs kFallbackMin = kSecond;
+  static constexpr DurationNs kFallbackMax = 600 * kSecond;
+
+  // The largest packet since the last check began, in the current check, and in the last failed one.
+  size_t unchecked_bytes_ = 0;
+  size_t checked_bytes_ = 0;
+  size_t failed_bytes_ = 0;
+  TimeNs deadline_ = kNever;
+  TimeNs small_until_ = 0;
+  DurationNs fallback_ = kFallbackMin;
+};
+
+}  // namespace aspen::net
