@@ -167,6 +167,7 @@ void Router::on_connected(net::Connection& connection) {
   auto it = peers_.find(connection.peer());
   if (it == peers_.end()) return;
   it->second.avoid_until = 0;
+  for (auto* waiting : racing_) waiting->set({});
   if (it->second.connecting.empty()) return;
   Result<> opened = open_stream(it->second, connection);
   for (auto* waiting : std::exchange(it->second.connecting, {})) waiting->set(opened);
@@ -179,7 +180,7 @@ void Router::on_disconnected(net::Connection& connection, const Error& why) {
   for (auto* waiting : std::exchange(it->second.connecting, {})) waiting->set(std::unexpected(why));
 }
 
-rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool /*or_any*/) {
+rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) {
   if (endpoint_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node has no network");
   auto known = peers_.find(node);
   if (known == peers_.end()) co_return fail(Code::UNAVAILABLE, "{} was forgotten", node.short_string());
@@ -191,6 +192,7 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool /*or_any
   }
   rt::Oneshot<Result<>> connected;
   peer.connecting.push_back(&connected);
+  if (or_any) racing_.push_back(&connected);
   rt::Timer patience(executor_, [&] {
     if (connected.has_value()) return;
     std::erase(peer.connecting, &connected);
@@ -198,11 +200,27 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool /*or_any
   });
   patience.arm(cx.now() + kConnectPatience);
   auto result = co_await connected.recv(cx);
-  // Answered, it is in no list any more, and the peer may have been forgotten.
-  if (!connected.has_value()) std::erase(peer.connecting, &connected);
+  if (or_any) std::erase(racing_, &connected);
+  // The peer may have been forgotten since it answered.
+  if (known = peers_.find(node); known != peers_.end()) std::erase(known->second.connecting, &connected);
   if (!result) co_return std::unexpected(result.error());
   if (!*result) avoid(node);
   co_return std::move(*result);
+}
+
+bool Router::is_connected(const NodeId& node) const {
+  return endpoint_ != nullptr && endpoint_->find(node) != nullptr;
+}
+
+rt::Task<Result<NodeId>> Router::race(rt::Cx& cx, NodeId preferred) {
+  if (endpoint_ == nullptr || is_connected(preferred)) co_return preferred;
+  for (const NodeId& node : order_) {
+    if (node == preferred || !avoided(node)) (void)endpoint_->connect(node, peers_.at(node).address);
+  }
+  auto connected = [this](const NodeId& node) { return is_connected(node); };
+  if (std::ranges::none_of(order_, connected)) ASPEN_CO_CHECK(co_await connect(cx, preferred, true));
+  auto other = std::ranges::find_if(order_, connected);
+  co_return is_connected(preferred) || other == order_.end() ? preferred : *other;
 }
 
 std::vector<NodeId> Router::reachable() const {
@@ -210,6 +228,7 @@ std::vector<NodeId> Router::reachable() const {
   for (const NodeId& node : order_) {
     if (!avoided(node)) nodes.push_back(node);
   }
+  std::ranges::stable_partition(nodes, [this](const NodeId& node) { return is_connected(node); });
   return nodes.empty() ? order_ : nodes;
 }
 
@@ -271,7 +290,7 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
   });
   if (patience != kNoPatience) timer.arm(cx.now() + patience);
   auto answer = co_await reply.recv(cx);
-  if (!reply.has_value()) peer.pending.erase(id);  // as in connect()
+  if (!reply.has_value()) peer.pending.erase(id);  // once answered, the peer may have been forgotten
   if (!answer) co_return refused(answer.error());
   if (ASPEN_BUGGIFY("node-router-drops-connection")) {
     net::Connection* connection = endpoint_->find(node);
@@ -350,7 +369,12 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (target == self_ && local_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node knows no member");
     bool reached = false;
     DurationNs patience = ASPEN_BUGGIFY("node-router-impatient") ? kImpatience : kNoPatience;
-    Response response = co_await ask(cx, target, request, patience, reached);
+    // Any member can name the leader, so none that is down is waited for.
+    Result<NodeId> winner = target;
+    if (target != self_ && target != leader_) winner = co_await race(cx, target);
+    if (winner) target = *winner;
+    Response response =
+        winner ? co_await ask(cx, target, request, patience, reached) : unsent(winner.error());
     if (response.body) {
       bool leads = only_the_leader_answers(request.kind) && !(reads_here_ && reads_keys(request.kind));
       if (!request.freshness.stale() && leads && !leader_) leader_ = target;
@@ -364,8 +388,8 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
       co_return fail(cancelled.error().code, "{}, waiting for {}, {}{}", cancelled.error().message,
                      describe(target), silence, why());
     }
-    // What one member cannot be asked for (its name does not resolve, another node has its address), others
-    // can; unless all say the same.
+    // What one member cannot be asked for (another node has its address), others can; unless all say the
+    // same.
     bool permanent = !worth_retrying(error.code);
     refusals = permanent ? refusals + 1 : 0;
     if (permanent && (reached || refusals >= order_.size())) co_return std::unexpected(error);

@@ -196,7 +196,13 @@ rt::Task<Result<>> WatchClient::begin(rt::Cx& cx, Watch& watch, size_t attempt) 
   }
   const size_t turn = (watch.start_ + attempt) % (members.size() + (here ? 1 : 0));
   if (turn == members.size()) co_return begin_here(watch);
-  co_return co_await begin_at(cx, watch, members[turn]);
+  NodeId member = members[turn];
+  if (attempt == 0 && watch.member_ == NodeId()) {
+    ASPEN_CO_TRY(member, co_await router_.race(cx, member));
+  } else if (attempt == 0 && watch.member_ == member) {
+    member = members[++watch.start_ % members.size()];  // not the one that it has just lost
+  }
+  co_return co_await begin_at(cx, watch, member);
 }
 
 Result<> WatchClient::begin_here(Watch& watch) {

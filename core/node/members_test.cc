@@ -1,4 +1,5 @@
 // Members that an operator removes, and leadership that it hands on.
+#include "core/net/udp_socket.h"
 #include "core/node/test_cluster.h"
 #include "core/node/test_hostile.h"
 
@@ -69,6 +70,24 @@ TEST_F(MembersTest, AClientFollowsTheMembers) {
   for (TestNode& node : nodes) node.close();
   auto put = client.put("a", "1");
   EXPECT_TRUE(put) << put.error().to_string();
+}
+
+TEST_F(MembersTest, AClientDoesNotWaitForMembersThatAreDown) {
+  auto nodes = cluster(1);
+  auto ticket = crypto::parse_ticket(ticket_, 0);
+  ASSERT_TRUE(ticket);
+  rt::Loop loop;
+  auto silent = net::UdpSocket::open(loop, "127.0.0.1:0");
+  ASSERT_TRUE(silent);
+  for (uint8_t i = 1; i <= 6; ++i) {
+    NodeId down;
+    down.key.fill(i);
+    ticket->peers.insert(ticket->peers.begin(), {down, (*silent)->local_address().to_string()});
+  }
+  const TimeNs began = rt::system_env().now();
+  TestNode client = open(options(Mode::client, "", crypto::format_ticket(*ticket)));
+  EXPECT_EQ(client.value("a"), "(absent)");
+  EXPECT_LT(rt::system_env().now() - began, 5 * kSecond) << "in turn, each would take a second";
 }
 
 TEST_F(MembersTest, WhoWasRemovedStopsAndSaysSo) {
