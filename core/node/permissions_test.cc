@@ -3,6 +3,7 @@
 #include "core/daemon/test_node.h"
 #include "core/module/system_store.h"
 #include "core/node/test_hostile.h"
+#include "core/revocation/revocations.h"
 #include "core/rpc/rpc.h"
 
 namespace aspen::node {
@@ -65,6 +66,10 @@ class PermissionsTest : public ClusterTest {
   static Result<uint64_t> serve(Holder& h, const std::string& name) {
     return h.with<rpc::Rpc, uint64_t>(
         [&](rpc::Rpc& calls, rt::Cx& cx) { return calls.serve(cx, name, {"m"}); });
+  }
+  static std::string revoke_ticket(Holder& h, const std::string& ticket) {
+    return outcome(h.with<revocation::Revocations, revocation::Entry>(
+        [&](auto& all, rt::Cx& cx) { return all.revoke(cx, ticket); }));
   }
 
   // These rows, and those of name_rows, are also denied with the permission on another prefix.
@@ -131,6 +136,7 @@ class PermissionsTest : public ClusterTest {
     using channel::Channels;
     const Entries use{"daemon:d"};
     return {
+        {"revoke", {"admin"}, [this](Holder& h) { return revoke_ticket(h, ticket_with({"call"})); }},
         {"publish",
          {"publish:app/"},
          [](Holder& h) {
@@ -232,6 +238,16 @@ TEST_F(PermissionsTest, OfLeasesListsAndMembers) {
   EXPECT_PRED1(denied, attempt<bool>(client, &Node::remove_member, kStoreGroup, admin_.id()));
   EXPECT_PRED1(denied, attempt<NodeId>(client, &Node::transfer_leadership, kStoreGroup, admin_.id()));
   EXPECT_PRED1(denied, outcome(try_open(options(Mode::join, "joiner", client.options.ticket))));
+}
+
+TEST_F(PermissionsTest, NothingIsAllowedAfterRevocation) {
+  Holder& client = holder(all_but(""));
+  ASSERT_TRUE(client.put("app/k", "v"));
+  ASSERT_EQ(revoke_ticket(admin_, client.options.ticket), "ok");
+  ASSERT_TRUE(eventually([&] { return denied(outcome(client.get("app/k"))); }));
+  for (const std::vector<Row>& rows : {key_rows(), name_rows(), unnamed_rows()}) {
+    for (const Row& row : rows) EXPECT_PRED1(denied, row.run(client)) << row.name;
+  }
 }
 
 TEST_F(PermissionsTest, ALeaseBelongsToAllPrefixesOfItsTicket) {
