@@ -22,6 +22,8 @@ function(aspen_shared name)
 endfunction()
 
 aspen_shared(aspen $<$<CONFIG:Release>:-Wl,--strip-all>)
+# The soname changes only if the ABI breaks, which scripts/abi prevents.
+set_target_properties(aspen PROPERTIES SOVERSION 0 VERSION ${PROJECT_VERSION})
 
 if(ASPEN_TESTS)
   # The header alone, as the oldest C and the C++ its users have; the asserted sizes are in the C one.

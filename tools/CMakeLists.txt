@@ -20,7 +20,7 @@ function(aspen_program target name)
   aspen_engine_options(${target})
   # Finds the library beside it, wherever the two are put together.
   set_target_properties(${target} PROPERTIES
-    OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
+    OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib;$ORIGIN")
 endfunction()
 
 aspen_program(aspen_command aspen main.cc)

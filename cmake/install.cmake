@@ -1,0 +1,17 @@
+# What `cmake --install` installs. The files find each other by relative paths, so the tree can be moved.
+
+include(CMakePackageConfigHelpers)
+
+install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+install(FILES capi/include/aspen.h DESTINATION include)
+install(FILES LICENSE DESTINATION share/doc/aspen)
+if(TARGET aspen_command)
+  install(TARGETS aspen_command RUNTIME DESTINATION bin)
+endif()
+
+install(EXPORT aspen NAMESPACE aspen:: FILE aspenConfig.cmake DESTINATION lib/cmake/aspen)
+write_basic_package_version_file(aspenConfigVersion.cmake COMPATIBILITY SameMajorVersion)
+install(FILES ${PROJECT_BINARY_DIR}/aspenConfigVersion.cmake DESTINATION lib/cmake/aspen)
+
+configure_file(cmake/aspen.pc.in aspen.pc @ONLY)
+install(FILES ${PROJECT_BINARY_DIR}/aspen.pc DESTINATION lib/pkgconfig)
