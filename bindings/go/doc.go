@@ -37,8 +37,7 @@
 package aspen
 
 /*
-#cgo CFLAGS: -std=c99 -I${SRCDIR}/../../capi/include
-#cgo LDFLAGS: -L${SRCDIR}/../../build/release/lib -laspen -Wl,-rpath,${SRCDIR}/../../build/release/lib
+#cgo CFLAGS: -std=c99
 #include "bridge.h"
 */
 import "C"

@@ -29,6 +29,10 @@ if [ -n "$unformatted" ]; then
   exit 1
 fi
 go vet ./...
+if [ "$(CGO_ENABLED=0 go list -f '{{.GoFiles}}')" != "[no_cgo.go]" ]; then
+  echo 'go: every file without import "C" needs //go:build cgo (see no_cgo.go)' >&2
+  exit 1
+fi
 
 program=$(mktemp -d "${TMPDIR:-/tmp}/aspen-go-program-XXXXXX")
 trap 'rm -rf "$program"' EXIT
