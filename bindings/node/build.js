@@ -1,10 +1,10 @@
 #!/usr/bin/env node
 // Builds the addon, and the engine when there is none yet; npm runs it as the install script.
 //
-//   ASPEN_LIB_DIR=DIR   use DIR/libaspen.so instead of building the engine
+//   ASPEN_LIB_DIR=DIR   use DIR/libaspen.so and DIR/../bin/aspen instead of building the engine
 //   CXX, CMAKE          the compiler (default: clang++-19, else c++) and cmake to use
 //
-// The Node-API headers come from npm packages, so nothing is downloaded and node-gyp is not needed. The
+// The Node-API headers come from npm packages, so node-gyp is not needed. The
 // result, build/aspen.node with libaspen.so beside it, finds the engine by its own place ($ORIGIN).
 'use strict';
 
@@ -15,6 +15,7 @@ const path = require('node:path');
 
 const root = path.resolve(__dirname, '..', '..');
 const out = path.join(__dirname, 'build');
+const scratch = path.join(root, 'build', 'npm');
 
 function fail(message) {
   console.error(`aspen: ${message}`);
@@ -30,31 +31,40 @@ function run(command, args) {
 
 const works = (command) => spawnSync(command, ['--version'], { stdio: 'ignore' }).status === 0;
 
-// Builds libaspen.so and returns the directory it is in.
-function buildEngine() {
-  const cmake = process.env.CMAKE || 'cmake';
-  if (!works(cmake)) fail('the engine is built with CMake, which is not here (scripts/setup installs it)');
-  const build = path.join(root, 'build', 'npm');
-  const options = ['-DCMAKE_BUILD_TYPE=Release', '-DASPEN_TESTS=OFF', '-DASPEN_TOOLS=OFF'];
-  // The engine is compiled as its presets do, unless the caller chose.
-  if (!process.env.CXX && works('clang++-19')) {
-    options.push('-DCMAKE_C_COMPILER=clang-19', '-DCMAKE_CXX_COMPILER=clang++-19');
-  }
-  if (works('ninja')) options.push('-G', 'Ninja');
-  run(cmake, ['-S', root, '-B', build, ...options]);
-  run(cmake, ['--build', build, '--target', 'aspen', '--parallel', String(os.availableParallelism())]);
-  return path.join(build, 'lib');
+// The script reports its own errors.
+function runBuildEngine(argument) {
+  const { status, error } = spawnSync('bash', [path.join(root, 'scripts', 'build-engine'), argument], { stdio: 'inherit' });
+  if (error) fail(`cannot run bash: ${error.message}`);
+  if (status !== 0) process.exit(1);
 }
 
-// Puts the engine into `out`, under the names it is linked and loaded by.
+// Builds libaspen.so and returns the directory it is in.
+function buildEngine() {
+  runBuildEngine(scratch);
+  return path.join(scratch, 'lib');
+}
+
+// Puts the engine into `out` under its soname, and the command beside it.
 function copyEngine(from) {
   const library = path.join(from, 'libaspen.so');
   if (!fs.existsSync(library)) fail(`there is no ${library}`);
-  const real = fs.realpathSync(library);
-  fs.copyFileSync(real, path.join(out, 'libaspen.so'));
-  for (const name of fs.readdirSync(from)) {
-    if (!name.startsWith('libaspen.so.') || fs.realpathSync(path.join(from, name)) !== real) continue;
-    fs.symlinkSync('libaspen.so', path.join(out, name));
+  fs.copyFileSync(library, path.join(out, 'libaspen.so.0'));
+  const command = path.join(from, '..', 'bin', 'aspen');
+  if (fs.existsSync(command)) fs.copyFileSync(command, path.join(out, 'aspen'));
+}
+
+// The directory of a dependency. `npm install PATH` links a checkout without installing its dependencies.
+function dependency(name) {
+  try {
+    return path.dirname(require.resolve(`${name}/package.json`));
+  } catch {
+    const directory = path.join(scratch, 'node_modules', name);
+    if (fs.existsSync(directory)) return directory;
+    const { dependencies } = require('../../package.json');
+    fs.mkdirSync(scratch, { recursive: true });
+    fs.writeFileSync(path.join(scratch, 'package.json'), JSON.stringify({ dependencies }));
+    run('npm', ['install', '--prefix', scratch, '--global=false', '--ignore-scripts', '--no-audit', '--no-fund']);
+    return directory;
   }
 }
 
@@ -76,8 +86,8 @@ function compileAll(commands) {
 async function buildAddon() {
   const sources = path.join(__dirname, 'src');
   // node-addon-api names its directory relative to where it is run from; its headers lie beside package.json.
-  const addonApi = path.dirname(require.resolve('node-addon-api/package.json'));
-  const nodeApi = path.join(path.dirname(require.resolve('node-api-headers/package.json')), 'include');
+  const addonApi = dependency('node-addon-api');
+  const nodeApi = path.join(dependency('node-api-headers'), 'include');
   const compiler = process.env.CXX || (works('clang++-19') ? 'clang++-19' : 'c++');
   const compile = [
     ...(works('ccache') ? ['ccache'] : []), compiler,
@@ -94,18 +104,22 @@ async function buildAddon() {
   await compileAll(names.map((name, i) => [...compile, '-c', path.join(sources, name), '-o', objects[i]]));
   run(compiler, [
     '-shared', '-pthread', ...objects,
-    '-o', path.join(out, 'aspen.node'), '-L', out, '-laspen', '-Wl,-rpath,$ORIGIN', '-s',
+    '-o', path.join(out, 'aspen.node'), '-L', out, '-l:libaspen.so.0', '-Wl,-rpath,$ORIGIN', '-s',
   ]);
   for (const object of objects) fs.rmSync(object);
 }
 
 if (process.platform !== 'linux') fail(`there is no engine for ${process.platform} yet, only for linux`);
+runBuildEngine('--check');
+const installed = root.split(path.sep).includes('node_modules');
+// For a git URL, npm runs this script in a temporary clone, discards the result, and runs it again once installed.
+if (process.env._PACOTE_NO_PREPARE_ && !installed) process.exit(0);
 const engine = process.env.ASPEN_LIB_DIR ? path.resolve(process.env.ASPEN_LIB_DIR) : buildEngine();
 fs.rmSync(out, { recursive: true, force: true });
 fs.mkdirSync(out, { recursive: true });
 copyEngine(engine);
-// An installed package keeps only the result; a checkout keeps the build tree, to build faster next time.
-if (!process.env.ASPEN_LIB_DIR && root.split(path.sep).includes('node_modules')) {
+// An installed package keeps only the result.
+if (installed) {
   fs.rmSync(path.join(root, 'build'), { recursive: true, force: true });
 }
 buildAddon().then(() => console.log(`aspen: built ${path.join(out, 'aspen.node')}`));

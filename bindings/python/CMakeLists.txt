@@ -1,4 +1,4 @@
-# The Python extension: aspen/_native beside libaspen.so. Run by `pip install .` at the repository root
+# The Python extension: aspen/_native beside libaspen.so.0 and the command. Run by `pip install .` at the repository root
 # (pyproject.toml, scikit-build-core).
 #
 # The engine is built from the repository, or taken as it is from ASPEN_LIB_DIR (a folder with libaspen.so; a
@@ -13,12 +13,24 @@ if(NOT DEFINED CMAKE_CXX_COMPILER)
     set(CMAKE_CXX_COMPILER ${ASPEN_CLANGXX})
   endif()
 endif()
-project(aspen_python LANGUAGES CXX)
 
 set(repository ${CMAKE_CURRENT_SOURCE_DIR}/../..)
 cmake_path(NORMAL_PATH repository)
 if(NOT ASPEN_LIB_DIR)
   set(ASPEN_LIB_DIR $ENV{ASPEN_LIB_DIR})
+endif()
+
+# Before project(), which would fail less helpfully without a compiler.
+set(build_engine ${CMAKE_COMMAND} -E env CXX=${CMAKE_CXX_COMPILER} CMAKE=${CMAKE_COMMAND} ASPEN_LIB_DIR=${ASPEN_LIB_DIR}
+  bash ${repository}/scripts/build-engine)
+execute_process(COMMAND ${build_engine} --check RESULT_VARIABLE failed ERROR_VARIABLE advice)
+if(failed)
+  message(FATAL_ERROR "${advice}")
+endif()
+project(aspen_python LANGUAGES CXX)
+find_package(Python COMPONENTS Interpreter Development.Module)
+if(NOT Python_Development.Module_FOUND)
+  message(FATAL_ERROR "aspen: Python's headers are missing. On Debian or Ubuntu, run:\n    sudo apt-get install python3-dev")
 endif()
 
 if(ASPEN_LIB_DIR)
@@ -30,20 +42,7 @@ else()
   # A build of its own, not add_subdirectory: the engine's folders take the top of the source tree as theirs.
   set(engine ${CMAKE_CURRENT_BINARY_DIR}/engine)
   set(library ${engine}/lib/libaspen.so)
-  string(REGEX REPLACE "clang\\+\\+([^/]*)$" "clang\\1" c_compiler ${CMAKE_CXX_COMPILER})
-  string(REGEX REPLACE "g\\+\\+([^/]*)$" "gcc\\1" c_compiler ${c_compiler})
-  include(ExternalProject)
-  ExternalProject_Add(engine
-    SOURCE_DIR ${repository}
-    BINARY_DIR ${engine}
-    CMAKE_ARGS -DCMAKE_BUILD_TYPE=Release -DASPEN_TESTS=OFF -DASPEN_TOOLS=OFF
-               -DCMAKE_C_COMPILER=${c_compiler} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER}
-    BUILD_COMMAND ${CMAKE_COMMAND} --build ${engine} --target aspen
-    INSTALL_COMMAND ""
-    BUILD_ALWAYS ON
-    BUILD_BYPRODUCTS ${library}
-    USES_TERMINAL_CONFIGURE ON
-    USES_TERMINAL_BUILD ON)
+  add_custom_target(engine COMMAND ${build_engine} ${engine} BYPRODUCTS ${library} USES_TERMINAL VERBATIM)
 endif()
 
 set(PYBIND11_FINDPYTHON ON)
@@ -70,15 +69,9 @@ if(TARGET engine)
 endif()
 set_target_properties(_native PROPERTIES INSTALL_RPATH "$ORIGIN" BUILD_WITH_INSTALL_RPATH ON)
 
-# The extension finds the library by its soname, so that is the name it gets beside it.
 install(TARGETS _native DESTINATION aspen)
-install(CODE "
-  execute_process(COMMAND ${CMAKE_READELF} -d ${library} OUTPUT_VARIABLE dynamic COMMAND_ERROR_IS_FATAL ANY)
-  string(REGEX MATCH \"SONAME[^[]*\\\\[([^]]+)\\\\]\" found \"\${dynamic}\")
-  set(soname libaspen.so)
-  if(found)
-    set(soname \${CMAKE_MATCH_1})
-  endif()
-  file(REAL_PATH ${library} real)
-  configure_file(\${real} \${CMAKE_INSTALL_PREFIX}/aspen/\${soname} COPYONLY)
-")
+install(FILES _aspen_command.py DESTINATION .)
+cmake_path(GET library PARENT_PATH libraries)
+install(PROGRAMS ${libraries}/../bin/aspen DESTINATION aspen OPTIONAL)
+# A wheel cannot hold symbolic links, so the library is copied under its soname.
+install(CODE "file(COPY_FILE \"${library}\" \"\${CMAKE_INSTALL_PREFIX}/aspen/libaspen.so.0\")")
