@@ -1,10 +1,12 @@
 # Shortcuts; the work is done by CMake (CMakePresets.json) and scripts/.
 .DEFAULT_GOAL := help
 SEEDS ?= 10000..1000000000
+PREFIX ?= /usr/local
+.PHONY: install packages test-packages
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
 
 setup: ## install what is missing (apt packages, Python packages in build/venv)
 	@scripts/setup
@@ -18,6 +20,17 @@ command: configure ## build only build/release/bin/aspen and build/release/lib/l
 
 build: configure ## build those, the simulator (aspen-sim), the examples and the benchmarks
 	@cmake --build --preset release --target product
+
+install: command ## install the command, the library and the header (PREFIX=/usr/local, DESTDIR=)
+	@cmake --install build/release --prefix "$(patsubst ~/%,$(HOME)/%,$(PREFIX))"
+	@if [ -z "$(DESTDIR)" ] && [ "$$(id -u)" = 0 ]; then /sbin/ldconfig; fi
+
+packages: command ## write the Python, Node.js, C and Go packages to dist/ (GO_MODULE=host/path, PYTHONS=...)
+	@scripts/setup --packages
+	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS}
+
+test-packages: packages ## install and run each package in a minimal Debian root; needs root
+	@build/venv/bin/python -B -m pytest -v -s -p no:cacheprovider packaging/tests
 
 test: setup ## build, lint, and run the tests in every language
 	@scripts/test
@@ -71,4 +84,4 @@ format: ## format C and C++ sources
 	@scripts/format
 
 clean: ## remove everything that was built
-	rm -rf build
+	rm -rf build dist

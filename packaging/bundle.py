@@ -1,0 +1,57 @@
+"""The engine with the libraries it needs, and their licences.
+
+auditwheel chooses the libraries and gives them unique sonames, so that they cannot be mistaken for a program's own
+GnuTLS or RocksDB. The Node.js and C packages reuse its result.
+"""
+
+import os
+import re
+import shutil
+import sys
+from pathlib import Path
+
+from common import RELEASE, ROOT, SONAME, run
+
+HEADER_ONLY_PACKAGES = {"libcli11-dev", "nlohmann-json3-dev"}
+NOTICE = """\
+aspen includes the libraries below. Each one's licence is in the file named after its Debian package; the texts that
+those files refer to are in common-licenses/. The shared libraries are Debian's builds with changed sonames and search
+paths, and you may replace them with compatible builds. These commands download their source code:
+
+"""
+
+
+class Bundle:
+    """Reads an unpacked wheel that auditwheel has repaired."""
+
+    def __init__(self, wheel: Path) -> None:
+        self.engine = wheel / "aspen" / SONAME
+        self.command = wheel / "aspen/aspen"
+        self.libraries = wheel / "aspen.libs"
+        self.packages = sorted(self._debian_packages() | HEADER_ONLY_PACKAGES)
+
+    def _debian_packages(self) -> set[str]:
+        bundled = {re.sub(r"-[0-9a-f]{8}(?=\.)", "", path.name) for path in self.libraries.iterdir()}
+        loaded = [Path(path).resolve() for path in re.findall(r"=> (.+) \(", run("ldd", RELEASE / "bin/aspen"))]
+        if unknown := bundled - {path.name for path in loaded}:
+            sys.exit(f"packages: cannot find the origin and licence of {', '.join(sorted(unknown))}")
+        # dpkg lists some files under /lib and others under /usr/lib.
+        patterns = ["*" + str(path).removeprefix("/usr") for path in loaded if path.name in bundled]
+        return {line.split(": ")[0] for line in run("dpkg-query", "--search", *patterns).splitlines()}
+
+    def copy_binaries(self, engine: Path, command: Path, libraries: Path) -> None:
+        shutil.copytree(self.libraries, libraries)
+        for source, target in ((self.engine, engine), (self.command, command)):
+            shutil.copy(source, target)
+            search = (f"$ORIGIN/{os.path.relpath(folder, target.parent)}" for folder in (engine.parent, libraries))
+            run("patchelf", "--force-rpath", "--set-rpath", ":".join(search), target)
+
+    def copy_licences(self, folder: Path) -> None:
+        (folder / "common-licenses").mkdir(parents=True)
+        shutil.copy(ROOT / "LICENSE", folder)
+        for package in self.packages:
+            name = package.partition(":")[0]
+            shutil.copy(f"/usr/share/doc/{name}/copyright", folder / name)
+        shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", dirs_exist_ok=True)
+        row = "${Package;-32} apt-get source ${source:Package}=${source:Version}\n"
+        (folder / "README").write_text(NOTICE + run("dpkg-query", "--show", "-f", row, *self.packages) + "\n")

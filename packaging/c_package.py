@@ -1,0 +1,48 @@
+"""The relocatable tarball and the .deb: what `make install` installs, plus the bundled libraries."""
+
+import platform
+import re
+import shutil
+from pathlib import Path
+
+from bundle import Bundle
+from common import OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
+
+
+def at_least_installed(package: str, architecture: str) -> str:
+    version = run("dpkg-query", "--show", "-f", "${Version}", f"{package}:{architecture}")
+    return f"{package} (>= {re.split('[-+]', version)[0]})"
+
+
+def write_deb(tree: Path, root: Path) -> None:
+    shutil.copytree(tree, root / "usr", symlinks=True)
+    shutil.copy(ROOT / "LICENSE", root / "usr/share/doc/aspen/copyright")
+    architecture = run("dpkg", "--print-architecture")
+    runtime = [at_least_installed(package, architecture) for package in ("libc6", "libstdc++6")]
+    fields = {
+        "Package": "aspen",
+        "Version": VERSION,
+        "Architecture": architecture,
+        "Maintainer": "The aspen maintainers",
+        "Installed-Size": run("du", "-sk", root).split()[0],
+        "Depends": ", ".join([*runtime, "libgcc-s1", "zlib1g"]),
+        "Section": "database",
+        "Priority": "optional",
+        "Description": f"{PROJECT['description']}\n Contains the aspen command, the shared library and the C header.",
+    }
+    control = root / "DEBIAN"
+    control.mkdir()
+    (control / "control").write_text("".join(f"{name}: {value}\n" for name, value in fields.items()))
+    (control / "triggers").write_text("activate-noawait ldconfig\n")
+    (control / "shlibs").write_text(f"{SONAME.replace('.so.', ' ')} aspen (>= {VERSION})\n")
+    run("dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", root, OUT)
+
+
+def write(bundle: Bundle, work: Path) -> None:
+    tree = work / f"aspen-{VERSION}-linux-{platform.machine()}"
+    run("env", "--unset=DESTDIR", "cmake", "--install", RELEASE, "--prefix", tree)
+    bundle.copy_binaries((tree / "lib" / SONAME).resolve(), tree / "bin/aspen", tree / "lib/aspen")
+    # Not under share/doc, which container images tell dpkg to skip.
+    bundle.copy_licences(tree / "share/aspen/licenses")
+    write_tarball(tree, f"{tree.name}.tar.gz")
+    write_deb(tree, work / "deb")

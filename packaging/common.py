@@ -1,0 +1,30 @@
+"""Paths, the version and the helpers that all package builders use."""
+
+import os
+import shlex
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+RELEASE = ROOT / "build/release"
+WORK = ROOT / "build/packages"
+OUT = WORK / "dist"  # copied to dist/ once every package is complete
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+VERSION: str = PROJECT["version"]
+SONAME = "libaspen.so.0"
+
+
+def run(*command: str | Path, cwd: Path = ROOT) -> str:
+    """Returns the command's output, or exits with it if the command fails."""
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    environment = {**os.environ, "PATH": path, "ASPEN_LIB_DIR": str(RELEASE / "lib")}
+    done = subprocess.run(command, cwd=cwd, env=environment, capture_output=True, text=True, errors="replace")
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}{done.stderr}packages: failed: {shlex.join(map(str, command))}")
+    return done.stdout.strip()
+
+
+def write_tarball(tree: Path, name: str) -> None:
+    run("tar", "--owner=0", "--group=0", "--sort=name", "-czf", OUT / name, "-C", tree.parent, tree.name)

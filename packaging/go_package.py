@@ -1,0 +1,43 @@
+"""The Go module, which carries aspen.h and links with pkg-config: as a module proxy, and as a tarball for `replace`."""
+
+import argparse
+import json
+import re
+import shutil
+import zipfile
+from pathlib import Path
+
+from common import OUT, ROOT, VERSION, write_tarball
+
+LINK = 'package aspen\n\n// #cgo pkg-config: aspen\nimport "C"\n'
+
+
+def module_path(text: str) -> str:
+    if not re.fullmatch(r"[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)+(/[\w~-]+(\.[\w~-]+)*)*", text, re.ASCII):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a Go module path; write it like example.com/team/aspen")
+    if re.search(r"/v[\d.]+$", text):
+        raise argparse.ArgumentTypeError(f"{text!r} ends in a major version; remove it")
+    return text
+
+
+def write_proxy(tree: Path, module: str) -> None:
+    go_mod = (tree / "go.mod").read_text().replace("module aspen", f"module {module}")
+    folder = OUT / "go" / re.sub("[A-Z]", lambda capital: "!" + capital[0].lower(), module) / "@v"
+    folder.mkdir(parents=True)
+    version = f"v{VERSION}"
+    (folder / "list").write_text(version + "\n")
+    (folder / f"{version}.info").write_text(json.dumps({"Version": version}) + "\n")
+    (folder / f"{version}.mod").write_text(go_mod)
+    with zipfile.ZipFile(folder / f"{version}.zip", "w", zipfile.ZIP_DEFLATED) as archive:
+        for file in sorted(tree.iterdir()):
+            archive.writestr(f"{module}@{version}/{file.name}", go_mod if file.name == "go.mod" else file.read_bytes())
+
+
+def write(module: str, work: Path) -> None:
+    tree = work / f"aspen-{VERSION}-go"
+    shutil.copytree(ROOT / "bindings/go", tree, ignore=shutil.ignore_patterns("*_test.go", "test.sh", "testdata", ".*"))
+    for file in ("capi/include/aspen.h", "LICENSE"):
+        shutil.copy(ROOT / file, tree)
+    (tree / "link.go").write_text(LINK)
+    write_tarball(tree, f"{tree.name}.tar.gz")
+    write_proxy(tree, module)

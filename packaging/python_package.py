@@ -1,0 +1,26 @@
+"""The manylinux wheels and the sdist."""
+
+import sys
+from importlib import metadata
+from pathlib import Path
+
+from bundle import Bundle
+from common import OUT, ROOT, VERSION, run
+
+
+def write_wheel(python: str, work: Path) -> Bundle:
+    run(sys.executable, "-m", "pip", "--python", python, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
+    run("auditwheel", "repair", "--zip-compression-level=0", "-w", work / "repaired", *work.glob("built/*.whl"))
+    run("wheel", "unpack", "--dest", work, *work.glob("repaired/*.whl"))
+    tree = work / f"aspen-{VERSION}"
+    bundle = Bundle(tree)
+    licences = tree / f"aspen-{VERSION}.dist-info/licenses"
+    bundle.copy_licences(licences)
+    pybind11 = next(file for file in metadata.files("pybind11") or [] if file.name == "LICENSE")
+    (licences / "pybind11").write_text(pybind11.read_text())
+    run("wheel", "pack", "--dest-dir", OUT, tree)
+    return bundle
+
+
+def write_sdist() -> None:
+    run(sys.executable, "-P", "-m", "build", "--sdist", "--no-isolation", "--outdir", OUT, ROOT)

@@ -1,0 +1,10 @@
+# Builds the repository's examples against an installed aspen.
+cmake_minimum_required(VERSION 3.16)
+project(examples C CXX)
+find_package(aspen 0.1 REQUIRED)
+link_libraries(aspen::aspen)
+set(CMAKE_CXX_STANDARD 20)
+add_executable(example_put_get /examples/cpp/put_get.cc)
+foreach(name channel call daemon)
+  add_executable(example_${name} /examples/c/${name}.c)
+endforeach()
