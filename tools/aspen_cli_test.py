@@ -76,7 +76,7 @@ class Usage(Case):
             (["kv", "txn", '{"then": [{"erase": "k"}]}'], "then[0]", "no operation `erase`"),
             (["kv", "get", "k", "--timeout", "soon"], "not a duration", "500ms"),
             (["kv", "get", "k", "-o", "xml"], "--output", "table"),
-            (["up", "--nodes", "99"], "--nodes", "1 to 16"),
+            (["up", "--nodes", "99"], "--nodes", "not in range", "16"),
             (["watch", "--from", "-1"], "--from", "not a whole number", "aspen watch --help"),
             (["dir", "open", "[1]"], "1, which is no name"),
             (["dir", "open", "[1"], "not a JSON array"),
