@@ -1,5 +1,7 @@
 #include "capi/op.h"
 
+#include "core/base/printable.h"
+
 namespace aspen::capi {
 namespace {
 
@@ -34,6 +36,7 @@ std::shared_ptr<OpState> make_op(aspen_cq_t* queue, uint64_t tag, aspen_op_t** o
 }
 
 void OpState::complete(OpResult result) {
+  if (result.error) result.error->message = printable_message(result.error->message, "\n\t");
   std::unique_lock lock(mutex_);
   result_ = std::move(result);
   if (result_.error) result_.revision = result_.error->revision;

@@ -6,6 +6,8 @@
 #include <memory>
 #include <mutex>
 
+#include "core/base/printable.h"
+
 namespace aspen {
 namespace {
 
@@ -44,7 +46,7 @@ bool log_enabled(LogLevel level) {
 
 void log_line(LogLevel level, std::string_view line) {
   std::lock_guard lock(sink().mutex);
-  if (sink().function != nullptr) sink().function(level, line, sink().context);
+  if (sink().function != nullptr) sink().function(level, printable_message(line), sink().context);
 }
 
 }  // namespace aspen

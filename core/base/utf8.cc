@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "core/base/redact.h"
+
 namespace aspen {
 
 size_t utf8_character_size(BytesView text, size_t at) {
@@ -38,6 +40,7 @@ std::string quoted(BytesView bytes, size_t size_max) {
   size_t size = std::min(bytes.size(), size_max);
   while (plain && size < bytes.size() && (static_cast<uint8_t>(bytes[size]) & 0xc0) == 0x80) --size;
   if (plain) return fmt::format("\"{}\"{}", bytes.substr(0, size), more);
+  if (redact_tickets(bytes.substr(0, size)) != bytes.substr(0, size)) return "<ticket>";
   std::string hex = "0x";
   for (char byte : bytes.substr(0, size)) hex += fmt::format("{:02x}", static_cast<uint8_t>(byte));
   return hex + more;

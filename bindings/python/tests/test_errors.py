@@ -101,3 +101,9 @@ def test_texts_with_nul() -> None:
     for call in (lambda: aspen.connect("a\0b"), lambda: aspen.open("a\0b"), lambda: aspen.inspect_ticket("\0")):
         with pytest.raises(aspen.InvalidArgument):
             call()
+
+
+def test_messages_hold_no_ticket_or_control_character(embedded: aspen.Node) -> None:
+    with pytest.raises(aspen.InvalidArgument) as caught:
+        embedded.kv.create_index("i", "", "\x1b\x9b aspen1" + "abc234" * 20)
+    assert r'"\x1b\xc2\x9b <ticket>"' in str(caught.value)
