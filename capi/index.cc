@@ -5,6 +5,7 @@
 #include "capi/kv_call.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
+#include "core/kv/index_numbers.h"
 #include "core/kv/index_read.h"
 #include "core/kv/tuple.h"
 
@@ -78,6 +79,7 @@ void complete_scan(OpState& state, Result<kv::IndexScanReply> reply) {
   OpResult result;
   result.succeeded = true;
   result.revision = reply->revision;
+  kv::restore_numeric_order(reply->entries);
   for (kv::IndexEntry& entry : reply->entries) {
     result.entries.push_back({std::move(entry.key), std::move(entry.record)});
     result.index_values.push_back(std::move(entry.value));

@@ -3,6 +3,7 @@
 
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
+#include "core/kv/index_numbers.h"
 #include "core/kv/test_log.h"
 #include "core/kv/test_model.h"
 #include "core/kv/test_programs.h"
@@ -121,6 +122,38 @@ TEST_F(IndexTest, IsScannedInTheOrderOfValuesAndByParts) {
     }
     EXPECT_EQ(text, reverse ? "11@e 10@c 10@a 9@e 9@b x@d " : "x@d 9@b 9@e 10@a 10@c 11@e ");
   }
+}
+
+TEST_F(IndexTest, JsonNumbersAreComparedByValue) {
+  done(create("i", "", "json:"));
+  build();
+  char key = 'a';
+  for (const char* value : {"null", "-1e30", "-2", "-1.5", "0", "-0.0", "0.0", "9.5", "10", "10", "10.0",
+                            "12.5", "9007199254740992.0", "9007199254740993", "1e30", "true"}) {
+    put(Bytes(1, key++), value);
+  }
+  const auto expect = [&](const Bytes& start, const Bytes& end, const std::string& keys) {
+    for (uint32_t variant = 0; variant < 10; ++variant) {
+      IndexScanRequest request{"i", start, end, variant / 2, variant % 2 == 1};
+      std::string found;
+      for (bool more = true; more && found.size() < 100;) {
+        IndexScanReply page = must(decode_index_scan_reply(encode(must(machine_->scan(request)))));
+        restore_numeric_order(page.entries);
+        for (const IndexEntry& entry : page.entries) found += entry.key;
+        (request.reverse ? request.end : request.start) = page.continuation;
+        more = page.more;
+      }
+      if (request.reverse) std::ranges::reverse(found);
+      EXPECT_EQ(found, keys) << variant;
+    }
+  };
+  expect("", "", "abcdefghijklmnop");
+  expect(*pack({5}), *pack({20}), "hijkl");
+  expect(*pack({-1.5}), *pack({10.0}), "defgh");
+  expect(*pack({-1e40}), *pack({0}), "bcd");
+  expect(*pack({9007199254740993}), *pack({1e40}), "no");
+  expect(tuple_range({10})->start, tuple_range({10})->end, "ijk");
+  expect(tuple_range({0.0})->start, tuple_range({0.0})->end, "efg");
 }
 
 // A value and a key, one after the other, must not look like another value and key.

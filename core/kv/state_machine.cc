@@ -7,6 +7,7 @@
 #include "core/kv/evaluator.h"
 #include "core/kv/history.h"
 #include "core/kv/index_commands.h"
+#include "core/kv/index_numbers.h"
 #include "core/kv/layout.h"
 #include "core/kv/overlay.h"
 #include "core/kv/quota_commands.h"
@@ -483,7 +484,7 @@ Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_
     part.end = with_first_as_double(std::move(part.end));
   }
   if (ASPEN_BUGGIFY("kv-index-scan-one-entry")) part.limit = 1;  // the caller asks for the rest
-  ASPEN_TRY(IndexScanReply reply, scan_index(*store_, generation_, *index, part, marks_max));
+  ASPEN_TRY(IndexScanReply reply, scan_index_by_value(*store_, generation_, *index, part, marks_max));
   reply.revision = applied();
   return reply;
 }

@@ -318,6 +318,8 @@ TEST(Tuple, AFaultNamesTheByteOfItsItem) {
   EXPECT_EQ(fault(raw("\x14\x12\xff\xfe")), "INVALID_ARGUMENT: tuple: overlong integer at byte 1");
   EXPECT_EQ(fault(raw("\x0c\x7f\xff\xff\xff\xff\xff\xff\xfe")),
             "UNSUPPORTED: tuple: integer below -2^63 at byte 0");
+  EXPECT_EQ(fault("\x1d\x08\xff\xff\xff\xff\xff\xff\xff\xff"),  // FoundationDB's Python form of 2^64-1
+            "UNSUPPORTED: tuple: unsupported type code 0x1d at byte 0");
   EXPECT_EQ(fault("\x1d\x09"), "UNSUPPORTED: tuple: unsupported type code 0x1d at byte 0");
   EXPECT_EQ(fault(raw("\x00\x00\xff")), "INVALID_ARGUMENT: tuple: unknown type code 0xff at byte 2");
   EXPECT_EQ(fault(raw("\x02\xc3\x00")), "INVALID_ARGUMENT: tuple: text that is not UTF-8 at byte 0");
