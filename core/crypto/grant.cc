@@ -134,13 +134,12 @@ Result<Issuer> follow(const NetworkId& network, const GrantChain& chain) {
   return issuer;
 }
 
-// No link outlives its issuer, so the last one expires first; naming the first that has expired tells
-// which key has to be renewed.
 Result<> check_expiry(const GrantChain& chain, WallNs now) {
-  for (size_t i = 0; i < chain.size(); ++i) {
-    if (chain[i].not_after != 0 && chain[i].not_after <= now) {
-      return fail(Code::GRANT_EXPIRED, "link {} of the membership chain ({}) expired {} s ago", i + 1,
-                  kind_name(chain[i].kind), (now - chain[i].not_after) / kSecond);
+  for (const Grant& grant : chain) {
+    if (grant.not_after != 0 && grant.not_after <= now) {
+      return fail(Code::GRANT_EXPIRED,
+                  "the ticket expired {} s ago; make a new one with `aspen ticket create`",
+                  (now - grant.not_after) / kSecond);
     }
   }
   return {};

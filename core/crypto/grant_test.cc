@@ -175,7 +175,7 @@ TEST_F(GrantTest, RefusesExpired) {
   Result<Membership> verdict = verify_chain(root_.id(), chain_, node_.id(), kNow + kSecond);
   ASSERT_FALSE(verdict);
   EXPECT_EQ(verdict.error().code, Code::GRANT_EXPIRED);
-  EXPECT_THAT(verdict.error().message, HasSubstr("link 2 of the membership chain (invitation) expired"));
+  EXPECT_THAT(verdict.error().message, HasSubstr("the ticket expired"));
 }
 
 TEST_F(GrantTest, IssueHoldsTheRules) {

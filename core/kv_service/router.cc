@@ -196,7 +196,7 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) 
   rt::Timer patience(executor_, [&] {
     if (connected.has_value()) return;
     std::erase(peer.connecting, &connected);
-    connected.set(fail(Code::UNAVAILABLE, "{} does not answer", describe(node)));
+    connected.set(fail(Code::UNAVAILABLE, "{} is unreachable", describe(node)));
   });
   patience.arm(cx.now() + kConnectPatience);
   auto result = co_await connected.recv(cx);
@@ -342,6 +342,8 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     const std::string text = last->to_string();
     return "; last: " + (refusal.empty() || refusal == text ? text : text + "; before: " + refusal);
   };
+  constexpr const char* kNoQuorum = "; no quorum, or an election is in progress: no leader was found";
+  bool leaderless = false;  // the last member that replied knew no leader
   std::optional<NodeId> before;
   size_t refusals = 0;  // members in a row that will not have us
   int hops = 0;         // hints followed without a pause: two members may each believe the other leads
@@ -384,13 +386,14 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (error.applied == Applied::MAYBE && !ASPEN_MUTANT("node-maybe-becomes-no")) maybe_applied = true;
     if (auto cancelled = cx.checkpoint(); !cancelled) {
       const char* silence =
-          reached ? "which may lack a majority of the members" : "to which there is no connection";
-      co_return fail(cancelled.error().code, "{}, waiting for {}, {}{}", cancelled.error().message,
-                     describe(target), silence, why());
+          reached ? "which is connected but did not reply (possibly no quorum)" : "which is unreachable";
+      co_return fail(cancelled.error().code, "{}, waiting for member {}, {}{}{}", cancelled.error().message,
+                     describe(target), silence, leaderless ? kNoQuorum : "", why());
     }
     // What one member cannot be asked for (another node has its address), others can; unless all say the
     // same.
     bool permanent = !worth_retrying(error.code);
+    if (reached) leaderless = error.code == Code::NOT_LEADER && !response.leader;
     refusals = permanent ? refusals + 1 : 0;
     if (permanent && (reached || refusals >= order_.size())) co_return std::unexpected(error);
     last = Error(error.code, fmt::format("{}: {}", describe(target), error.message));
@@ -407,7 +410,8 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     }
     hops = 0;
     auto slept = co_await cx.sleep(backoff);
-    if (!slept) co_return fail(slept.error().code, "{}{}", slept.error().message, why());
+    if (!slept)
+      co_return fail(slept.error().code, "{}{}{}", slept.error().message, leaderless ? kNoQuorum : "", why());
     ASPEN_CO_CHECK(may_retry());
     backoff = std::min(backoff * 2, kBackoffMax);
   }

@@ -74,7 +74,7 @@ rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
     }
     if (end_) co_return std::unexpected(*end_);
     if (place_ != Place::nowhere && cursor_.opened()) co_return Result<>();
-    if (late) why_lost_ = Error(Code::UNAVAILABLE, member_.short_string() + " does not answer");
+    if (late) why_lost_ = Error(Code::UNAVAILABLE, member_.short_string() + " is unreachable");
     if (waited) waited = co_await cx.sleep(backoff);
     if (!waited) {
       co_return fail(waited.error().code, "{}, looking for a member that serves the watch; last: {}",
