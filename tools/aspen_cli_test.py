@@ -52,7 +52,7 @@ class Usage(Case):
         cases = [
             ([], "command is needed", "aspen --help"),
             (["frobnicate"], "no command `frobnicate`", "`aspen --help`"),
-            (["-o", "json"], "command is needed before `-o`", "`aspen --help`"),
+            (["-o", "json"], "command is needed", "`aspen --help`"),
             (["kv"], "command is needed", "aspen kv --help"),
             (["kv", "frobnicate", "k"], "no command `frobnicate`", "aspen kv --help"),
             (["kv", "put", "k"], "VALUE is required", "aspen kv put --help"),

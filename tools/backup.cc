@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "tools/bytes_text.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/serve.h"
@@ -12,20 +13,20 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kBackupExamples =
-    R"(DIR is made here, on this machine, and holds ordinary files to copy wherever you like; `aspen verify`
-checks a copy, `aspen node --restore-from` founds a new network with it. A backup that was interrupted has no
-manifest.json and is never restored.
+    R"(Writes the backup to DIR on this machine, as ordinary files. Check it with `aspen verify` and restore
+it with `aspen node --restore-from`. An interrupted backup has no manifest.json and cannot be
+restored.
 
 Examples:
   aspen backup /backup/monday
   aspen backup /backup/monday -o json | jq .revision
   aspen backup - | ssh host 'mkdir -p /backup/monday && tar -x -C /backup/monday'
-  aspen backup --stale ./last-resort           of what one member has, when no majority is left
+  aspen backup --stale ./last-resort           from one member, when there is no quorum
   aspen verify /backup/monday)";
 
 constexpr const char* kVerifyExamples =
-    R"(DIR is a node's data directory, which no process uses at the moment, or a backup. Everything in it is read
-and compared with its checksums; nothing is changed. Exit code 1: it is damaged.
+    R"(DIR is a stopped node's data directory, or a backup. Verifies every checksum and changes nothing.
+Exits with 1 if the data is corrupt.
 
 Examples:
   aspen verify /var/lib/a
@@ -66,7 +67,7 @@ std::string absolute(const std::string& dir) {
 Result<int> back_up(const Common& common, const std::string& dir, bool stale) {
   const Deadline deadline(common.timeout_ns);
   if (!has_parent(dir)) {
-    return fail_hint(ASPEN_IO, fmt::format("the directory that {} is to be made in does not exist", dir),
+    return fail_hint(ASPEN_IO, fmt::format("the parent directory of {} does not exist", dir),
                      "check the path, or make it");
   }
   const bool stream = dir == "-";
@@ -105,7 +106,7 @@ void print_report(const Json& report) {
   print_fields(fields);
   const Json problems = report.value("problems", Json::array());
   for (const Json& problem : problems) {
-    fmt::print("\n{}: {}\n", text(problem, "code"), text(problem, "message"));
+    fmt::print("\n{}: {}\n", text(problem, "code"), safe_message(text(problem, "message")));
   }
   fmt::print("\n{}\n", problems.empty() ? "ok" : "damaged");
 }
@@ -137,18 +138,14 @@ void add_backup(Program& program) {
   };
   auto arguments = std::make_shared<Arguments>();
   CLI::App* command = program.command(
-      program.root(), "backup", "copy the store of a running network into a directory", kBackupExamples,
+      program.root(), "backup", "back up the store of a running network", kBackupExamples,
       [&program, arguments] { return back_up(program.common(), arguments->dir, arguments->stale); });
-  command
-      ->add_option("dir", arguments->dir,
-                   "a directory that is new or empty; -: a tar archive of it on stdout")
+  command->add_option("dir", arguments->dir, "a new or empty directory, or - for a tar archive on stdout")
       ->option_text("DIR")
       ->required();
-  command
-      ->add_flag("--stale", arguments->stale,
-                 "what a member has, without asking the leader whether that is all")
+  command->add_flag("--stale", arguments->stale, "back up one member's data, which may be out of date")
       ->option_text(" ");
-  program.add_network(command, "until a member was reached");
+  program.add_network(command, "for connecting");
 }
 
 void add_verify(Program& program) {

@@ -11,16 +11,15 @@ namespace {
 constexpr const char* kGroupFooter = R"(Examples:
   aspen bench kv --nodes 3 --clients 64                 puts
   aspen bench kv --nodes 3 --clients 64 --read-ratio 1  gets
-  aspen bench watch --nodes 3 --watchers 100            puts, and 100 watches that tell them)";
+  aspen bench watch --nodes 3 --watchers 100            puts delivered to 100 watches)";
 
 constexpr const char* kExamples =
-    R"(Closed loop: each client has one request outstanding, and sends the next when it is answered. Puts are
-acknowledged when they are on the disks of a majority, gets are linearizable, all traffic is encrypted.
-A transaction puts two keys if the first is there, and a range is of 1,000 keys.
-With --nodes, that many `aspen node` processes are started on loopback in a temporary directory (--dir says
-under which, and so on which disk) and ended afterwards. With a ticket, a running network is measured; the
-keys, all under bench/, are deleted at the end. With --prefix they stay for the next run with the same one,
-and only --fill puts them there.
+    R"(Runs a closed loop: each client has one request outstanding. Puts are durable on a majority, gets are
+linearizable and all traffic is encrypted. A transaction checks one key and writes two; a range reads
+1,000 keys.
+--nodes starts temporary `aspen node` processes on loopback. With a ticket, a running network is
+measured. The keys are under bench/ and are deleted afterwards. With --prefix they are kept for later
+runs, and only --fill preloads them.
 
 Examples:
   aspen bench kv --nodes 3 --clients 64 --seconds 10 --value-bytes 256 --read-ratio 0 -o json
@@ -132,41 +131,44 @@ void add_load_options(CLI::App* command, KvLoadOptions& load) {
   const size_t clients_max = aspen_limit_get(ASPEN_LIMIT_OPS_IN_FLIGHT);
   command->add_option("--clients", load.clients, "requests outstanding at any time (64)")
       ->option_text("C")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, clients_max));
   add_bench_times(command, load.seconds, load.warm_up_seconds);
   command->add_option("--value-bytes", load.value_bytes, "size of a value (256)")
-      ->option_text("B")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size())
       ->check(CLI::Range(size_t{0}, static_cast<size_t>(aspen_limit_get(ASPEN_LIMIT_VALUE_BYTES))));
   command->add_option("--read-ratio", load.read_ratio, "0 (the default): only puts; 1: only gets")
       ->option_text("R")
       ->check(CLI::Range(0.0, 1.0));
   command->add_option("--keys", load.keys, "distinct keys, chosen uniformly (10000)")
       ->option_text("N")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, kKeysMax));
   command->add_option("--work", load.work, "kv (gets and puts, the default), txn or range")
       ->option_text("W")
       ->transform(CLI::CheckedTransformer(kWorks));
   command->add_flag("--stale", load.stale, "reads are not linearizable")->option_text(" ");
-  command->add_option("--op-timeout", load.op_timeout_seconds, "of each operation (10)")
-      ->option_text("S")
+  command->add_option("--op-timeout", load.op_timeout_seconds, "time limit per operation (10s)")
+      ->option_text("TIME")
+      ->transform(Program::time_in(1))
       ->check(CLI::Range(0.001, 3'600.0));
   command
       ->add_flag("--through-failures", load.through_failures,
-                 "go on when one fails; longest_gap_us is the longest time without a success")
+                 "continue after errors; longest_gap_us is the longest time without a success")
       ->option_text(" ");
-  command->add_option("--prefix", load.prefix, "of the keys, which then stay")->option_text("P");
+  command->add_option("--prefix", load.prefix, "use this key prefix and keep the keys")->option_text("P");
 }
 
 }  // namespace
 
 void add_bench(Program& program) {
-  CLI::App* group = program.group("bench", "measure", kGroupFooter);
+  CLI::App* group = program.group("bench", "measure throughput and latency", kGroupFooter);
   auto arguments = std::make_shared<BenchArguments>();
   CLI::App* command = program.command(group, "kv", "measure puts and gets", kExamples,
                                       [&program, arguments] { return bench(program.common(), *arguments); });
   add_load_options(command, arguments->load);
-  command->add_flag("--fill", arguments->fill, "put every key first, also when nothing will read it")
-      ->option_text(" ");
+  command->add_flag("--fill", arguments->fill, "preload every key")->option_text(" ");
   add_bench_target(program, command, arguments->target);
   add_bench_watch(program, group);
 }

@@ -29,19 +29,22 @@ double percentile_us(const Histogram& latency, double fraction) {
 }  // namespace
 
 void add_bench_times(CLI::App* command, double& seconds, double& warm_up_seconds) {
-  command->add_option("--seconds", seconds, "how long to measure (10)")
-      ->option_text("S")
+  command->add_option("--seconds", seconds, "how long to measure (10s)")
+      ->option_text("TIME")
+      ->transform(Program::time_in(1))
       ->check(CLI::Range(0.1, 86'400.0));
-  command->add_option("--warm-up", warm_up_seconds, "the same load before, not counted (1)")
-      ->option_text("S")
+  command->add_option("--warm-up", warm_up_seconds, "warm-up time, not measured (1s)")
+      ->option_text("TIME")
+      ->transform(Program::time_in(1))
       ->check(CLI::Range(0.0, 3'600.0));
 }
 
 void add_bench_target(Program& program, CLI::App* command, BenchTarget& target) {
-  command->add_option("--nodes", target.nodes, "start so many node processes to measure")
+  command->add_option("--nodes", target.nodes, "start this many node processes to measure")
       ->option_text("N")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, kNodesMax));
-  command->add_option("--dir", target.dir, "under which they keep their data; else $TMPDIR or /tmp")
+  command->add_option("--dir", target.dir, "parent of their data directories (default: $TMPDIR or /tmp)")
       ->option_text("DIR")
       ->check(CLI::ExistingDirectory);
   program.add_network(command);

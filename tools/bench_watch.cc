@@ -6,14 +6,14 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(So many watches of one prefix, all of one client over one connection, and C writers: each puts, and puts
-again when its put is acknowledged and every watch has told it. An operation is one put told by one watch,
-and takes from when the put began. With --unpaced a writer waits for the acknowledgement alone: watches may
-fall behind then, more the longer it takes. The network that is measured is as with `aspen bench kv`.
+    R"(One client watches a prefix N times over one connection. Each of C writers waits until its put is
+acknowledged and delivered to every watch. One operation is one delivery, timed from the start of the
+put. With --unpaced, writers wait only for the acknowledgement, so watches may fall behind. Select the
+network as for `aspen bench kv`.
 
 Examples:
   aspen bench watch --nodes 3 --watchers 100 --seconds 10 -o json
-  aspen bench watch --nodes 3 --watchers 1000 --clients 16 --unpaced    as many as it can
+  aspen bench watch --nodes 3 --watchers 1000 --clients 16 --unpaced    maximum throughput
   aspen bench watch --ticket @cluster.ticket                  the delay of one watch)";
 
 struct WatchArguments {
@@ -63,24 +63,26 @@ Result<int> bench(const Common& common, const WatchArguments& arguments) {
 
 void add_bench_watch(Program& program, CLI::App* bench_group) {
   auto arguments = std::make_shared<WatchArguments>();
-  CLI::App* command = program.command(bench_group, "watch", "measure what watches tell", kExamples,
+  CLI::App* command = program.command(bench_group, "watch", "measure watch delivery", kExamples,
                                       [&program, arguments] { return bench(program.common(), *arguments); });
   WatchLoadOptions& load = arguments->load;
   command->add_option("--watchers", load.watchers, "watches of the same prefix (1)")
       ->option_text("N")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, static_cast<size_t>(aspen_limit_get(ASPEN_LIMIT_WATCHES))));
   command->add_option("--clients", load.writers, "writers, each with one put outstanding (1)")
       ->option_text("C")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, static_cast<size_t>(aspen_limit_get(ASPEN_LIMIT_OPS_IN_FLIGHT))));
   add_bench_times(command, load.seconds, load.warm_up_seconds);
-  command
-      ->add_option("--value-bytes", load.value_bytes, "size of a value, of which 16 are the load's own (256)")
-      ->option_text("B")
+  command->add_option("--value-bytes", load.value_bytes, "size of a value, including a 16-byte header (256)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size())
       ->check(CLI::Range(kStampBytes, static_cast<size_t>(aspen_limit_get(ASPEN_LIMIT_VALUE_BYTES))));
-  command->add_flag("--unpaced", load.unpaced, "writers do not wait until their puts are told")
-      ->option_text(" ");
-  command->add_option("--op-timeout", load.op_timeout_seconds, "of each put, told too (10)")
-      ->option_text("S")
+  command->add_flag("--unpaced", load.unpaced, "writers do not wait for delivery")->option_text(" ");
+  command->add_option("--op-timeout", load.op_timeout_seconds, "time limit per put, including delivery (10s)")
+      ->option_text("TIME")
+      ->transform(Program::time_in(1))
       ->check(CLI::Range(0.001, 3'600.0));
   add_bench_target(program, command, arguments->target);
 }

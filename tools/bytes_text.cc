@@ -1,17 +1,18 @@
 #include "tools/bytes_text.h"
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <memory>
+
+#include "core/base/redact.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr std::string_view kBase64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr int64_t kDurationSecondsMax = 366 * 86'400;
 
 int hex_digit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
@@ -181,19 +182,29 @@ Result<std::string> read_value(const std::string& argument, size_t bytes_max) {
   return argument;
 }
 
-Result<int64_t> parse_duration(std::string_view text) {
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const std::string_view unit = text.substr(static_cast<size_t>(end - text.data()));
-  double seconds = -1;
-  if (unit.empty() || unit == "s") seconds = number;
-  if (unit == "ms") seconds = number / 1e3;
-  if (unit == "m") seconds = number * 60;
-  if (unit == "h") seconds = number * 3600;
-  if (error != std::errc() || !(seconds > 0) || seconds > kDurationSecondsMax) {
-    return fail(kUsage, "`{}` is not a duration; write 500ms, 10s, 2m or 1h", text);
+std::string escape_controls(std::string_view text) {
+  std::string escaped;
+  while (!text.empty()) {
+    const auto [one, size] = display_one(text);
+    escaped += text[0] == '\\' ? "\\" : one;
+    text.remove_prefix(size);
   }
-  return static_cast<int64_t>(seconds * 1e9);
+  return escaped;
+}
+
+std::string safe_message(std::string_view text) {
+  return escape_controls(redact_tickets(text));
+}
+
+std::string_view trimmed(std::string_view text) {
+  text = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
+  return text.empty() ? text : text.substr(text.find_first_not_of(" \t\r\n"));
+}
+
+std::string lowercase(std::string_view text) {
+  std::string lower(text);
+  for (char& letter : lower) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  return lower;
 }
 
 }  // namespace aspen::tools

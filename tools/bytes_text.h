@@ -31,7 +31,12 @@ Result<std::string> read_file(const std::string& path, size_t bytes_max = 0);
 // input. Refuses more than `bytes_max` (0: what a value may have).
 Result<std::string> read_value(const std::string& argument, size_t bytes_max = 0);
 
-// "500ms", "10s", "2m", "1h" or a plain number of seconds. Errors: kUsage.
-Result<int64_t> parse_duration(std::string_view text);
+// Like display, but keeps backslashes, so it can be applied to text that is already escaped.
+std::string escape_controls(std::string_view text);
+// For errors and logs: also redacts tickets.
+std::string safe_message(std::string_view text);
+
+std::string_view trimmed(std::string_view text);
+std::string lowercase(std::string_view text);
 
 }  // namespace aspen::tools

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "tools/quantity.h"
+
 namespace aspen::tools {
 namespace {
 
@@ -58,7 +60,7 @@ TEST(BytesText, Durations) {
   EXPECT_EQ(parse_duration("10").value(), 10'000'000'000);
   EXPECT_EQ(parse_duration("1.5s").value(), 1'500'000'000);
   EXPECT_EQ(parse_duration("2m").value(), 120'000'000'000);
-  for (const char* bad : {"", "0", "-1s", "5x", "s", "nan", "inf", "1e99", "10 s"}) {
+  for (const char* bad : {"", "0", "-1s", "5x", "s", "nan", "inf", "1e99"}) {
     EXPECT_EQ(parse_duration(bad).error().code, kUsage) << bad;
   }
 }

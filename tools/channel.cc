@@ -85,7 +85,7 @@ std::string message_line(const aspen_channel_message_t& message, Format format) 
   add_bytes(document, "data", data_of(message));
   document.update(
       {{"publisher", message.publisher}, {"sequence", message.sequence}, {"missed", message.missed}});
-  return document.dump() + "\n";
+  return json_text(document) + "\n";
 }
 
 Result<int> subscribe(const Common& common, const ChannelArguments& arguments) {
@@ -127,7 +127,7 @@ void add_channel(Program& program) {
       ->required();
   sub->add_option("--count", arguments->count, "exit after this many messages; 0 (the default): never")
       ->option_text("N")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   program.add_network(sub, "until it is subscribed");
 }
 

@@ -5,6 +5,7 @@
 #include <ctime>
 
 #include "tools/bytes_text.h"
+#include "tools/json_input.h"
 
 namespace aspen::tools {
 
@@ -45,7 +46,8 @@ bool Deadline::passed() const {
 Result<std::string> read_ticket(const std::string& given) {
   std::string text = given;
   if (given.starts_with('@')) {
-    TOOLS_TRY(text, read_file(given.substr(1)));
+    TOOLS_TRY(const std::string bytes, read_file(given.substr(1)));
+    text = decode_text_file(bytes).value_or(bytes);
   }
   const size_t first = text.find_first_not_of(" \t\r\n");
   if (first == std::string::npos) {

@@ -1,5 +1,6 @@
 // aspen daemon: list, spawn, call, send, subscribe, migrate, stop.
 #include "tools/mesh_client.h"
+#include "tools/node_ids.h"
 
 namespace aspen::tools {
 namespace {
@@ -46,7 +47,8 @@ Result<int> list_daemons(const Common& common, const DaemonArguments& /*argument
 Result<int> spawn_daemon(const Common& common, const DaemonArguments& arguments) {
   MeshClient client(common);
   aspen_spawn_options_t options = client.options(aspen_spawn_options_init);
-  options.on = arguments.host.c_str();
+  TOOLS_TRY(const std::string host, peer_id(client, arguments.host));
+  options.on = host.c_str();
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_daemon_spawn, options, arguments.text.c_str(),
                                     arguments.name.c_str()));
   const aspen_daemon_info_t& info = *aspen_op_daemon_info(op.get());
@@ -87,7 +89,8 @@ Result<int> subscribe_daemon(const Common& common, const DaemonArguments& argume
 Result<int> migrate_daemon(const Common& common, const DaemonArguments& arguments) {
   MeshClient client(common);
   aspen_migrate_options_t options = client.options(aspen_migrate_options_init);
-  options.to = arguments.host.c_str();
+  TOOLS_TRY(const std::string host, peer_id(client, arguments.host));
+  options.to = host.c_str();
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_daemon_migrate, options, arguments.name.c_str()));
   const aspen_migration_t& moved = *aspen_op_migration(op.get());
   return daemon_answer(
@@ -127,7 +130,7 @@ void add_daemon(Program& program) {
       ->option_text(" ")
       ->required();
   named(spawn)
-      ->add_option("--on", arguments->host, "its host; default: any host of the kind")
+      ->add_option("--on", arguments->host, "the host's id or a unique prefix; default: any host of the kind")
       ->option_text("NODE_ID");
   for (CLI::App* command :
        {add("call", "send an event and print the reply", "visits 1", call_daemon),
@@ -141,7 +144,8 @@ void add_daemon(Program& program) {
       ->option_text(" ")
       ->required();
   named(add("migrate", "move a running daemon to another host", "visits", migrate_daemon))
-      ->add_option("NODE_ID,--to", arguments->host, "the new host; default: any other host of its kind")
+      ->add_option("NODE_ID,--to", arguments->host,
+                   "the new host's id or a unique prefix; default: any other host")
       ->option_text("NODE_ID");
   named(add("stop", "stop a daemon and delete its state", "visits", stop_daemon));
 }

@@ -1,22 +1,22 @@
 // aspen dir: the directory layer, paths that stand for short prefixes of keys.
 #include "tools/entry.h"
+#include "tools/json_input.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(A directory is a path of names that stands for a prefix of a few bytes: programs keep their keys under it,
-in any language, and the prefix stays the same when the directory is moved.
+    R"(A directory maps a path to a short key prefix. The prefix stays the same when the directory moves.
 
-PATH is names with slashes between them, app/users. One with a name that has a slash in it is given as a JSON
-array: '["app", "a/b"]'.)";
+PATH is names joined by slashes, such as app/users. If a name contains a slash, use a JSON array:
+'["app", "a/b"]'.)";
 
 constexpr const char* kCreateExamples =
-    R"(Prints the prefix, as hex. Parents that are missing are made too.
+    R"(Prints the prefix in hex. Creates missing parents.
 
 Examples:
   aspen dir create app/users
-  aspen dir create app/jobs --layer queue     only who asks for this layer opens it)";
+  aspen dir create app/jobs --layer queue     opening it with another layer fails)";
 
 constexpr const char* kOpenExamples =
     R"(Prints the prefix, as hex, which `aspen kv` takes with --hex.
@@ -24,22 +24,22 @@ constexpr const char* kOpenExamples =
 Examples:
   aspen dir open app/users
   aspen kv range --hex --prefix $(aspen dir open app/users)
-  aspen dir open app/users --create           makes it when it is not there)";
+  aspen dir open app/users --create           create it if it is missing)";
 
 constexpr const char* kListExamples =
     R"(Examples:
-  aspen dir list                              the first names of all paths
+  aspen dir list                              top-level directories
   aspen dir list app -o json)";
 
 constexpr const char* kMoveExamples =
-    R"(With all that is in it, which keeps its prefix. The parent of the new place must be there.
+    R"(Subdirectories move with it, and no key changes. The new parent must exist.
 
 Examples:
   aspen dir move app/users app/people)";
 
 constexpr const char* kRemoveExamples =
-    R"(With all directories and keys in it, in one step: of more than 10,000 keys nothing is removed.
-Exit code 3: there was none.
+    R"(Removes its subdirectories and keys atomically. Fails if there are more than 10,000 keys. Exits with 3
+if the directory does not exist.
 
 Examples:
   aspen dir remove app/users)";
@@ -53,9 +53,10 @@ struct Deleter {
 Result<Path> names_of(const std::string& text) {
   Path path;
   if (text.starts_with('[')) {
-    const Json json = Json::parse(text, nullptr, false);
-    if (!json.is_array()) return fail(kUsage, "the path `{}` is not a JSON array", text);
-    for (const Json& name : json) {
+    const Result<Json> json = parse_json(text);
+    if (!json)
+      return fail(kUsage, "the path `{}` is not a JSON array: {}", display(text, 80), json.error().message);
+    for (const Json& name : *json) {
       if (!name.is_string()) return fail(kUsage, "the path `{}` has {}, which is no name", text, name.dump());
       path.push_back(name.get<std::string>());
     }
@@ -168,7 +169,7 @@ Result<int> move(const Common& common, const std::string& from, const std::strin
   if (common.format == Format::JSON) {
     print_json(entry_of(entry));
   } else {
-    fmt::print("{} is {} now\n", from, to);
+    fmt::print("{} is {} now\n", escape_controls(from), escape_controls(to));
   }
   return kExitOk;
 }
@@ -185,7 +186,7 @@ Result<int> remove(const Common& common, const std::string& text) {
   if (common.format == Format::JSON) {
     print_json({{"removed", removed}});
   } else {
-    fmt::print("{} {}\n", text, removed ? "is removed" : "was not there");
+    fmt::print("{} {}\n", escape_controls(text), removed ? "is removed" : "was not there");
   }
   return removed ? kExitOk : kExitNo;
 }
@@ -197,14 +198,14 @@ void add_path(CLI::App* command, std::string& path, const char* name = "PATH") {
 }  // namespace
 
 void add_dir(Program& program) {
-  CLI::App* group = program.group("dir", "keep keys in directories", kFooter);
+  CLI::App* group = program.group("dir", "organize keys in directories", kFooter);
 
   auto created = std::make_shared<OpenArguments>();
   CLI::App* command = program.command(
-      group, "create", "make a directory", kCreateExamples,
+      group, "create", "create a directory", kCreateExamples,
       [&program, created] { return open(program.common(), *created, ASPEN_DIRECTORY_CREATE); });
   add_path(command, created->path);
-  command->add_option("--layer", created->layer, "what kind of directory it is")->option_text("LAYER");
+  command->add_option("--layer", created->layer, "a label for the directory's type")->option_text("LAYER");
   program.add_network(command);
 
   auto opened = std::make_shared<OpenArguments>();
@@ -214,26 +215,27 @@ void add_dir(Program& program) {
                     opened->create ? ASPEN_DIRECTORY_OPEN_OR_CREATE : ASPEN_DIRECTORY_OPEN);
       });
   add_path(command, opened->path);
-  command->add_option("--layer", opened->layer, "that it must have")->option_text("LAYER");
-  command->add_flag("--create", opened->create, "make it when it is not there");
+  command->add_option("--layer", opened->layer, "fail unless the directory has this layer")
+      ->option_text("LAYER");
+  command->add_flag("--create", opened->create, "create it if it is missing");
   program.add_network(command);
 
   auto listed = std::make_shared<std::string>();
-  command = program.command(group, "list", "the directories in one", kListExamples,
+  command = program.command(group, "list", "list subdirectories", kListExamples,
                             [&program, listed] { return list(program.common(), *listed); });
-  command->add_option("PATH", *listed, "such as app; nothing: the outermost")->option_text(" ");
+  command->add_option("PATH", *listed, "the parent directory (default: the root)")->option_text(" ");
   program.add_network(command);
 
   auto places = std::make_shared<std::pair<std::string, std::string>>();
-  command =
-      program.command(group, "move", "give a directory another path", kMoveExamples,
-                      [&program, places] { return move(program.common(), places->first, places->second); });
+  command = program.command(group, "move", "move or rename a directory", kMoveExamples, [&program, places] {
+    return move(program.common(), places->first, places->second);
+  });
   add_path(command, places->first, "FROM");
   add_path(command, places->second, "TO");
   program.add_network(command);
 
   auto removed = std::make_shared<std::string>();
-  command = program.command(group, "remove", "remove a directory with all that is in it", kRemoveExamples,
+  command = program.command(group, "remove", "remove a directory and its contents", kRemoveExamples,
                             [&program, removed] { return remove(program.common(), *removed); });
   add_path(command, *removed);
   program.add_network(command);

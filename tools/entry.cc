@@ -36,12 +36,12 @@ void add_key_encoding(CLI::App* command, Encoding& encoding) {
 }
 
 void add_read(CLI::App* command, ReadArguments& read) {
-  command->add_flag("--stale", read.stale, "what the nearest member has; faster, may be old");
+  command->add_flag("--stale", read.stale, "read from the nearest member; faster, but may be out of date");
   Program::add_time(command, "--max-age", read.age_max_ns,
-                    "what the nearest member has, but at most so old, such as 2s");
-  command->add_option("--revision", read.revision, "as it was after this revision")
+                    "like --stale, with a maximum staleness such as 2s");
+  command->add_option("--revision", read.revision, "read at this revision")
       ->option_text("N")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
 }
 
 }  // namespace aspen::tools

@@ -3,7 +3,9 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "core/base/redact.h"
 #include "tools/bytes_text.h"
+#include "tools/output.h"
 
 namespace aspen::tools {
 namespace {
@@ -14,10 +16,10 @@ std::string usual_hint(const Failure& failure) {
   const bool refused = failure.message.find("OVERLOADED: ") != std::string::npos;
   if (failure.code == ASPEN_DEADLINE_EXCEEDED &&
       failure.message.find("GRANT_EXPIRED: ") != std::string::npos) {
-    return "a member takes the ticket for expired: is its clock right? else ask for a new ticket";
+    return "a member reports that the ticket expired; check its clock, or get a new ticket";
   }
   if (failure.code == ASPEN_DEADLINE_EXCEEDED && refused) {
-    return "the message says what was in the way; --timeout allows more time for it to pass";
+    return "the cluster is overloaded; retry later or raise --timeout";
   }
   switch (failure.code) {
     case ASPEN_LIMIT_EXCEEDED:
@@ -26,7 +28,7 @@ std::string usual_hint(const Failure& failure) {
       return "ask a member of the network for a ticket that allows this";
     case ASPEN_NOT_A_MEMBER:
     case ASPEN_WRONG_PEER:
-      return "is the ticket of this network? see `aspen ticket inspect TICKET`";
+      return "check that the ticket belongs to this network: `aspen ticket inspect TICKET`";
     case ASPEN_GRANT_EXPIRED:
       return "ask a member of the network for a new ticket";
     case ASPEN_TICKET_INVALID:
@@ -35,25 +37,26 @@ std::string usual_hint(const Failure& failure) {
     case ASPEN_DEADLINE_EXCEEDED:
     case ASPEN_UNAVAILABLE:
     case ASPEN_NOT_LEADER:
-      return "are a majority of the nodes running? see `aspen status`; --timeout allows more time";
+      return "check that a majority of the members is running and reachable over UDP (`aspen status`), or "
+             "raise --timeout";
     case ASPEN_CONNECTION_LOST:
     case ASPEN_OVERLOADED:
     case ASPEN_SESSION_EXPIRED:
       return "try again";
     case ASPEN_IN_USE:
-      return "end the other process, or choose another --dir or --listen";
+      return "stop the other process, or choose another --dir or --listen";
     case ASPEN_WRONG_NODE:
-      return "choose the --dir this node was made in, or an empty one for a new node";
+      return "use this node's original --dir, or an empty one for a new node";
     case ASPEN_CORRUPT:
       return "to start afresh, join as a new node with an empty --dir; keep the damaged one until then";
     case ASPEN_QUOTA_EXCEEDED:
-      return "delete some of its keys, or raise it with `aspen quota set`";
+      return "delete keys under the prefix, or raise the quota with `aspen quota set`";
     case ASPEN_IO:
-      return "look at the disk: space, permissions, the kernel log";
+      return "check free space, permissions and the kernel log";
     case ASPEN_COMPACTED:
-      return "the oldest revisions are forgotten; ask for a later one";
+      return "that revision was compacted; use a later one";
     case ASPEN_INTERNAL:
-      return "please report this, with what you did";
+      return "please report this, with the steps to reproduce it";
     default:
       return "";
   }
@@ -71,20 +74,21 @@ int Failure::exit_code() const {
 }
 
 void print_failure(const Failure& failure, Format format) {
-  const std::string hint = failure.hint.empty() ? usual_hint(failure) : failure.hint;
+  const std::string hint = failure.hint.empty() ? usual_hint(failure) : safe_message(failure.hint);
   const bool retryable = failure.code > 0 && aspen_error_retryable(failure.code);
   if (format == Format::JSON) {
-    nlohmann::ordered_json error = {{"code", code_name(failure.code)}, {"number", failure.code},
-                                    {"message", failure.message},      {"applied", nullptr},
-                                    {"retryable", retryable},          {"hint", hint}};
+    nlohmann::ordered_json error = {{"code", code_name(failure.code)},
+                                    {"number", failure.code},
+                                    {"message", redact_tickets(failure.message)},
+                                    {"applied", nullptr},
+                                    {"retryable", retryable},
+                                    {"hint", hint}};
     if (failure.code < 0) error["number"] = nullptr;
     if (failure.maybe_applied) error["applied"] = *failure.maybe_applied ? "maybe" : "no";
-    const auto replace = nlohmann::json::error_handler_t::replace;
-    fmt::print(stderr, "{}\n", nlohmann::ordered_json{{"error", error}}.dump(-1, ' ', false, replace));
+    fmt::print(stderr, "{}\n", json_text({{"error", error}}));
     return;
   }
-  fmt::print(stderr, "error: {}\n",
-             failure.code == ASPEN_REMOTE_ERROR ? display(failure.message, 0) : failure.message);
+  fmt::print(stderr, "error: {}\n", safe_message(failure.message));
   if (failure.code > 0) {
     fmt::print(stderr, "  code     {}, {}{}\n", code_name(failure.code), aspen_error_text(failure.code),
                retryable ? " (a retry may succeed)" : "");

@@ -3,22 +3,23 @@
 #include <cstdio>
 
 #include "tools/entry.h"
+#include "tools/json_input.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(An index finds the keys with a prefix by what is in their values, and is kept in the same step as every
-write. What it is over is said by an extractor:
-  json:POINTER    a place in a JSON value (RFC 6901), such as json:/user/email
-  number:POINTER  the same, only numbers, in the order of numbers whether whole or not
-  tuple:N         the item of that number, from 0, of a packed tuple
+    R"(A secondary index finds the keys under a prefix by their values. It is updated atomically with each
+write. The extractor selects what is indexed:
+  json:POINTER    a field of a JSON value (RFC 6901), such as json:/user/email
+  number:POINTER  the same, but only numbers, stored as doubles
+  tuple:N         item N, from 0, of a packed tuple
   value           the whole value, as bytes
-Each element of an array is an entry of its own, up to the 32nd. A value without the place is not in the index, nor is one
-over 1 KiB, or any of a document over 1 MiB.)";
+The first 32 elements of an array are indexed separately. Missing fields, fields over 1 KiB and
+documents over 1 MiB are not indexed.)";
 
 constexpr const char* kCreateExamples =
-    R"(Keys that are there are entered in the background: `aspen index list` tells how far it is.
+    R"(Existing keys are indexed in the background; `aspen index list` shows the progress.
 
 Examples:
   aspen index create by-email user/ json:/email
@@ -26,8 +27,8 @@ Examples:
   aspen index create by-value "" value)";
 
 constexpr const char* kScanExamples =
-    R"(VALUE is JSON, or text when it is no JSON scalar. START is included, END is not. `revision` in the JSON is
-that of the first page: a watch from the next one on misses nothing.
+    R"(VALUE is a JSON scalar, or else plain text. `revision` in the JSON is the first page's: watch from the
+next revision to miss no change.
 
 Examples:
   aspen index scan by-email --value ada@example.org
@@ -47,7 +48,7 @@ Tuple new_tuple() {
 
 Result<std::string> pack(const std::string& text, bool bytes) {
   Tuple tuple = new_tuple();
-  const Json json = bytes ? Json() : Json::parse(text, nullptr, false);
+  const Json json = bytes ? Json() : parse_json(text).value_or(Json(text));
   int32_t status = ASPEN_OK;
   if (bytes) {
     status = aspen_tuple_add_bytes(tuple.get(), text.data(), text.size());
@@ -117,7 +118,7 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
   if (common.format == Format::JSON) {
     print_json({{"name", arguments.name}, {"id", id}});
   } else {
-    fmt::print("index {} is being built\n", arguments.name);
+    fmt::print("index {} is being built\n", escape_controls(arguments.name));
   }
   return kExitOk;
 }
@@ -133,7 +134,7 @@ Result<int> drop(const Common& common, const std::string& name) {
   if (common.format == Format::JSON) {
     print_json({{"name", name}, {"revision", revision}});
   } else {
-    fmt::print("index {} is dropped\n", name);
+    fmt::print("index {} is dropped\n", escape_controls(name));
   }
   return kExitOk;
 }
@@ -219,7 +220,7 @@ void print_page(const Op& op, Format format, bool keys_only, uint64_t before) {
     if (format == Format::JSON) {
       Json line = {{"indexed", indexed}};
       line.update(entry_json(entry, aspen_op_entry_lease(op.get(), i), keys_only));
-      fmt::print("{}\n{}", before + i > 0 ? "," : "", line.dump());
+      fmt::print("{}\n{}", before + i > 0 ? "," : "", json_text(line));
       continue;
     }
     const std::string text = indexed.is_string() ? indexed.get<std::string>() : indexed.dump();
@@ -263,51 +264,50 @@ Result<int> scan(const Common& common, const ScanArguments& arguments) {
 
 void add_scan(Program& program, CLI::App* group) {
   auto arguments = std::make_shared<ScanArguments>();
-  CLI::App* command = program.command(group, "scan", "list keys by what is in their values", kScanExamples,
+  CLI::App* command = program.command(group, "scan", "list keys by indexed value", kScanExamples,
                                       [&program, arguments] { return scan(program.common(), *arguments); });
-  command->add_option("NAME", arguments->name, "of the index")->required();
+  command->add_option("NAME", arguments->name, "the index name")->required();
   CLI::Option* value = command->add_option("--value", arguments->value, "keys with this value");
   value->option_text("VALUE");
-  command->add_option("--start", arguments->start, "from this value on")
+  command->add_option("--start", arguments->start, "start value (inclusive)")
       ->option_text("VALUE")
       ->excludes(value);
-  command->add_option("--end", arguments->end, "up to before this value")
+  command->add_option("--end", arguments->end, "end value (exclusive)")
       ->option_text("VALUE")
       ->excludes(value);
-  command->add_flag("--bytes", arguments->bytes, "values are bytes: of an index by `value`");
-  command->add_option("--limit", arguments->limit, "at most so many entries; 0 (the default): all")
+  command->add_flag("--bytes", arguments->bytes, "treat VALUE as bytes, for the `value` extractor");
+  command->add_option("--limit", arguments->limit, "maximum number of entries (default: 0, no limit)")
       ->option_text("N")
-      ->check(Program::whole_number());
-  command->add_flag("--reverse", arguments->reverse, "from the last value to the first");
-  command->add_flag("--keys-only", arguments->keys_only, "without what the keys hold");
+      ->transform(Program::whole_number());
+  command->add_flag("--reverse", arguments->reverse, "descending order");
+  command->add_flag("--keys-only", arguments->keys_only, "omit the values");
   program.add_network(command);
 }
 
 }  // namespace
 
 void add_index(Program& program) {
-  CLI::App* group = program.group("index", "find keys by what is in their values", kFooter);
+  CLI::App* group = program.group("index", "create and query secondary indexes", kFooter);
 
   auto created = std::make_shared<CreateArguments>();
-  CLI::App* command = program.command(group, "create", "declare an index", kCreateExamples,
+  CLI::App* command = program.command(group, "create", "create an index", kCreateExamples,
                                       [&program, created] { return create(program.common(), *created); });
-  command->add_option("NAME", created->name, "of the index")->required();
-  command->add_option("PREFIX", created->prefix, "of the keys that are in it; \"\": all")->required();
-  command->add_option("EXTRACTOR", created->extractor, "what of their values, such as json:/email")
-      ->required();
+  command->add_option("NAME", created->name, "the index name")->required();
+  command->add_option("PREFIX", created->prefix, "the key prefix to index; \"\": all")->required();
+  command->add_option("EXTRACTOR", created->extractor, "what to index, such as json:/email")->required();
   add_key_encoding(command, created->encoding);
   program.add_network(command);
 
   auto dropped = std::make_shared<std::string>();
-  command = program.command(group, "drop", "give up an index",
+  command = program.command(group, "drop", "delete an index",
                             "Examples:\n  aspen index drop by-email      the keys stay",
                             [&program, dropped] { return drop(program.common(), *dropped); });
-  command->add_option("NAME", *dropped, "of the index")->required();
+  command->add_option("NAME", *dropped, "the index name")->required();
   program.add_network(command);
 
-  command = program.command(group, "list", "the indexes, and how far they are built",
-                            "BACK-FILLED are the keys that were there before it, as far as they have been "
-                            "looked at.\n\nExamples:\n  aspen index list\n"
+  command = program.command(group, "list", "list indexes and their build progress",
+                            "BACK-FILLED counts the existing keys that have been "
+                            "scanned.\n\nExamples:\n  aspen index list\n"
                             "  aspen index list -o json | jq -r '.[] | select(.state == \"ready\").name'",
                             [&program] { return list(program.common()); });
   program.add_network(command);

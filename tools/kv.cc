@@ -6,10 +6,11 @@
 namespace aspen::tools {
 namespace {
 
-constexpr const char* kFooter = R"(Keys and values are bytes. A key is 1 to 4096 bytes; a value at most 4 MiB.
-A VALUE argument is the text itself, @FILE, @@text (a text that begins with @), or - for standard input.
-Reads see every write that completed before them, unless --stale or --max-age is given. A write that is reported done is
-on the disks of a majority.
+constexpr const char* kFooter =
+    R"(Keys and values are bytes. A key is 1 to 4096 bytes; a value is at most 4 MiB.
+VALUE is text, @FILE, @@text for text that starts with @, or - for standard input.
+Reads are linearizable unless you pass --stale or --max-age. A successful write is on disk on a
+majority of the members.
 
 Examples:
   aspen kv put greeting hello
@@ -22,23 +23,24 @@ constexpr const char* kPutExamples = R"(Examples:
   aspen kv put greeting hello
   aspen kv put config @config.json        the content of a file
   make-report | aspen kv put report -     standard input
-  aspen kv put member/1 here --lease 42   deleted when the lease ends (see `aspen lease`)
+  aspen kv put member/1 here --lease 42   deleted when the lease expires (see `aspen lease`)
+  aspen kv put session ada --ttl 30m      deleted after 30 minutes
   aspen kv put --hex 00ff01 hello         a binary key
   aspen kv put -- -dash value             after --, nothing is an option)";
 
 constexpr const char* kGetExamples =
-    R"(On a terminal the value is shown with unprintable bytes escaped; into a pipe or file it is written
-byte for byte, nothing added. Exit code 3 when the key is absent.
+    R"(On a terminal, unprintable bytes are escaped. A pipe or file gets the exact value, without a newline.
+Exits with 3 if the key does not exist.
 
 Examples:
   aspen kv get greeting
   aspen kv get config > config.json
-  aspen kv get config --revision 1204     what it was then
+  aspen kv get config --revision 1204     an earlier value
   aspen kv get greeting -o json | jq .mod_revision)";
 
 constexpr const char* kDelExamples =
-    R"(Deleting an absent key is no failure; the answer says whether it was there. With --prefix all keys that begin
-so are deleted, however many: in several steps when they are, so that others see a part of them gone.
+    R"(Deleting a missing key succeeds; the output says whether it existed. --prefix deletes large ranges in
+several steps, so it is not atomic.
 
 Examples:
   aspen kv del greeting
@@ -46,15 +48,15 @@ Examples:
   aspen kv del greeting -o json | jq .existed)";
 
 constexpr const char* kCasExamples =
-    R"(Compare and swap: puts VALUE if the condition holds, in one step that nothing can come between.
-Exactly one condition is needed. Exit code 3, and what the key has instead, when it does not hold.
+    R"(Writes VALUE atomically if the condition is true. Otherwise prints the current value and exits with 3.
+Give exactly one condition.
 
 Examples:
-  aspen kv cas lock me --absent           only if nobody has it
+  aspen kv cas lock me --absent           only if the key does not exist
   aspen kv cas lock me --absent --lease 42
   aspen kv cas counter 8 --expect 7       only if it is 7
   aspen kv cas config @new.json --revision 42
-  aspen kv cas seat 12A --present         only if there is one to change)";
+  aspen kv cas seat 12A --present         only if the key exists)";
 
 struct KeyArguments {
   std::string key;
@@ -63,6 +65,7 @@ struct KeyArguments {
   bool literal = false;
   ReadArguments read;
   uint64_t lease = 0;  // of put and cas
+  int64_t ttl_ns = 0;  // of put
 };
 
 struct DelArguments : KeyArguments {
@@ -86,10 +89,10 @@ void add_value(CLI::App* command, KeyArguments& arguments) {
   command->add_option("VALUE", arguments.value, "the value, @FILE, or - for standard input")
       ->option_text(" ")
       ->required();
-  command->add_flag("--literal", arguments.literal, "VALUE is the value itself, even - or @...");
-  command->add_option("--lease", arguments.lease, "attach the key to this lease, with which it goes")
+  command->add_flag("--literal", arguments.literal, "do not treat - or @... in VALUE as input files");
+  command->add_option("--lease", arguments.lease, "delete the key when this lease expires")
       ->option_text("LEASE")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
 }
 
 Result<std::string> value_argument(const KeyArguments& arguments, const std::string& text) {
@@ -119,19 +122,40 @@ Json change_json(std::string_view key, const Op& op) {
   return document;
 }
 
+Result<uint64_t> lease_for_put(const Node& node, const KeyArguments& arguments, const Deadline& deadline) {
+  if (arguments.ttl_ns == 0) return arguments.lease;
+  const aspen_call_options_t options = call_options(deadline);
+  Result<Op> granted = call(Kind::WRITE, [&](aspen_op_t** out) {
+    return aspen_lease_grant(node.get(), arguments.ttl_ns, &options, nullptr, 0, out);
+  });
+  if (granted) return aspen_op_lease(granted->get());
+  granted.error().maybe_applied = false;  // the key was not written
+  return std::unexpected(granted.error());
+}
+
 Result<int> put(const Common& common, const KeyArguments& arguments) {
   TOOLS_TRY(const std::string key, decode(arguments.key, arguments.encoding));
   TOOLS_TRY(const std::string value, value_argument(arguments, arguments.value));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
+  TOOLS_TRY(const uint64_t lease, lease_for_put(node, arguments, deadline));
   aspen_call_options_t options = call_options(deadline);
-  options.lease = arguments.lease;
-  TOOLS_TRY(Op op, with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
-              return aspen_kv_put(node.get(), key.data(), key.size(), value.data(), value.size(), &options,
-                                  nullptr, 0, out);
-            })));
+  options.lease = lease;
+  Result<Op> written = with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
+    return aspen_kv_put(node.get(), key.data(), key.size(), value.data(), value.size(), &options, nullptr, 0,
+                        out);
+  }));
+  if (!written && arguments.ttl_ns > 0 && written.error().maybe_applied != true) {
+    options = call_options(deadline);
+    (void)call(Kind::WRITE, [&](aspen_op_t** out) {
+      return aspen_lease_revoke(node.get(), lease, &options, nullptr, 0, out);
+    });
+  }
+  TOOLS_TRY(const Op op, std::move(written));
   if (common.format == Format::JSON) {
-    print_json(change_json(key, op));
+    Json document = change_json(key, op);
+    if (arguments.ttl_ns > 0) document["lease"] = lease;
+    print_json(document);
   } else {
     fmt::print("{} at revision {}\n", change_of(op).existed ? "replaced" : "created",
                aspen_op_revision(op.get()));
@@ -150,7 +174,7 @@ Result<int> get(const Common& common, const KeyArguments& arguments) {
   aspen_entry_t entry;
   if (aspen_op_entry(op.get(), 0, &entry) != ASPEN_OK) {
     return fail_hint(ASPEN_NOT_FOUND, fmt::format("no key `{}`", display(key, 80)),
-                     "`aspen kv range --prefix ... --keys-only` lists what is there");
+                     "`aspen kv range --prefix ... --keys-only` lists the keys");
   }
   if (common.format == Format::JSON) {
     print_json(entry_json(entry, aspen_op_entry_lease(op.get(), 0)));
@@ -188,7 +212,7 @@ Result<int> del(const Common& common, const DelArguments& arguments) {
   }
   // As an unset variable of a script gives it.
   if (arguments.prefix && arguments.prefix->empty() && !arguments.all) {
-    return fail_hint(kUsage, "an empty --prefix is of every key", "--all with it, if that is meant");
+    return fail_hint(kUsage, "an empty --prefix matches every key", "add --all to delete them all");
   }
   if (arguments.prefix) return del_prefix(common, arguments);
   TOOLS_TRY(const std::string key, decode(arguments.key, arguments.encoding));
@@ -293,7 +317,7 @@ void add_conditions(CLI::App* command, CasArguments& arguments) {
           },
           "the key was last written at this revision")
       ->option_text("N")
-      ->check(Program::whole_number())
+      ->transform(Program::whole_number())
       ->group(group);
 }
 
@@ -315,6 +339,9 @@ void add_kv(Program& program) {
   auto for_put = std::make_shared<KeyArguments>();
   CLI::App* put_command = add(program, kv, "put", "write a key", kPutExamples, put, for_put);
   add_value(put_command, *for_put);
+  Program::add_time(put_command, "--ttl", for_put->ttl_ns,
+                    "delete the key after this time, using a new lease");
+  put_command->get_option("--ttl")->excludes("--lease");
   program.add_network(put_command);
 
   auto for_get = std::make_shared<KeyArguments>();
@@ -324,11 +351,11 @@ void add_kv(Program& program) {
 
   auto for_del = std::make_shared<DelArguments>();
   CLI::App* del_command =
-      add(program, kv, "del", "delete a key, or all with a prefix", kDelExamples, del, for_del);
+      add(program, kv, "del", "delete a key, or all keys under a prefix", kDelExamples, del, for_del);
   del_command->get_option("KEY")->required(false);
-  del_command->add_option("--prefix", for_del->prefix, "all keys that begin with this")
+  del_command->add_option("--prefix", for_del->prefix, "delete all keys with this prefix")
       ->option_text("PREFIX");
-  del_command->add_flag("--all", for_del->all, "an empty PREFIX is meant: every key");
+  del_command->add_flag("--all", for_del->all, "allow an empty PREFIX, which deletes every key");
   program.add_network(del_command);
 
   add_kv_range(program, kv);

@@ -8,16 +8,17 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(Without bounds, all keys. START is included, END is not. Bounds are compared byte by byte.
-A large range is read in several replies; each is linearizable, the whole is not one snapshot. `revision` in
-the JSON is that of the first: a watch from the next one on misses nothing. The table cuts long values.
+    R"(Lists all keys unless you give bounds. --start is inclusive and --end exclusive, in byte order. A
+large range is read in pages; each page is linearizable, but together they are not a snapshot.
+`revision` in the JSON is the first page's: watch from the next revision to miss no change. The table
+truncates long values.
 
 Examples:
   aspen kv range                                      everything
   aspen kv range --prefix user/ --keys-only
   aspen kv range --start 2024-01 --end 2024-02
   aspen kv range --prefix log/ --reverse --limit 10   the last ten
-  aspen kv range --prefix user/ --count               how many there are
+  aspen kv range --prefix user/ --count               the number of keys
   aspen kv range --prefix user/ -o json | jq -r '.entries[].key')";
 
 constexpr size_t kValueColumns = 60;  // on a terminal
@@ -69,7 +70,7 @@ class Printer {
     for (size_t i = 0; aspen_op_entry(op.get(), i, &entry) == ASPEN_OK; ++i) {
       if (format_ == Format::JSON) {
         fmt::print("{}\n{}", count_ + i > 0 ? "," : "",
-                   entry_json(entry, aspen_op_entry_lease(op.get(), i), keys_only_).dump());
+                   json_text(entry_json(entry, aspen_op_entry_lease(op.get(), i), keys_only_)));
         continue;
       }
       std::vector<std::string> row{display(key_of(entry), cut ? kKeyColumns : 0)};
@@ -152,16 +153,18 @@ void add_kv_range(Program& program, CLI::App* kv) {
   auto arguments = std::make_shared<RangeArguments>();
   CLI::App* command = program.command(kv, "range", "list keys in order", kExamples,
                                       [&program, arguments] { return range(program.common(), *arguments); });
-  CLI::Option* prefix = command->add_option("--prefix", arguments->prefix, "keys that begin with this");
+  CLI::Option* prefix = command->add_option("--prefix", arguments->prefix, "only keys with this prefix");
   prefix->option_text("PREFIX");
-  command->add_option("--start", arguments->start, "from this key on")->option_text("KEY")->excludes(prefix);
-  command->add_option("--end", arguments->end, "up to before this key")->option_text("KEY")->excludes(prefix);
-  command->add_option("--limit", arguments->limit, "at most so many keys; 0 (the default): all")
+  command->add_option("--start", arguments->start, "start key (inclusive)")
+      ->option_text("KEY")
+      ->excludes(prefix);
+  command->add_option("--end", arguments->end, "end key (exclusive)")->option_text("KEY")->excludes(prefix);
+  command->add_option("--limit", arguments->limit, "maximum number of keys (default: 0, no limit)")
       ->option_text("N")
-      ->check(Program::whole_number());
-  command->add_flag("--reverse", arguments->reverse, "from the last key to the first");
-  command->add_flag("--keys-only", arguments->keys_only, "no values");
-  command->add_flag("--count", arguments->count, "only how many keys there are, all at one revision");
+      ->transform(Program::whole_number());
+  command->add_flag("--reverse", arguments->reverse, "descending order");
+  command->add_flag("--keys-only", arguments->keys_only, "omit the values");
+  command->add_flag("--count", arguments->count, "print only the number of keys, at one revision");
   add_read(command, arguments->read);
   add_key_encoding(command, arguments->encoding);
   program.add_network(command);

@@ -7,16 +7,15 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(A lease is time that keys are attached to. When it has run out, or the lease is revoked, its keys are deleted
-in one step. Who attaches them keeps the lease alive for as long as it lives itself.
-TIME is such as 500ms, 10s, 2m, 1h. A LEASE is its number, as `aspen lease grant` prints it.
+    R"(A lease has a time to live (TTL). When it expires or is revoked, its keys are deleted atomically.
+Renew it to keep them. LEASE is the id that `aspen lease grant` prints.
 
 Examples:
   aspen lease grant 30s
   aspen kv put member/1 here --lease 42
   aspen lease keep-alive 42)";
 
-constexpr const char* kGrantExamples = R"(Prints the number of the new lease.
+constexpr const char* kGrantExamples = R"(Prints the id of the new lease.
 
 Examples:
   aspen lease grant 30s
@@ -30,25 +29,24 @@ Examples:
   aspen lease revoke 42 -o json | jq .keys)";
 
 constexpr const char* kKeepAliveExamples =
-    R"(Gives the lease all its time again, once. With --run it is renewed until Ctrl-C, or until the lease is gone.
+    R"(Resets the lease's TTL once. With --run, renews it until Ctrl-C or until the lease is lost.
 
 Examples:
   aspen lease keep-alive 42
   aspen lease keep-alive 42 --run)";
 
-constexpr const char* kInfoExamples = R"(The time it was granted for and has left, and its keys.
+constexpr const char* kInfoExamples = R"(Shows the TTL, the remaining time and the attached keys.
 
 Examples:
   aspen lease info 42
   aspen lease info 42 -o json | jq -r '.attached[].key')";
 
 constexpr const char* kAttachExamples =
-    R"(The key keeps its value. With LEASE 0 it is detached from the one it has, and stays. Exit code 3 when there
-is no such key.
+    R"(The key keeps its value. LEASE 0 detaches it. Exits with 3 if the key does not exist.
 
 Examples:
   aspen lease attach 42 member/1
-  aspen lease attach 0 member/1           it stays from now on)";
+  aspen lease attach 0 member/1           the key no longer expires)";
 
 constexpr const char* kListExamples = R"(Examples:
   aspen lease list
@@ -230,7 +228,7 @@ Result<int> list(const Common& common, const LeaseArguments&) {
 }  // namespace
 
 void add_lease(Program& program) {
-  CLI::App* group = program.group("lease", "time that keys are attached to", kFooter);
+  CLI::App* group = program.group("lease", "expire keys with leases", kFooter);
   const auto add = [&](const char* name, const char* description, const char* examples,
                        Result<int> (*run)(const Common&, const LeaseArguments&)) {
     auto arguments = std::make_shared<LeaseArguments>();
@@ -241,12 +239,12 @@ void add_lease(Program& program) {
     return std::pair(command, arguments);
   };
   const auto add_number = [](const auto& command) {
-    command.first->add_option("LEASE", command.second->lease, "its number")
+    command.first->add_option("LEASE", command.second->lease, "the lease id")
         ->option_text(" ")
         ->required()
-        ->check(Program::whole_number());
+        ->transform(Program::whole_number());
   };
-  auto for_grant = add("grant", "begin a lease", kGrantExamples, grant);
+  auto for_grant = add("grant", "create a lease", kGrantExamples, grant);
   for_grant.first
       ->add_option_function<std::string>(
           "TIME",
@@ -255,19 +253,19 @@ void add_lease(Program& program) {
             if (!ttl) throw CLI::ValidationError("TIME", ttl.error().message);
             arguments->ttl_ns = *ttl;
           },
-          "how long it lasts when nobody keeps it alive")
+          "time to live, such as 30s, 1m30s or 7d")
       ->option_text(" ")
       ->required();
-  add_number(add("revoke", "end a lease and delete its keys", kRevokeExamples, revoke));
-  auto for_keep_alive = add("keep-alive", "give a lease all its time again", kKeepAliveExamples, keep_alive);
+  add_number(add("revoke", "revoke a lease and delete its keys", kRevokeExamples, revoke));
+  auto for_keep_alive = add("keep-alive", "renew a lease", kKeepAliveExamples, keep_alive);
   add_number(for_keep_alive);
-  for_keep_alive.first->add_flag("--run", for_keep_alive.second->run, "again and again, until Ctrl-C");
-  auto for_attach = add("attach", "attach a key that is there, or detach it", kAttachExamples, attach);
+  for_keep_alive.first->add_flag("--run", for_keep_alive.second->run, "keep renewing until Ctrl-C");
+  auto for_attach = add("attach", "attach an existing key, or detach it", kAttachExamples, attach);
   add_number(for_attach);
   for_attach.first->add_option("KEY", for_attach.second->key, "the key")->option_text(" ")->required();
   add_key_encoding(for_attach.first, for_attach.second->encoding);
-  add_number(add("info", "what a lease has left, and its keys", kInfoExamples, info));
-  add("list", "all leases", kListExamples, list);
+  add_number(add("info", "show a lease's remaining time and keys", kInfoExamples, info));
+  add("list", "list leases", kListExamples, list);
 }
 
 }  // namespace aspen::tools

@@ -1,4 +1,5 @@
 // aspen member: who the members are no more, and who leads them.
+#include "tools/node_ids.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/revoke.h"
@@ -7,33 +8,33 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(Members hold the data and vote. A node becomes one by `aspen node --join`; `aspen status` lists them.
-The ticket has to be one that lets nodes be members.)";
+    R"(Members store the data and vote. Add one with `aspen node --join`. Changing the members needs a member
+ticket.)";
 
 constexpr const char* kRemoveExamples =
-    R"(For a machine that is gone for good, or shall not be a member any more. Until it is removed it counts
-for every majority: of three members of which one is dead, no second may fail. A node that runs stops
-being a member and does not come back by itself. Refused while no majority of those that would stay
-answers. It may be told again when its answer was lost.
+    R"(A dead member counts toward the quorum until it is removed. A running member stops when it is removed,
+and does not rejoin. Removal is refused if the remaining members would have no quorum. It is safe to
+retry with the full id.
 
-To replace a machine: remove the old one, then let the new one join (docs/operation.md).
+To replace a machine, remove the old member first, then join the new one.
 
 Examples:
-  aspen member remove wv5jlkpq7n3c...
+  aspen member remove wv5jlkpq
   aspen status -o json | jq -r '.members[] | select(.reachable | not) | .node_id' |
     xargs -n 1 aspen member remove)";
 
 constexpr const char* kLeadExamples =
-    R"(Before the leader's machine is taken down, say. Writes wait for the few milliseconds that it takes. A
-node that is closed in order hands over by itself.
+    R"(Use it before maintenance on the leader's machine. Writes pause for a few milliseconds. A leader that
+shuts down cleanly transfers leadership automatically.
 
 Examples:
   aspen member lead                        any other member
-  aspen member lead wv5jlkpq7n3c...)";
+  aspen member lead wv5jlkpq)";
 
-Result<int> remove(const Common& common, const std::string& id, bool revoke) {
+Result<int> remove(const Common& common, const std::string& given, bool revoke) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
+  TOOLS_TRY(const std::string id, member_id(node, given, deadline));
   const aspen_call_options_t options = call_options(deadline);
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_member_remove(node.get(), id.c_str(), &options, nullptr, 0, out);
@@ -48,9 +49,10 @@ Result<int> remove(const Common& common, const std::string& id, bool revoke) {
   return kExitOk;
 }
 
-Result<int> lead(const Common& common, const std::string& id) {
+Result<int> lead(const Common& common, const std::string& given) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
+  TOOLS_TRY(const std::string id, member_id(node, given, deadline));
   const aspen_call_options_t options = call_options(deadline);
   const char* to = id.empty() ? nullptr : id.c_str();
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
@@ -67,23 +69,28 @@ Result<int> lead(const Common& common, const std::string& id) {
 }  // namespace
 
 void add_member(Program& program) {
-  CLI::App* group = program.group("member", "remove members, and say who leads", kFooter);
+  CLI::App* group = program.group("member", "list and remove members, and transfer leadership", kFooter);
+  add_member_list(program, group);
 
   auto removed = std::make_shared<std::string>();
   auto revoke = std::make_shared<bool>();
   CLI::App* remove_command =
-      program.command(group, "remove", "take a node out of the members", kRemoveExamples,
+      program.command(group, "remove", "remove a member", kRemoveExamples,
                       [&program, removed, revoke] { return remove(program.common(), *removed, *revoke); });
-  remove_command->add_option("NODE_ID", *removed, "as `aspen status` shows it")->option_text(" ")->required();
+  remove_command->add_option("NODE_ID", *removed, "the member's id, or a unique prefix")
+      ->option_text(" ")
+      ->required();
   remove_command->add_flag(
       "--revoke", *revoke,
       "also revoke the node, and its ticket unless another member or this command uses it");
   program.add_network(remove_command);
 
   auto leader = std::make_shared<std::string>();
-  CLI::App* lead_command = program.command(group, "lead", "have another member lead", kLeadExamples,
+  CLI::App* lead_command = program.command(group, "lead", "transfer leadership", kLeadExamples,
                                            [&program, leader] { return lead(program.common(), *leader); });
-  lead_command->add_option("NODE_ID", *leader, "who shall lead; nothing: any other")->option_text(" ");
+  lead_command
+      ->add_option("NODE_ID", *leader, "the new leader's id, or a unique prefix (default: any other member)")
+      ->option_text(" ");
   program.add_network(lead_command);
 }
 

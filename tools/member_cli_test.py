@@ -50,7 +50,7 @@ class Member(Case):
 
     def test_lead(self):
         for name in ("b", "c", "a"):
-            self.assertEqual(self.run_json("member", "lead", self.id(name)), {"leader": self.id(name)})
+            self.assertEqual(self.run_json("member", "lead", self.id(name)[:8]), {"leader": self.id(name)})
             self.assertEqual(self.run_json("status")["leader"], self.id(name))
         self.assertNotEqual(self.run_json("member", "lead")["leader"], self.id("a"))
         said = self.run_aspen("member", "lead", self.id("b")).stdout.decode()
@@ -58,6 +58,13 @@ class Member(Case):
         stranger = "b" * 51 + "a"
         self.assert_fails(self.run_aspen("member", "lead", stranger), 3, "NOT_FOUND", stranger)
         self.assert_fails(self.run_aspen("member", "lead", "b"), 1, "INVALID_ARGUMENT", "52 characters")
+
+    def test_errors_name_a_lost_quorum_and_unreachable_members(self):
+        self.kill("b")
+        self.kill("c")
+        self.assert_fails(self.run_aspen("kv", "get", "k", "--timeout", "2s"), 1, "no quorum")
+        self.kill("a")
+        self.assert_fails(self.run_aspen("kv", "get", "k", "--timeout", "300ms"), 1, "unreachable")
 
     def test_a_dead_machine_is_replaced(self):
         self.run_aspen("kv", "put", "k", "1")
@@ -70,7 +77,7 @@ class Member(Case):
         self.assert_fails(
             self.run_aspen("member", "remove", self.id("b"), "--timeout", "1s"), 1, "no majority", self.id("b")
         )
-        said = self.run_aspen("member", "remove", self.id("c"))
+        said = self.run_aspen("member", "remove", self.id("c")[:8])
         self.assertEqual((said.returncode, said.stdout.decode()), (0, f"{self.id('c')} is removed\n"), said.stderr)
         again = self.run_aspen("member", "remove", self.id("c"))
         self.assertEqual((again.returncode, again.stdout.decode()), (0, f"{self.id('c')} was removed before\n"))

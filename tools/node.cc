@@ -16,19 +16,18 @@
 namespace aspen::tools {
 namespace {
 
-constexpr const char* kExamples = R"(When it serves, one line is printed on stdout:
+constexpr const char* kExamples = R"(Prints one line on stdout when it is ready:
   {"event":"ready","node_id":"...","listen":"HOST:PORT","ticket":"aspen1..."}
-The ticket lets further nodes join and clients connect; null when this node may not invite. It names the
-members there are; the file of --ticket-file is written anew when they change.
-A directory that holds a node already is opened as that node, with or without --bootstrap or --join: it keeps
-its identity and data, so one command line serves to start and to start again. SIGTERM or Ctrl-C ends it. When
-its disk fails, its data are damaged or it is removed from the members it ends by itself, with exit code 1 and
-the reason on stderr.
+The ticket lets nodes join and clients connect; it is null if this node may not invite. It lists the
+current members, and --ticket-file is rewritten when they change.
+If --dir already contains a node, that node restarts with its identity and data, so the same command
+line starts and restarts it. SIGTERM or Ctrl-C stops it. It exits with 1 if its disk fails, its data
+is corrupt or it is removed from the cluster.
 
 Examples:
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001 --bootstrap --ticket-file cluster.ticket
   aspen node --dir /var/lib/b --listen 127.0.0.1:7002 --join @cluster.ticket
-  aspen node --dir /var/lib/a --listen 127.0.0.1:7001              start it again
+  aspen node --dir /var/lib/a --listen 127.0.0.1:7001              restart
   aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --timeout 10m
   aspen node --dir /var/lib/c --listen 0.0.0.0:7003 --advertise c.example.net:7003 --join @cluster.ticket)";
 
@@ -57,7 +56,7 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
                        "check the directory's owner and permissions");
     }
     return fail_hint(kUsage, fmt::format("{} holds no node yet", arguments.dir),
-                     "--bootstrap founds a new network there; --join TICKET joins one");
+                     "--bootstrap creates a new network there; --join TICKET joins one");
   }
   return options;
 }
@@ -148,7 +147,7 @@ Result<> check_serves(const Json& status) {
   if (role != "failed" && role != "removed") return {};
   const std::string trouble = status.value("trouble", "");
   const int32_t code = aspen_error_code(trouble.substr(0, trouble.find(':')).c_str());
-  const char* hint = role == "removed" ? "`aspen status` says who the members are" : "";
+  const char* hint = role == "removed" ? "`aspen status` lists the members" : "";
   return fail_hint(code > 0 ? code : ASPEN_IO, "this member has stopped: " + trouble, hint);
 }
 
@@ -194,10 +193,10 @@ Result<int> run_node(const Common& common, const NodeArguments& arguments) {
   const Queue queue(raw_queue);
   Result<std::vector<Node>> opened = open_nodes({&options, 1}, queue.get(), signals);
   if (!opened && opened.error().code == ASPEN_IO && !has_parent(options.dir)) {
-    opened.error().hint = "the directory that --dir is to be made in must exist: check the path, or make it";
+    opened.error().hint = "the parent directory of --dir must exist: check the path, or create it";
   }
   if (!opened && opened.error().code == ASPEN_OVERLOADED) {
-    opened.error().hint = "is there room on the disk that has --dir? then start the node again";
+    opened.error().hint = "check the free space under --dir, then restart the node";
   }
   if (!opened && opened.error().code == ASPEN_CORRUPT && !options.restore_from.empty()) {
     opened.error().hint = fmt::format("`aspen verify {}` says what is damaged", options.restore_from);
@@ -228,16 +227,17 @@ void add_node(Program& program) {
       ->required();
   command->add_option("--tag", arguments->tags, "a label that peers can search for; may be repeated")
       ->option_text("TAG");
-  command->add_option("--advertise", arguments->advertise, "address others dial, when it is another one")
+  command
+      ->add_option("--advertise", arguments->advertise, "address that peers connect to (default: --listen)")
       ->option_text("ADDRESS");
   CLI::Option* bootstrap =
-      command->add_flag("--bootstrap", arguments->bootstrap, "found a new network")->option_text(" ");
+      command->add_flag("--bootstrap", arguments->bootstrap, "create a new network")->option_text(" ");
   command->add_option("--join", arguments->join, "join the network of this ticket (or @FILE)")
       ->option_text("TICKET")
       ->excludes(bootstrap);
   command
       ->add_option("--restore-from", arguments->restore_from,
-                   "found a new network with this backup; --dir has to be new")
+                   "create a new network from this backup; --dir must be new")
       ->option_text("DIR")
       ->excludes("--join");
   command
@@ -247,27 +247,26 @@ void add_node(Program& program) {
                     "keep the ticket out of the ready line, and so out of service logs");
   NodeOptions& options = arguments->options;
   Program::add_time(command, "--history-time", options.history_ns,
-                    "how long earlier revisions can be read at least (the default: 1m)");
+                    "minimum time to keep history (default: 1m)");
   command
       ->add_option("--history-revisions", options.history_revisions,
-                   "how many can be read at least (the default: 10000)")
+                   "minimum number of revisions to keep (default: 10000)")
       ->option_text("N")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   Program::add_time(command, "--dead-voter-after", options.dead_voter_ns,
-                    "a member dead for so long has no vote until it is back (the default: never)");
+                    "demote a voter that is down this long, until it returns (default: never)");
   Program::add_time(command, "--heartbeat", options.heartbeat_ns,
-                    "how often the leader speaks; the same on all members (the default: 50ms)");
+                    "heartbeat interval; the same on all members (default: 50ms)");
   Program::add_time(command, "--election", options.election_ns,
-                    "of its silence, before others take over; at least 4 heartbeats (the default: 300ms)");
-  command
-      ->add_option("--cache-bytes", options.cache_bytes,
-                   "of memory, for what is read from the store's files (the default: 512 MiB)")
-      ->option_text("N")
-      ->check(Program::whole_number());
+                    "election timeout; at least 4 heartbeats (default: 300ms)");
+  command->add_option("--cache-bytes", options.cache_bytes, "block cache size (default: 512 MiB)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
   command->add_flag("--lease-reads", options.lease_reads,
-                    "let the leader have a lease, for reads that ask for one");
-  command->add_flag("--member-reads", options.member_reads, "serve linearizable reads here, whoever leads");
-  program.add_timeout(command, common->timeout_ns, "until it serves, such as 30s (the default)");
+                    "enable leader leases, for reads that request them");
+  command->add_flag("--member-reads", options.member_reads,
+                    "serve linearizable reads on this member even as a follower");
+  program.add_timeout(command, common->timeout_ns, "startup time limit (default: 30s)");
   program.add_log(command);
   program.add_output(command);
 }

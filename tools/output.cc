@@ -34,14 +34,33 @@ bool is_terminal(std::FILE* file) {
   return isatty(file == stdout ? STDOUT_FILENO : file == stderr ? STDERR_FILENO : fileno(file)) == 1;
 }
 
+std::string json_line(std::string_view json) {
+  std::string line;
+  for (const char byte : json) {
+    const auto code = static_cast<uint8_t>(byte);
+    const bool c1_control = line.ends_with('\xc2') && code < 0xa0;
+    if (c1_control) line.pop_back();
+    if (c1_control || code == 0x7f) {
+      line += fmt::format("\\u{:04x}", code);
+    } else if (code >= ' ') {
+      line += byte;
+    }
+  }
+  return line;
+}
+
+std::string json_text(const Json& document) {
+  return json_line(document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+}
+
 void print_json(const Json& document) {
-  std::fputs((document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n").c_str(),
-             stdout);
+  std::fputs((json_text(document) + "\n").c_str(), stdout);
   std::fflush(stdout);
 }
 
 void Table::add(std::vector<std::string> row) {
   row.resize(head_.size());
+  for (std::string& cell : row) cell = escape_controls(cell);
   rows_.push_back(std::move(row));
 }
 
@@ -80,7 +99,7 @@ void print_fields(const std::vector<std::pair<std::string, std::string>>& fields
   size_t width = 0;
   for (const auto& [name, value] : fields) width = std::max(width, columns(name));
   for (const auto& [name, value] : fields) {
-    fmt::print("{}\n", without_trailing_spaces(pad(name, width, false) + "  " + value));
+    fmt::print("{}\n", without_trailing_spaces(pad(name, width, false) + "  " + escape_controls(value)));
   }
   std::fflush(stdout);
 }

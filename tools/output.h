@@ -15,6 +15,10 @@ namespace aspen::tools {
 // Columns in the order given, so that documents read as the documentation writes them.
 using Json = nlohmann::ordered_json;
 
+// JSON on one line. DEL and C1 controls, which JSON allows raw, are escaped too.
+std::string json_line(std::string_view json);
+std::string json_text(const Json& document);
+
 // One line on stdout, flushed: whoever waits for it may start at once.
 void print_json(const Json& document);
 

@@ -2,14 +2,16 @@
 
 #include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <sstream>
 #include <string_view>
 #include <system_error>
 
 #include "tools/bytes_text.h"
+#include "tools/command_line.h"
+#include "tools/sim_launcher.h"
 #include "tools/streams.h"
 
 namespace aspen::tools {
@@ -25,11 +27,12 @@ constexpr const char* kFooter = R"(First steps:
   aspen kv get greeting
   aspen status
 
-Answers are on stdout, everything else on stderr. Exit codes:
-  0  done
+--ticket, --timeout and -o may come before the command. `aspen help COMMAND` shows examples.
+Results go to stdout, everything else to stderr. Exit codes:
+  0  success
   1  failed; stderr says why, whether a write may have happened, and what to do
-  2  the command line was wrong
-  3  asked and answered no: the key is absent, or a condition did not hold)";
+  2  invalid command line
+  3  the key was not found, or a condition was false)";
 
 // Until parsing has set the format, the arguments tell how a person or program wants to read its failure.
 Format format_of(int argc, char** argv) {
@@ -62,16 +65,27 @@ class HelpFormatter : public CLI::Formatter {
   }
 };
 
+CLI::Validator number_rewriter(Result<uint64_t> (*parse)(std::string_view)) {
+  const auto rewrite = [parse](std::string& text) -> std::string {
+    const Result<uint64_t> number = parse(text);
+    if (!number) return number.error().message;
+    text = std::to_string(*number);
+    return {};
+  };
+  return CLI::Validator(rewrite, "");
+}
+
 }  // namespace
 
-Program::Program(void (*add_sim_command)(Program&)) : app_(kDescription, "aspen") {
+Program::Program(void (*add_sim_command)(Program&))
+    : app_(kDescription, "aspen"), launches_sim_(add_sim_command == add_sim_launcher) {
   app_.formatter(std::make_shared<HelpFormatter>());
   app_.require_subcommand(1);
   app_.get_formatter()->column_width(26);
   app_.get_formatter()->label("REQUIRED", "");
   app_.get_formatter()->label("Positionals", "Arguments");
   app_.get_formatter()->label("SUBCOMMAND", "COMMAND");
-  app_.set_help_flag("-h,--help", "this text");
+  app_.set_help_flag("-h,--help", "show this help");
   app_.set_version_flag("--version", std::string("aspen ") + aspen_version(), "print the version");
   add_up(*this);
   add_node(*this);
@@ -93,6 +107,7 @@ Program::Program(void (*add_sim_command)(Program&)) : app_(kDescription, "aspen"
   add_sim_command(*this);
   add_ticket(*this);
   add_version(*this);
+  add_help_and_completion(*this);
   app_.footer(kFooter);  // last, because commands would inherit it
 }
 
@@ -117,7 +132,7 @@ void Program::add_output(CLI::App* command) {
           [this](const std::string& format) {
             common_.format = format == "json" ? Format::JSON : Format::TABLE;
           },
-          "how to print: table (for people) or json")
+          "output format (default: table)")
       ->check(CLI::IsMember({"table", "json"}))
       ->option_text("table|json");
 }
@@ -141,11 +156,9 @@ void Program::add_time(CLI::App* command, const std::string& name, int64_t& time
 }
 
 void Program::add_network(CLI::App* command, const std::string& timeout) {
-  command
-      ->add_option("--ticket", common_.ticket,
-                   "of the network; @FILE reads it from a file; else $ASPEN_TICKET")
+  command->add_option("--ticket", common_.ticket, "the network's ticket, or @FILE (default: $ASPEN_TICKET)")
       ->option_text("TICKET");
-  add_timeout(command, common_.timeout_ns, timeout + ", such as 500ms, 10s (the default), 2m");
+  add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
   add_output(command);
 }
 
@@ -160,23 +173,31 @@ void Program::add_log(CLI::App* command) {
               if (level == kLevels[i]) aspen_log_set(log_to_stderr, nullptr, i);
             }
           },
-          "what the engine says on stderr: debug, info, warn (the default), error, off")
+          "log level: debug, info, warn (the default), error, off")
       ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}))
       ->option_text("LEVEL");
 }
 
 CLI::Validator Program::whole_number() {
-  const auto check = [](std::string& text) -> std::string {
-    uint64_t number = 0;
-    const char* end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, number);
-    if (error == std::errc() && stop == end) return {};
-    if (error == std::errc::result_out_of_range) {
-      return fmt::format("`{}` is too large; at most {}", display(text, 80), UINT64_MAX);
-    }
-    return fmt::format("`{}` is not a whole number, 0 or more", display(text, 80));
+  return number_rewriter(parse_count);
+}
+
+CLI::Validator Program::byte_size() {
+  return number_rewriter(parse_size);
+}
+
+CLI::Validator Program::time_in(double unit_seconds) {
+  const auto rewrite = [unit_seconds](std::string& text) -> std::string {
+    text = std::string(trimmed(text));
+    char* end = nullptr;
+    (void)std::strtod(text.c_str(), &end);
+    if (*end == '\0') return {};  // a plain number is in the option's own unit
+    const Result<int64_t> time = parse_duration(text, true);
+    if (!time) return time.error().message;
+    text = fmt::format("{}", static_cast<double>(*time) / 1e9 / unit_seconds);
+    return {};
   };
-  return CLI::Validator(check, "", "whole number");
+  return CLI::Validator(rewrite, "");
 }
 
 const CLI::App* Program::innermost() const {
@@ -188,20 +209,41 @@ const CLI::App* Program::innermost() const {
 std::string Program::usage_hint() const {
   std::string path;
   for (const CLI::App* app = innermost(); app; app = app->get_parent()) path = app->get_name() + " " + path;
-  return fmt::format("`{}--help` has the options and examples", path);
+  return fmt::format("see `{}--help` for options and examples", path);
 }
 
 Result<int> Program::usage_failure(const CLI::ParseError& error) const {
-  const bool none_chosen = dynamic_cast<const CLI::RequiredError*>(&error) && !chosen_ &&
-                           std::string_view(error.what()).starts_with("A subcommand");
-  if (!none_chosen) return fail_hint(kUsage, error.what(), usage_hint());
-  const std::vector<std::string> rest = innermost()->remaining();
-  if (rest.empty()) return fail_hint(kUsage, "a command is needed", usage_hint());
-  const std::string first = display(rest.front(), 80);
-  return fail_hint(kUsage,
-                   first.starts_with('-') ? fmt::format("a command is needed before `{}`", first)
-                                          : fmt::format("there is no command `{}`", first),
-                   usage_hint());
+  const bool none_chosen = innermost()->get_require_subcommand_min() > 0;
+  Words rest = app_.remaining(true);
+  std::erase(rest, "--");
+  if (rest.empty()) return fail(kUsage, "{}", none_chosen ? "a command is needed" : error.what());
+  // Only the first is quoted: the others may be a mistyped option's secret value.
+  const std::string& first = rest.front();
+  if (first.size() > 1 && first.starts_with('-')) {
+    const std::string name = first.substr(0, first.find('='));
+    if (innermost()->get_option_no_throw(name) != nullptr)
+      return fail(kUsage, "`{}` must follow the command's name", name);
+    return fail(kUsage, "there is no option `{}`{}", display(name, 80), did_you_mean(*innermost(), name));
+  }
+  if (!none_chosen) return fail(kUsage, "unexpected argument `{}`", display(first, 80));
+  return fail(kUsage, "there is no command `{}`{}", display(first, 80), did_you_mean(*innermost(), first));
+}
+
+Result<int> Program::dispatch(const Words& arguments) {
+  if (!arguments.empty() && arguments.front() == "__complete") {
+    for (const std::string& word : completions(app_, Words(arguments.begin() + 1, arguments.end())))
+      fmt::print("{}\n", word);
+    return kExitOk;
+  }
+  Words words = canonical_arguments(app_, arguments);
+  words.insert(words.begin(), "aspen");
+  std::vector<char*> pointers;
+  for (std::string& word : words) pointers.push_back(word.data());
+  pointers.push_back(nullptr);
+  const int count = static_cast<int>(words.size());
+  if (launches_sim_) exec_if_sim(count, pointers.data());
+  app_.parse(count, pointers.data());
+  return chosen_();
 }
 
 int Program::run(int argc, char** argv) {
@@ -210,8 +252,7 @@ int Program::run(int argc, char** argv) {
   aspen_log_set(log_to_stderr, nullptr, ASPEN_LOG_ERROR);
   Result<int> result = kExitOk;
   try {
-    app_.parse(argc, argv);
-    result = chosen_();
+    result = dispatch(Words(argv + std::min(argc, 1), argv + argc));
   } catch (const CLI::Success& asked) {  // for help, or the version
     std::ostringstream text;
     result = app_.exit(asked, text);

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "tools/client.h"
+#include "tools/quantity.h"
 
 namespace aspen::tools {
 
@@ -39,17 +40,21 @@ class Program {
   static void add_time(CLI::App* command, const std::string& name, int64_t& time_ns,
                        const std::string& description);
   void add_log(CLI::App* command);  // warnings, unless it says otherwise
-  // A check for counts. CLI11 alone reads -1 as the largest number there is.
+  // For Option::transform: they rewrite a count, a size or a duration as the plain number that CLI11 reads.
   static CLI::Validator whole_number();
+  static CLI::Validator byte_size();
+  static CLI::Validator time_in(double unit_seconds);
   const Common& common() const { return common_; }
 
  private:
   // The command that was chosen, or the innermost group of it; the root when none was.
   const CLI::App* innermost() const;
+  Result<int> dispatch(const std::vector<std::string>& arguments);
   Result<int> usage_failure(const CLI::ParseError& error) const;
   std::string usage_hint() const;
 
   CLI::App app_;
+  bool launches_sim_;
   Common common_;
   std::function<Result<int>()> chosen_;
 };
@@ -58,6 +63,7 @@ void add_up(Program& program);
 void add_node(Program& program);
 void add_status(Program& program);
 void add_member(Program& program);
+void add_member_list(Program& program, CLI::App* member);
 void add_ticket(Program& program);
 void add_peers(Program& program);
 void add_channel(Program& program);

@@ -7,23 +7,21 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(A quota bounds what all keys with a prefix may come to. Writes that would exceed it are refused,
-QUOTA_EXCEEDED; deleting is always allowed. A key under several prefixes counts in all of them.
-Keys that are there already are counted first, in the background when they are many; until that is done
-the quota refuses nothing, and `aspen quota list` says that it is counting.)";
+    R"(A quota limits the bytes and keys under a prefix. A write that would exceed it fails with
+QUOTA_EXCEEDED; deletes always succeed. A key counts toward every quota that covers it. A new quota is
+enforced once the existing keys are counted; until then `aspen quota list` shows "counting".)";
 
 constexpr const char* kSetExamples =
-    R"(The bytes are those of keys and values. A limit that is not given is none; with none at all the prefix has
-no quota any more. The empty prefix is that of all keys.
+    R"(--bytes counts keys and values. An omitted limit is unlimited; omit both to remove the quota.
 
 Examples:
   aspen quota set user/ --keys 100000
-  aspen quota set "" --bytes 1073741824
-  aspen quota set user/                   no quota any more)";
+  aspen quota set "" --bytes 1GiB
+  aspen quota set user/                   remove the quota)";
 
 constexpr const char* kCompactExamples =
-    R"(Reads and watches from before REVISION fail with COMPACTED afterwards. The leader compacts by itself
-what is older than a minute and 10,000 revisions (`aspen node --help`).
+    R"(Afterwards, reads and watches before REVISION fail with COMPACTED. By default the leader compacts
+history that is older than both one minute and 10,000 revisions (see `aspen node --help`).
 
 Examples:
   aspen kv compact 120400
@@ -40,7 +38,7 @@ struct QuotaArguments {
 CLI::Validator not_none() {
   const auto check = [](const std::string& number) -> std::string {
     if (number.find_first_not_of('0') != std::string::npos) return {};
-    return "0 would be no quota; at least 1 (without --bytes and --keys the prefix has none any more)";
+    return "must be at least 1; omit --bytes and --keys to remove the quota";
   };
   return CLI::Validator(check, "", "at least 1");
 }
@@ -123,35 +121,38 @@ Result<int> compact(const Common& common, uint64_t revision) {
 
 void add_kv_compact(Program& program, CLI::App* kv) {
   auto revision = std::make_shared<uint64_t>(0);
-  CLI::App* command = program.command(kv, "compact", "forget what was before a revision", kCompactExamples,
-                                      [&program, revision] { return compact(program.common(), *revision); });
-  command->add_option("REVISION", *revision, "the oldest that can still be read")
+  CLI::App* command =
+      program.command(kv, "compact", "discard the history before a revision", kCompactExamples,
+                      [&program, revision] { return compact(program.common(), *revision); });
+  command->add_option("REVISION", *revision, "the oldest revision to keep")
       ->option_text(" ")
       ->required()
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   program.add_network(command);
 }
 
 void add_quota(Program& program) {
-  CLI::App* quota = program.group("quota", "bound what keys with a prefix may come to", kFooter);
+  CLI::App* quota = program.group("quota", "limit the bytes and keys under a prefix", kFooter);
 
   auto arguments = std::make_shared<QuotaArguments>();
   CLI::App* set_command =
-      program.command(quota, "set", "give a prefix a quota, or none", kSetExamples,
+      program.command(quota, "set", "set or remove a quota", kSetExamples,
                       [&program, arguments] { return set(program.common(), *arguments); });
-  set_command->add_option("PREFIX", arguments->prefix, "of the keys; \"\": all")
+  set_command->add_option("PREFIX", arguments->prefix, "the key prefix; \"\": all")
       ->option_text(" ")
       ->required();
-  for (auto [name, value, what] : {std::tuple("--bytes", &arguments->bytes_max, "that they may have"),
-                                   std::tuple("--keys", &arguments->keys_max, "that there may be")}) {
-    set_command->add_option(name, *value, what)
-        ->option_text("N")
-        ->check(Program::whole_number() & not_none());
-  }
+  set_command->add_option("--bytes", arguments->bytes_max, "maximum total size, such as 10MB or 1.5GiB")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size())
+      ->check(not_none());
+  set_command->add_option("--keys", arguments->keys_max, "maximum number of keys")
+      ->option_text("N")
+      ->transform(Program::whole_number())
+      ->check(not_none());
   add_key_encoding(set_command, arguments->encoding);
   program.add_network(set_command);
 
-  program.add_network(program.command(quota, "list", "quotas, and what they are used by",
+  program.add_network(program.command(quota, "list", "list quotas and their usage",
                                       "Examples:\n  aspen quota list\n  aspen quota list -o json",
                                       [&program] { return list(program.common()); }));
 }

@@ -3,6 +3,7 @@
 #include <ctime>
 
 #include "tools/mesh_client.h"
+#include "tools/node_ids.h"
 
 namespace aspen::tools {
 namespace {
@@ -17,7 +18,7 @@ A revoked node's ticket still admits new nodes: to keep a machine out, revoke it
 Examples:
   aspen ticket revoke @contractor.ticket
   aspen ticket revoke ticket-mfrggzdf...     the id from `aspen ticket inspect`
-  aspen ticket revoke wv5jlkpq7n3c...        a node id from `aspen peers`)";
+  aspen ticket revoke wv5jlkpq               a node id from `aspen peers`, or a unique prefix)";
 
 constexpr const char* kRevokedHelp = R"(Examples:
   aspen ticket revoked
@@ -33,9 +34,11 @@ Json revocation_row(const aspen_revocation_t& entry) {
 }
 
 Result<int> revoke_target(const Common& common, const std::string& given) {
-  TOOLS_TRY(const std::string target,
-            given.starts_with('@') ? read_ticket(given) : Result<std::string>(given));
+  TOOLS_TRY(std::string target, given.starts_with('@') ? read_ticket(given) : Result<std::string>(given));
   MeshClient client(common);
+  if (target.find_first_of("-1") == std::string::npos) {  // neither ticket-... nor aspen1...
+    TOOLS_TRY(target, peer_id(client, target));
+  }
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_revoke, client.options(aspen_revocation_options_init),
                                     target.c_str()));
   const aspen_revocation_t& entry = *aspen_op_revocation(op.get());

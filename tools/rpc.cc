@@ -1,4 +1,5 @@
 // aspen call and aspen services.
+#include "tools/json_input.h"
 #include "tools/mesh_client.h"
 
 namespace aspen::tools {
@@ -27,18 +28,7 @@ struct CallArguments {
 void print_body(const aspen_rpc_body_t& body, Format format) {
   if (body.encoding == ASPEN_ENCODING_JSON) {
     // The engine has validated it. It is not parsed here, which would round large numbers.
-    std::string line;
-    for (const char byte : data_of(body)) {
-      const auto code = static_cast<uint8_t>(byte);
-      const bool c1_control = line.ends_with('\xc2') && code < 0xa0;
-      if (c1_control) line.pop_back();
-      if (c1_control || code == 0x7f) {
-        line += fmt::format("\\u{:04x}", code);
-      } else if (code >= ' ') {
-        line += byte;
-      }
-    }
-    std::puts(line.c_str());
+    std::puts(json_line(data_of(body)).c_str());
     std::fflush(stdout);
   } else if (format == Format::JSON) {
     Json document;
@@ -52,7 +42,14 @@ void print_body(const aspen_rpc_body_t& body, Format format) {
 Result<int> call_method(const Common& common, const CallArguments& arguments) {
   TOOLS_TRY(std::string request, read_value(arguments.request));
   if (!arguments.raw && arguments.request.empty()) request = "null";
-  if (!arguments.raw && request.starts_with("\xef\xbb\xbf")) request.erase(0, 3);
+  if (!arguments.raw) {
+    TOOLS_TRY(request, decode_text_file(request));
+    if (const Result<> valid = check_json(request); !valid) {
+      return std::unexpected(Failure{ASPEN_INVALID_ARGUMENT,
+                                     "the request is not valid JSON: " + valid.error().message, false,
+                                     "correct it, or send it as bytes with --raw"});
+    }
+  }
   MeshClient client(common);
   const auto start = [&](auto function, auto init) {
     return client.run(Kind::WRITE, function, client.options(init), arguments.target.c_str(), request.data(),

@@ -19,17 +19,17 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(One run is one seed: a cluster of real nodes in one process, over virtual time, with clients, faults and
-oracles that watch it. The same seed does the same thing again. A run that fails prints the command that
-replays it; with --shrink also a smaller one (with -o json on stderr). Exits 1 when any run failed.
-A run has the faults of --faults that belong to its scenario; --list says which do. With `all`, scenarios that
-have none of them run without faults.
+    R"(Each seed runs a cluster in one process, in virtual time, with clients, injected faults and
+correctness checks. A seed always gives the same run. A failed run prints the command that replays it,
+and --shrink looks for a smaller one (on stderr with -o json). Exits with 1 if any run failed.
+A scenario uses only the --faults that it supports (see --list). With --scenario all, a scenario that
+supports none of them runs without faults.
 
 Examples:
   aspen sim --list                                           scenarios and faults
   aspen sim --scenario kv-mixed --seeds 1..100               100 runs
-  aspen sim --scenario all --seeds 1..2000 --faults all      the seeds dealt over the scenarios in turn
-  aspen sim --explore                                        every order of small configurations
+  aspen sim --scenario all --seeds 1..2000 --faults all      spread the seeds over all scenarios
+  aspen sim --explore                                        model-check small configurations
   aspen sim --scenario kv-mixed --seeds 7..7 --faults partition,power-cut --trace t.txt --log)";
 
 constexpr size_t kShrinkAttempts = 60;
@@ -356,30 +356,33 @@ void add_sim(Program& program) {
   CLI::App* command =
       program.command(program.root(), "sim", "run clusters under faults in a deterministic simulation",
                       kExamples, [&program, arguments] { return sim(program.common(), *arguments); });
-  command->add_option("--scenario", arguments->scenario, "a name of --list, or all")->capture_default_str();
-  command->add_option("--seeds", arguments->seeds, "A..B, or one: a run for each")->capture_default_str();
+  command->add_option("--scenario", arguments->scenario, "a scenario from --list, or all")
+      ->capture_default_str();
+  command->add_option("--seeds", arguments->seeds, "a seed, or a range A..B")->capture_default_str();
   command->add_option("--nodes", arguments->nodes, "members; 0: the scenario's choice")
-      ->check(Program::whole_number());
-  command->add_option("--minutes-virtual", arguments->minutes_virtual,
-                      "time with faults; 0: the scenario's choice");
-  command->add_option("--faults", arguments->faults, "all, none, or names of --list with commas between")
+      ->transform(Program::whole_number());
+  command
+      ->add_option("--minutes-virtual", arguments->minutes_virtual,
+                   "virtual minutes with faults; 0: the scenario's default")
+      ->transform(Program::time_in(60));
+  command->add_option("--faults", arguments->faults, "all, none, or comma-separated names from --list")
       ->capture_default_str();
   command->add_option("--ops", arguments->ops, "clients stop after this many operations; 0: at the end")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   command->add_option("--jobs", arguments->jobs, "runs at a time; 0: one for each core")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   command->add_option("--trace", arguments->trace, "write the run's events to this file, one a line");
   command->add_option("--against", arguments->against,
-                      "with --trace: compare with this earlier trace, and fail where they part");
-  command->add_flag("--shrink", arguments->shrink, "look for a smaller run that fails alike");
-  command->add_flag("--stop", arguments->stop, "begin no further run once one has failed");
+                      "with --trace: compare with this earlier trace, and fail where they differ");
+  command->add_flag("--shrink", arguments->shrink, "look for a smaller run with the same failure");
+  command->add_flag("--stop", arguments->stop, "stop after the first failure");
   command->add_flag("--sites", arguments->sites,
                     "at the end, how often each rare path was taken (with -o json on stderr)");
   command->add_flag("--log", arguments->log, "the nodes' logs go to stderr");
   command->add_flag("--explore", arguments->explore,
                     "instead of sampling, visit every state of small configurations and count them");
   command->add_flag("--large", arguments->large, "with --explore: larger ones, minutes and gigabytes");
-  command->add_flag("--list", arguments->list, "name the scenarios and faults");
+  command->add_flag("--list", arguments->list, "list the scenarios and faults");
   program.add_output(command);
 }
 

@@ -1,6 +1,7 @@
 // aspen status: the network as its leader sees it, and the groups that the leader has a part in.
 #include <algorithm>
 
+#include "tools/node_ids.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -8,8 +9,8 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(REACHABLE are members that answer the leader. LAG is how many committed entries of the log one is not known
-to have; it is the leader that knows. TROUBLE, if there is any, is why one had better not lead.
+    R"(REACHABLE shows whether the member responds to the leader. LAG is the number of committed log entries
+that it has not acknowledged. TROUBLE appears when a member has a health problem.
 
 Examples:
   aspen status --ticket aspen1...
@@ -38,13 +39,7 @@ std::string ids(const Json& document, const char* name) {
   return all.empty() ? "-" : all;
 }
 
-void print_table(const Json& document) {
-  print_fields({{"network", text(document, "network_id")},
-                {"leader", text(document, "leader")},
-                {"term", number(document, "term")},
-                {"committed", number(document, "commit")},
-                {"applied", number(document, "applied")}});
-  fmt::print("\n");
+void print_members(const Json& document) {
   const Json members = document.value("members", Json::array());
   const bool troubled =
       std::ranges::any_of(members, [](const Json& member) { return text(member, "trouble") != "-"; });
@@ -60,6 +55,17 @@ void print_table(const Json& document) {
     table.add(std::move(row));
   }
   table.print(stdout);
+}
+
+void print_table(const Json& document) {
+  print_fields({{"network", text(document, "network_id")},
+                {"leader", text(document, "leader")},
+                {"term", number(document, "term")},
+                {"committed", number(document, "commit")},
+                {"applied", number(document, "applied")},
+                {"cluster version", number(document, "cluster_version")}});
+  fmt::print("\n");
+  print_members(document);
   const Json groups = document.value("groups", Json::array());
   if (groups.empty()) return;
   fmt::print("\n");
@@ -75,11 +81,7 @@ void print_table(const Json& document) {
 Result<int> status(const Common& common) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline));
-  TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
-              return aspen_node_status(node.get(), deadline.left_ns(), nullptr, 0, out);
-            }));
-  const Json document = Json::parse(aspen_op_text(op.get()), nullptr, false);
-  if (!document.is_object()) return fail(ASPEN_INTERNAL, "the library's answer is not JSON");
+  TOOLS_TRY(const Json document, cluster_status(node, deadline));
   if (common.format == Format::JSON) {
     print_json(document);
   } else {
@@ -88,11 +90,26 @@ Result<int> status(const Common& common) {
   return kExitOk;
 }
 
+Result<int> list_members(const Common& common) {
+  const Deadline deadline(common.timeout_ns);
+  TOOLS_TRY(const Node node, open_client(common, deadline));
+  TOOLS_TRY(const Json document, cluster_status(node, deadline));
+  common.format == Format::JSON ? print_json({{"members", document["members"]}}) : print_members(document);
+  return kExitOk;
+}
+
 }  // namespace
+
+void add_member_list(Program& program, CLI::App* member) {
+  program.add_network(program.command(
+      member, "list", "list the members",
+      "Examples:\n  aspen member list\n  aspen member list -o json | jq -r '.members[].node_id'",
+      [&program] { return list_members(program.common()); }));
+}
 
 void add_status(Program& program) {
   CLI::App* command =
-      program.command(program.root(), "status", "who is a member, who leads, who can be reached", kExamples,
+      program.command(program.root(), "status", "show the leader, the members and their health", kExamples,
                       [&program] { return status(program.common()); });
   program.add_network(command);
 }

@@ -12,6 +12,8 @@
 #include <cstring>
 #include <mutex>
 
+#include "tools/bytes_text.h"
+
 namespace aspen::tools {
 namespace {
 
@@ -84,7 +86,7 @@ void log_line(std::string_view line) {
   const std::lock_guard lock(mutex);
   stalled = !wait_writable(STDERR_FILENO, stalled ? 0 : kPatienceMs);
   // A writable pipe takes PIPE_BUF bytes without blocking.
-  if (!stalled) write_fully(STDERR_FILENO, std::string(line.substr(0, PIPE_BUF - 1)) + '\n');
+  if (!stalled) write_fully(STDERR_FILENO, safe_message(line).substr(0, PIPE_BUF - 1) + '\n');
 }
 
 }  // namespace aspen::tools

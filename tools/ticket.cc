@@ -9,8 +9,8 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(A ticket is an invitation: network, some members to dial, and a key that admits new
-nodes. Whoever holds it can join, so treat it like a password.
+    R"(A ticket contains the network's id, some members' addresses and a key that admits new nodes. Anyone
+who has it can join, so treat it like a password.
 
 Examples:
   aspen ticket create --role client --valid 24h
@@ -18,21 +18,20 @@ Examples:
   aspen ticket inspect @cluster.ticket -o json)";
 
 constexpr const char* kInspectExamples =
-    R"(Exit code 3: its time is over.
+    R"(Exits with 3 if the ticket has expired.
 
 Examples:
   aspen ticket inspect aspen1...
   aspen ticket inspect @cluster.ticket -o json)";
 
 constexpr const char* kCreateExamples =
-    R"(Prints a new ticket, made from the one that is used, which can do no more than that one. It names the members
-there are now: use it in the place of an old one when members have come and gone. With --valid it is
-for clients: nodes that join by one of --role member are members for no longer than it lasts, unless they are
-started again with --join and a later one.
+    R"(Prints a new ticket with at most the permissions of yours. It lists the current members, so replace
+old tickets after the members change. With --valid the default role is client. Membership expires with
+the ticket, unless the member is restarted with --join and a newer one.
 
 Examples:
   aspen ticket create > cluster.ticket
-  aspen ticket create --role client --valid 24h       no new members, and not for long
+  aspen ticket create --role client --valid 24h       clients only, for one day
   aspen ticket create --prefix app/                   only keys that start with app/
   aspen ticket create --allow kv-read:app/ --allow subscribe:news/)";
 
@@ -138,11 +137,9 @@ Result<int> inspect(const Common& common) {
 void add_ticket(Program& program) {
   CLI::App* group = program.group("ticket", "create, inspect and revoke tickets", kExamples);
   auto wanted = std::make_shared<CreateArguments>();
-  CLI::App* creation = program.command(group, "create", "make a ticket for others", kCreateExamples,
+  CLI::App* creation = program.command(group, "create", "create a ticket", kCreateExamples,
                                        [&program, wanted] { return create(program.common(), *wanted); });
-  creation
-      ->add_option("--role", wanted->role,
-                   "what it lets its holders be (the default: what you may; with --valid, client)")
+  creation->add_option("--role", wanted->role, "the role to grant (default: your own; with --valid, client)")
       ->option_text("client|member")
       ->check(CLI::IsMember({"client", "member"}));
   creation->add_option("--prefix", wanted->prefix, "only keys that start with this; for clients")
@@ -150,8 +147,8 @@ void add_ticket(Program& program) {
       ->each([wanted](const std::string&) { wanted->has_prefix = true; });
   creation
       ->add_option("--allow", wanted->allow,
-                   "only this permission, on names that start with PREFIX; repeatable. One of kv-read, "
-                   "kv-write, publish, subscribe, call, serve, daemon, coordinate, admin, invite")
+                   "only this permission, on names that start with PREFIX; repeatable. One of\nkv-read, "
+                   "kv-write, publish, subscribe, call, serve, daemon, coordinate,\nadmin, invite")
       ->option_text("PERMISSION[:PREFIX]")
       ->allow_extra_args(false)
       ->check([](const std::string& entry) {
@@ -160,16 +157,17 @@ void add_ticket(Program& program) {
       });
   add_key_encoding(creation, wanted->encoding);
   Program::add_time(creation, "--valid", wanted->valid_ns,
-                    "for how long, such as 24h (the default: as your own)");
+                    "lifetime, such as 24h or 7d (default: until yours expires)");
   program.add_network(creation);
 
   auto common = std::make_shared<Common>();
-  CLI::App* command = program.command(group, "inspect", "print what a ticket says, without using it",
+  CLI::App* command = program.command(group, "inspect", "show a ticket's contents without connecting",
                                       kInspectExamples, [&program, common] {
                                         common->format = program.common().format;
                                         return inspect(*common);
                                       });
-  command->add_option("TICKET", common->ticket, "its text, or @FILE; else $ASPEN_TICKET")->option_text(" ");
+  command->add_option("TICKET", common->ticket, "the ticket, or @FILE (default: $ASPEN_TICKET)")
+      ->option_text(" ");
   program.add_output(command);
   add_revoke(program, group);
 }

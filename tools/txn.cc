@@ -2,15 +2,17 @@
 // by its place in the document, so that a misspelt member is never silently nothing.
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 #include "tools/entry.h"
+#include "tools/json_input.h"
 
 namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(TRANSACTION is JSON: its text, @FILE, or - for standard input. If all of "if" holds, "then" is done, else
-"else", in one step that nothing can come between. Operations see what those before them did.
+    R"(TRANSACTION is JSON text, @FILE, or - for standard input. If every condition in "if" is true, "then"
+runs; otherwise "else" runs. The transaction is atomic, and each operation sees the earlier ones.
 
   "if"            one of "key", "prefix", "start" with "end"; one of "value", "version", "create_revision",
                   "mod_revision", "lease", "exists", "unchanged_since"; "is": "=" (default), "!=", "<", ">"
@@ -20,7 +22,7 @@ constexpr const char* kExamples =
                   {"delete_range": {"start": KEY, "end": KEY}}
   keys, values    text, or {"base64": "AP8="}
 
-Exit code 3 when "if" did not hold.
+Exits with 3 if a condition was false.
 
 Examples:
   aspen kv txn '{"if": [{"key": "seat", "exists": false}], "then": [{"put": "seat", "value": "ada"}]}'
@@ -60,14 +62,18 @@ Result<std::string> bytes_of(const Json& json, const std::string& where) {
   if (json.is_object() && json.size() == 1 && json.contains("base64") && json["base64"].is_string()) {
     return decode(json["base64"].get<std::string>(), Encoding::BASE64);
   }
-  return wrong(where, R"(not a text, nor {"base64": "..."})");
+  return wrong(where, R"(expected a string or {"base64": "..."})");
 }
 
 // 0 when there is none.
 Result<uint64_t> number_of(const Json& json, const char* name, const std::string& where) {
   if (!json.contains(name)) return 0;
   if (json[name].is_number_unsigned()) return json[name].get<uint64_t>();
-  return wrong(where + "." + name, "not a whole number");
+  // Some programs write 12 as 12.0. From 2^53 on, a double may have lost digits.
+  const double number = json[name].is_number_float() ? json[name].get<double>() : -1;
+  if (number >= 0 && number < 0x1p53 && number == std::floor(number)) return static_cast<uint64_t>(number);
+  return wrong(where + "." + name,
+               json[name].is_string() ? "write the number without quotes" : "not a whole number");
 }
 
 Result<bool> flag_of(const Json& json, const char* name, const std::string& where) {
@@ -278,13 +284,14 @@ void print_entries(const aspen_op_t* op) {
 
 Result<int> txn(const Common& common, const std::string& text) {
   TOOLS_TRY(const std::string document, read_value(text, 2 * aspen_limit_get(ASPEN_LIMIT_TRANSACTION_BYTES)));
-  const Json json = Json::parse(document, nullptr, false);
-  if (json.is_discarded()) return wrong("the transaction", "not JSON");
+  TOOLS_TRY(const std::string utf8, decode_text_file(document));
+  const Result<Json> json = parse_json(utf8);
+  if (!json) return wrong("the transaction is not JSON", json.error().message);
   aspen_batch_t* raw = nullptr;
   if (const int32_t status = aspen_batch_new(&raw); status != ASPEN_OK)
     return std::unexpected(refused(status));
   const Batch batch(raw);
-  TOOLS_CHECK(add_transaction(batch.get(), json, ""));
+  TOOLS_CHECK(add_transaction(batch.get(), *json, ""));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   const aspen_call_options_t options = call_options(deadline);
@@ -310,9 +317,9 @@ Result<int> txn(const Common& common, const std::string& text) {
 
 void add_kv_txn(Program& program, CLI::App* kv) {
   auto text = std::make_shared<std::string>();
-  CLI::App* command = program.command(kv, "txn", "several operations in one step, if conditions hold",
-                                      kExamples, [&program, text] { return txn(program.common(), *text); });
-  command->add_option("TRANSACTION", *text, "its JSON, @FILE, or - for standard input")
+  CLI::App* command = program.command(kv, "txn", "run an atomic transaction", kExamples,
+                                      [&program, text] { return txn(program.common(), *text); });
+  command->add_option("TRANSACTION", *text, "JSON text, @FILE, or - for standard input")
       ->option_text(" ")
       ->required();
   program.add_network(command);

@@ -23,10 +23,10 @@ constexpr const char* kExamples =
     R"(The ticket is printed on stdout, everything else on stderr. Runs until Ctrl-C.
 
 Examples:
-  aspen up                              one node, nothing kept
-  aspen up --nodes 3                    three nodes, nothing kept
-  aspen up --nodes 3 --dir ./data       kept; the same command starts it again
-  aspen up --restore-from ./monday      look into a backup, nothing kept
+  aspen up                              one node, temporary data
+  aspen up --nodes 3                    three nodes, temporary data
+  aspen up --nodes 3 --dir ./data       persistent; the same command restarts it
+  aspen up --restore-from ./monday      browse a backup, temporary data
   aspen up -o json | head -1            {"event":"ready","ticket":"...","nodes":[...]})";
 
 constexpr size_t kNodesMax = 16;
@@ -177,7 +177,7 @@ void announce(const Up& up, const Common& common, bool kept) {
         {std::to_string(i + 1), aspen_node_address(up.nodes[i].get()), aspen_node_id(up.nodes[i].get())});
   }
   table.print(stderr);
-  fmt::print(stderr, "\ndata in {}{}\n\nticket (whoever has it can join):\n", up.dir,
+  fmt::print(stderr, "\ndata in {}{}\n\nticket (whoever has it can join):\n", safe_message(up.dir),
              kept ? "" : ", removed at the end; --dir keeps it");
   std::fflush(stderr);
   fmt::print("{}\n", up.ticket);
@@ -230,15 +230,15 @@ Result<int> run_up(const Common& common, const UpArguments& arguments) {
 void add_up(Program& program) {
   auto arguments = std::make_shared<UpArguments>();
   CLI::App* command =
-      program.command(program.root(), "up", "start a network in one process, to try things with", kExamples,
+      program.command(program.root(), "up", "start a local development network in one process", kExamples,
                       [&program, arguments] { return run_up(program.common(), *arguments); });
-  command->add_option("--nodes", arguments->nodes, "how many nodes, 1 (the default) to 16")
+  command->add_option("--nodes", arguments->nodes, "number of nodes, 1 (the default) to 16")
       ->option_text("N")
+      ->transform(Program::whole_number())
       ->check(CLI::Range(size_t{1}, kNodesMax));
-  command->add_option("--dir", arguments->dir, "where to keep their data; without it, nothing is kept")
+  command->add_option("--dir", arguments->dir, "data directory (default: a temporary one)")
       ->option_text("DIR");
-  command->add_option("--restore-from", arguments->restore_from, "begin with this backup")
-      ->option_text("DIR");
+  command->add_option("--restore-from", arguments->restore_from, "restore this backup")->option_text("DIR");
   program.add_log(command);
   program.add_output(command);
 }

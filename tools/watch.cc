@@ -8,16 +8,16 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(Every change once, in the order of the revisions; it goes on at another member when one is lost.
-Without PREFIX, all keys. Ends with Ctrl-C, after --count changes or --for a time, and exit code 0.
+    R"(Prints each change once, in revision order, and resumes on another member after a failure. Without
+PREFIX, watches all keys. Exits with 0 on Ctrl-C, or when --count or --for is reached.
 
-With -o json a line {"event":"watching","after"} says that it has begun, and which revision was the
-last that it does not tell; then comes a line for each change: {"event":"put" or "delete","revision",
-"key","value",...}, with --previous also "previous", the entry that was there, or null.
+With -o json the first line is {"event":"watching","after":REVISION}. Each change is then one line:
+{"event":"put" or "delete","revision","key","value",...}. --previous adds "previous", the earlier
+entry or null.
 
 Examples:
   aspen watch user/
-  aspen watch user/ --from 42             the past too, as far as it is kept
+  aspen watch user/ --from 42             replay history from revision 42
   aspen watch user/ --previous -o json | jq -c '[.revision, .key, .value, .previous.value]'
   aspen watch lock --count 1 && echo "it has changed"
   aspen watch user/ --for 10s)";
@@ -131,20 +131,21 @@ Result<int> watch(const Common& common, const WatchArguments& arguments) {
 
 void add_watch(Program& program) {
   auto arguments = std::make_shared<WatchArguments>();
-  CLI::App* command = program.command(program.root(), "watch", "tell what changes, as it happens", kExamples,
-                                      [&program, arguments] { return watch(program.common(), *arguments); });
-  command->add_option("PREFIX", arguments->prefix, "keys that begin with this")->option_text(" ");
-  command->add_option("--from", arguments->from, "from this revision on; 0 (the default): from now on")
+  CLI::App* command =
+      program.command(program.root(), "watch", "print changes to keys as they happen", kExamples,
+                      [&program, arguments] { return watch(program.common(), *arguments); });
+  command->add_option("PREFIX", arguments->prefix, "the key prefix to watch")->option_text(" ");
+  command->add_option("--from", arguments->from, "start revision (default: 0, only new changes)")
       ->option_text("REVISION")
-      ->check(Program::whole_number());
-  command->add_flag("--previous", arguments->previous, "what the key was before, too");
-  command->add_option("--count", arguments->count, "end after so many changes; 0 (the default): never")
+      ->transform(Program::whole_number());
+  command->add_flag("--previous", arguments->previous, "also print the previous value");
+  command->add_option("--count", arguments->count, "exit after this many changes; 0 (the default): never")
       ->option_text("N")
-      ->check(Program::whole_number());
+      ->transform(Program::whole_number());
   Program::add_time(command, "--for", arguments->for_ns,
-                    "end after this time, such as 10s (the default: never)");
+                    "exit after this time, such as 10s (default: never)");
   add_key_encoding(command, arguments->encoding);
-  program.add_network(command, "until it has begun");
+  program.add_network(command, "for starting the watch");
 }
 
 }  // namespace aspen::tools

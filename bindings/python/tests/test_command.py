@@ -103,10 +103,10 @@ def test_the_life_of_a_daemon(member, run):
         for host in (member, other):
             host.daemons.register("total", Total)
         assert b"nothing" in run("daemon", "spawn", "nothing", "sum", status=1)
-        run("daemon", "spawn", "total", "sum", "--on", member.id)
+        run("daemon", "spawn", "total", "sum", "--on", member.id[:8])
         run("daemon", "send", "sum", "2")
         run("daemon", "subscribe", "sum", "numbers/>")
-        run("daemon", "migrate", "sum", "--to", other.id)
+        run("daemon", "migrate", "sum", "--to", other.id[:8])
         assert run("daemon", "call", "sum", "3") == b"5"
         [row] = json.loads(run("daemon", "list", "-o", "json"))["daemons"]
         assert (row["name"], row["host"], row["subscriptions"]) == ("sum", other.id, ["numbers/>"])
