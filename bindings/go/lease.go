@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 	"unsafe"
@@ -47,6 +48,20 @@ func (kv *KV) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	}
 	defer op.free()
 	return kv.Lease(uint64(C.aspen_op_lease(op.result.op))), nil
+}
+
+// PutWithTTL writes a key that is deleted after ttl, and returns the write's revision. Each call uses a new lease.
+func (kv *KV) PutWithTTL(ctx context.Context, key, value []byte, ttl time.Duration) (uint64, error) {
+	lease, err := kv.Grant(ctx, ttl)
+	if err != nil {
+		return 0, err
+	}
+	revision, err := kv.Put(ctx, key, value, WithLease(lease.ID()))
+	var failed *Error
+	if errors.As(err, &failed) && failed.Applied == AppliedNo {
+		_, _ = lease.Revoke(ctx) // it expires anyway
+	}
+	return revision, err
 }
 
 // Lease is the lease with this number, such as that of an entry; nobody is asked.

@@ -195,3 +195,16 @@ func TestLeaseIsKeptWhileTheLeaderGoesAway(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestPutWithTTL(t *testing.T) {
+	ctx, kv := background(t), embedded(t).KV()
+	_, err := kv.PutWithTTL(ctx, nil, nil, time.Hour)
+	wantCode(t, err, ErrInvalidArgument)
+	if _, err := kv.PutWithTTL(ctx, []byte("k"), nil, time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	leases, err := kv.Leases(ctx)
+	if err != nil || len(leases) != 1 || leases[0].TTL != time.Minute || leases[0].Keys != 1 {
+		t.Fatal(leases, err)
+	}
+}

@@ -11,6 +11,7 @@ const { AspenError } = require('./error.js');
 const { comparison } = require('./compare.js');
 const { bounds, rangeRequest } = require('./keys.js');
 const { outcome } = require('./result.js');
+const { warnUnknown } = require('./options.js');
 
 // A batch of the addon, and whose turn it is.
 class Assembly {
@@ -70,6 +71,7 @@ class Operations {
   }
 
   put(key, value, options) {
+    warnUnknown('batch.put', options, 'batchPut');
     const { lease, previous } = checkOptions(options);
     const added = [bytes(key, 'key'), bytes(value, 'value'), leaseNumber(lease), previous === true];
     native.batchPut(this.#assembly.batch(this), ...added);
@@ -83,12 +85,15 @@ class Operations {
   }
 
   delete(key, options) {
+    warnUnknown('batch.delete', options, 'batchDelete');
     const { previous } = checkOptions(options);
     native.batchDelete(this.#assembly.batch(this), bytes(key, 'key'), previous === true);
     return this;
   }
 
   deleteRange(range, options) {
+    warnUnknown('batch.deleteRange', range, 'keys');
+    warnUnknown('batch.deleteRange', options, 'batchDelete');
     const { previous } = checkOptions(options);
     native.batchDeleteRange(this.#assembly.batch(this), ...bounds(range), previous === true);
     return this;
@@ -100,6 +105,7 @@ class Operations {
   }
 
   range(options) {
+    warnUnknown('batch.range', options, 'batchRange');
     native.batchRange(this.#assembly.batch(this), rangeRequest(options));
     return this;
   }
@@ -154,6 +160,7 @@ class Batch extends Conditional {
   }
 
   async apply(options) {
+    warnUnknown('batch.apply', options);
     const { failed, ...result } = outcome(await this.#apply(this.#assembly.whole(), options));
     const changes = result.results.filter(({ kind }) => kind === 'change');
     return { ...result, failedCheck: failed, changes };

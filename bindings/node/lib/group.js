@@ -5,6 +5,7 @@ const native = require('./native.js');
 const { bytes, checkOptions, runOn, uint64 } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { Loop } = require('./machine.js');
+const { warnUnknown } = require('./options.js');
 
 const METHODS = ['apply', 'query', 'save', 'load'];
 const TIMER_MS_MAX = 2 ** 31 - 1;  // a longer one would end at once
@@ -22,14 +23,17 @@ class Group {
   }
 
   async propose(command, options) {
+    warnUnknown('group.propose', options);
     return this.#run(options, native.groupPropose, bytes(command, 'command'));
   }
 
   async query(question, options) {
+    warnUnknown('group.query', options);
     return this.#run(options, native.groupQuery, bytes(question, 'question'));
   }
 
   async close(options) {
+    warnUnknown('group.close', options);
     try {
       // Once it is over, the group may have been opened anew.
       if (!this.#loop.over) await this.#run(options, native.groupClose);
@@ -40,6 +44,7 @@ class Group {
   }
 
   async leave(options) {
+    warnUnknown('group.leave', options);
     await this.#run(options, native.groupLeave);
     await this.#rest(options);
   }

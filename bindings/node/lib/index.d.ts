@@ -126,6 +126,11 @@ export interface ReadOptions extends CallOptions {
   revision?: bigint | undefined;
 }
 
+export interface PutOptions extends CallOptions, LeaseOptions {
+  /** Deletes the key after this time, using a new lease. `timeoutMs` applies to the grant and to the write. */
+  ttlMs?: number | undefined;
+}
+
 /** A key with its value and history. */
 export interface Entry {
   readonly key: Buffer;
@@ -187,9 +192,9 @@ export class KV {
   private constructor();
   /** Resolves with the revision of the write; with `previous: true`, also with what was there. */
   put(
-    key: Bytes, value: Bytes, options?: CallOptions & LeaseOptions & { previous?: false | undefined },
+    key: Bytes, value: Bytes, options?: PutOptions & { previous?: false | undefined },
   ): Promise<bigint>;
-  put(key: Bytes, value: Bytes, options: CallOptions & LeaseOptions & { previous: true }): Promise<PutResult>;
+  put(key: Bytes, value: Bytes, options: PutOptions & { previous: true }): Promise<PutResult>;
   /** Null when the key is absent. */
   get(key: Bytes, options?: ReadOptions): Promise<Entry | null>;
   delete(key: Bytes, options?: CallOptions & PreviousOptions): Promise<DeleteResult>;

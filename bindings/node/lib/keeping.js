@@ -4,6 +4,7 @@
 const native = require('./native.js');
 const { bytes, checkOptions, count, runOn, uint64 } = require('./call.js');
 const { run, text } = require('./call.js');
+const { warnUnknown } = require('./options.js');
 
 const QUOTA_SIZE = 6;
 
@@ -57,6 +58,7 @@ async function backup(handle, target, options) {
 
 // A report of damage comes with a failure, and is what was asked for all the same.
 async function verify(dir, options) {
+  warnUnknown('verify', options, 'signal');
   const path = text(dir, 'dir');
   const { signal } = checkOptions(options);
   try {

@@ -13,6 +13,7 @@ const { pages } = require('./pages.js');
 const { firstEntry, outcome } = require('./result.js');
 const { openBranch, transact } = require('./transaction.js');
 const { openWatch } = require('./watch.js');
+const { warnUnknown } = require('./options.js');
 
 // The store of a node. See index.d.ts.
 class KV {
@@ -23,9 +24,11 @@ class KV {
   }
 
   async put(key, value, options) {
+    warnUnknown('kv.put', options, 'put');
     const k = bytes(key, 'key');
     const v = bytes(value, 'value');
-    const { lease, previous } = checkOptions(options);
+    const { lease, previous, ttlMs } = checkOptions(options);
+    if (ttlMs !== undefined) return this.#putExpiring(Buffer.from(k), Buffer.from(v), options);
     const rest = [leaseNumber(lease), previous === true];
     const done = await this.#run(options, (...call) => native.put(...call, k, v, ...rest));
     if (previous !== true) return done;
@@ -33,7 +36,19 @@ class KV {
     return { revision, previous: change.previous };
   }
 
+  async #putExpiring(key, value, { lease: given, ttlMs, previous, timeoutMs, signal }) {
+    if (given !== undefined) throw new TypeError('put takes lease or ttlMs, not both');
+    const lease = await this.grant(ttlMs, { timeoutMs, signal });
+    try {
+      return await this.put(key, value, { lease, previous, timeoutMs, signal });
+    } catch (error) {
+      if (error.applied === 'no') await lease.revoke({ timeoutMs, signal }).catch(() => {});  // it expires anyway
+      throw error;
+    }
+  }
+
   async get(key, options) {
+    warnUnknown('kv.get', options, 'get');
     const k = bytes(key, 'key');
     const { revision, stalenessMs } = checkOptions(options);
     const rest = [uint64(revision, 'revision'), nanoseconds(stalenessMs, 'stalenessMs')];
@@ -41,6 +56,7 @@ class KV {
   }
 
   async delete(key, options) {
+    warnUnknown('kv.delete', options, 'delete');
     const k = bytes(key, 'key');
     const asked = checkOptions(options).previous === true;
     const { revision, results: [{ existed, previous }] } =
@@ -49,6 +65,8 @@ class KV {
   }
 
   async deleteRange(keys, options) {
+    warnUnknown('kv.deleteRange', keys, 'keys');
+    warnUnknown('kv.deleteRange', options);
     const range = bounds(keys);
     const { results: [{ count }] } =
       outcome(await this.#run(options, (...call) => native.deleteRange(...call, ...range)));
@@ -56,6 +74,7 @@ class KV {
   }
 
   async cas(key, value, expect, options) {
+    warnUnknown('kv.cas', options, 'cas');
     const k = bytes(key, 'key');
     const v = bytes(value, 'value');
     const expected = expectation(expect);
@@ -66,6 +85,7 @@ class KV {
   }
 
   range(options) {
+    warnUnknown('kv.range', options, 'range');
     return pages(options, (request) => this.#run(options, (...call) => native.range(...call, request)));
   }
 
@@ -74,22 +94,27 @@ class KV {
   }
 
   async transact(fn, options) {
+    warnUnknown('kv.transact', options, 'transact');
     return transact(this.#handle, fn, options);
   }
 
   async branch(prefix, options) {
+    warnUnknown('kv.branch', options);
     return openBranch(this.#handle, undefined, prefix, options);
   }
 
   async watch(options) {
+    warnUnknown('kv.watch', options, 'watch');
     return openWatch(this.#handle, options);
   }
 
   async grant(ttlMs, options) {
+    warnUnknown('kv.grant', options);
     return grant(this.#handle, ttlMs, options);
   }
 
   async attach(key, lease, options) {
+    warnUnknown('kv.attach', options);
     return attach(this.#handle, key, lease, options);
   }
 
@@ -98,50 +123,63 @@ class KV {
   }
 
   leases(options) {
+    warnUnknown('kv.leases', options);
     return leases(this.#handle, checkOptions(options));
   }
 
   async compact(revision, options) {
+    warnUnknown('kv.compact', options);
     return compact(this.#handle, revision, options);
   }
 
   async setQuota(prefix, quota, options) {
+    warnUnknown('kv.setQuota', quota, 'quota');
+    warnUnknown('kv.setQuota', options);
     return setQuota(this.#handle, prefix, quota, options);
   }
 
   async quotas(options) {
+    warnUnknown('kv.quotas', options);
     return quotas(this.#handle, options);
   }
 
   async createIndex(name, prefix, extractor, options) {
+    warnUnknown('kv.createIndex', options);
     return createIndex(this.#handle, name, prefix, extractor, options);
   }
 
   async dropIndex(name, options) {
+    warnUnknown('kv.dropIndex', options);
     return dropIndex(this.#handle, name, options);
   }
 
   async indexes(options) {
+    warnUnknown('kv.indexes', options);
     return indexes(this.#handle, options);
   }
 
   scanIndex(name, options) {
+    warnUnknown('kv.scanIndex', options, 'scanIndex');
     return scanIndex(this.#handle, name, options);
   }
 
   async directory(path, options) {
+    warnUnknown('kv.directory', options, 'directory');
     return openDirectory(this.#handle, path, options);
   }
 
   directories(path, options) {
+    warnUnknown('kv.directories', options);
     return directories(this.#handle, path, options);
   }
 
   async moveDirectory(from, to, options) {
+    warnUnknown('kv.moveDirectory', options);
     return moveDirectory(this.#handle, from, to, options);
   }
 
   async removeDirectory(path, options) {
+    warnUnknown('kv.removeDirectory', options);
     return removeDirectory(this.#handle, path, options);
   }
 

@@ -4,6 +4,7 @@
 const native = require('./native.js');
 const { attachedLease, bytes, nanoseconds, run, runOn, uint64 } = require('./call.js');
 const { entryAt, entryCount, outcome } = require('./result.js');
+const { warnUnknown } = require('./options.js');
 
 const LEASE_SIZE = 4;
 
@@ -23,14 +24,17 @@ class Lease {
   }
 
   async keepAlive(options) {
+    warnUnknown('lease.keepAlive', options);
     return (await this.#run(options, native.leaseKeepAlive)).remainingMs;
   }
 
   info(options) {
+    warnUnknown('lease.info', options);
     return this.#run(options, native.leaseInfo);
   }
 
   async *keys(options) {
+    warnUnknown('lease.keys', options);
     for (let continuation; ;) {
       const [, [flat, next]] =
         await runOn(this.#handle, options, (...call) => native.leaseInfo(...call, this.id, continuation));
@@ -41,6 +45,7 @@ class Lease {
   }
 
   async revoke(options) {
+    warnUnknown('lease.revoke', options);
     this.drop();  // its end is no loss
     return (await this.#run(options, native.leaseRevoke)).keys;
   }

@@ -12,6 +12,7 @@ const { knownOptions, tagList } = require('./operation.js');
 const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
 const { serve } = require('./service.js');
+const { warnUnknown } = require('./options.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -52,6 +53,7 @@ class Node {
   }
 
   async status(options) {
+    warnUnknown('node.status', options);
     const document = JSON.parse(await this.#run(options, (...call) => native.status(...call)));
     return {
       nodeId: document.node_id,
@@ -101,6 +103,7 @@ class Node {
   }
 
   async removeMember(nodeId, options) {
+    warnUnknown('node.removeMember', options);
     return removeMember(this.#handle, nodeId, options);
   }
 
@@ -117,14 +120,17 @@ class Node {
   }
 
   async transferLeadership(nodeId, options) {
+    warnUnknown('node.transferLeadership', options);
     return transferLeadership(this.#handle, nodeId, options);
   }
 
   async openGroup(id, machine, options) {
+    warnUnknown('node.openGroup', options, 'openGroup');
     return openGroup(this.#handle, this.#loops, id, machine, options);
   }
 
   async backup(target, options) {
+    warnUnknown('node.backup', options, 'backup');
     return backup(this.#handle, target, options);
   }
 
@@ -199,6 +205,7 @@ if (Symbol.asyncDispose) {
 }
 
 async function openNode(mode, names, options) {
+  warnUnknown(['open', 'found', 'join', 'connect'][mode], options, 'node');
   const request = {
     mode,
     openTimeoutNs: nanoseconds(options.timeoutMs, 'timeoutMs'),

@@ -9,6 +9,7 @@ const { AspenError, ConflictError } = require('./error.js');
 const { bounds } = require('./keys.js');
 const { pages } = require('./pages.js');
 const { firstEntry } = require('./result.js');
+const { warnUnknown } = require('./options.js');
 
 const ATTEMPTS = 32;
 const PAUSE_FIRST_MS = 1;
@@ -31,16 +32,19 @@ class Draft {
   }
 
   async get(key, options) {
+    warnUnknown('transaction.get', options);
     const k = bytes(key, 'key');
     return firstEntry(await this._run(options, (draft, ...call) => native.txnGet(...call, draft, k)));
   }
 
   range(options) {
+    warnUnknown('transaction.range', options, 'transactionRange');
     return pages(options, (request) =>
       this._run(options, (draft, ...call) => native.txnRange(...call, draft, request)));
   }
 
   put(key, value, options) {
+    warnUnknown('transaction.put', options, 'transactionPut');
     const lease = leaseNumber(checkOptions(options).lease);
     this.#changed(native.txnPut(this._draft(), bytes(key, 'key'), bytes(value, 'value'), lease));
   }
@@ -50,6 +54,7 @@ class Draft {
   }
 
   deleteRange(keys) {
+    warnUnknown('transaction.deleteRange', keys, 'keys');
     this.#changed(native.txnDeleteRange(this._draft(), ...bounds(keys)));
   }
 
@@ -148,10 +153,12 @@ class Branch extends Draft {
   }
 
   async branch(prefix, options) {
+    warnUnknown('branch.branch', options);
     return this._branch(prefix ?? this.prefix, options);
   }
 
   async commit(options) {
+    warnUnknown('branch.commit', options);
     const { succeeded, revision, conflicts } = await this._commit(options);
     if (!succeeded) {
       const shown = conflicts.slice(0, CONFLICTS_SHOWN).map(({ start }) => JSON.stringify(start.toString()));

@@ -6,6 +6,7 @@ const { bytes, checkOptions, count, nanoseconds, run, runOn, uint64 } = require(
 const { AspenError } = require('./error.js');
 const { keyRange } = require('./keys.js');
 const { entryAt } = require('./result.js');
+const { warnUnknown } = require('./options.js');
 
 const EVENT_SIZE = 9;
 const PUT = 1;
@@ -44,6 +45,7 @@ class Watch {
   }
 
   async read(options) {
+    warnUnknown('watch.read', options, 'signal');
     const { signal = this.#signal } = checkOptions(options);
     if (this.#given < this.#pending.length) {
       const events = this.#pending.slice(this.#given);

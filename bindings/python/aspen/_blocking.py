@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import suppress
 from typing import Self, TypeVar
 from typing import Any
 
@@ -26,6 +27,7 @@ from ._run import run, walk
 from ._transaction import Branch, Transaction, open_branch, transact
 from ._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult, Role, Status
 from ._watch import Watch
+from .errors import AspenError
 from .tuple import Item
 
 T = TypeVar("T")
@@ -83,6 +85,7 @@ class KeyValue:
         value: Bytes,
         *,
         lease: int | None = None,
+        ttl: float | None = None,
         previous: bool = False,
         timeout: float | None = None,
     ) -> PutResult:
@@ -90,8 +93,20 @@ class KeyValue:
 
         The key goes when its `lease` does; without one it leaves the one it had. With `previous` the result tells
         what was there. Errors: NotFound (the lease), QuotaExceeded.
+
+        `ttl` deletes the key after that many seconds, using a new lease. `timeout` then applies to the grant and
+        to the write.
         """
-        return run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+        if ttl is None:
+            return run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+        granted = run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout)).lease
+        try:
+            return self.put(key, value, lease=granted, previous=previous, timeout=timeout)
+        except AspenError as error:
+            if error.applied == "no":
+                with suppress(AspenError):  # it expires anyway
+                    run(_leases.revoke(self._node, granted, timeout))
+            raise
 
     def delete(self, key: Bytes, *, previous: bool = False, timeout: float | None = None) -> DeleteResult:
         """Deletes. The result is true when the key existed; with `previous` it tells what was there."""

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Awaitable, Callable, Collection, Iterable
+from contextlib import suppress
 from typing import Self, TypeVar
 from typing import Any
 
@@ -34,6 +35,7 @@ from ._keeping import Verification
 from ._leases import LeaseInfo
 from ._machine import StateMachine
 from ._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult, Role, Status
+from .errors import AspenError
 from .tuple import Item
 
 T = TypeVar("T")
@@ -75,11 +77,21 @@ class KeyValue:
         value: Bytes,
         *,
         lease: int | None = None,
+        ttl: float | None = None,
         previous: bool = False,
         timeout: float | None = None,
     ) -> PutResult:
         """As `aspen.KeyValue.put`."""
-        return await run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+        if ttl is None:
+            return await run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+        granted = (await run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout))).lease
+        try:
+            return await self.put(key, value, lease=granted, previous=previous, timeout=timeout)
+        except AspenError as error:
+            if error.applied == "no":
+                with suppress(AspenError):  # it expires anyway
+                    await run(_leases.revoke(self._node, granted, timeout))
+            raise
 
     async def delete(
         self, key: Bytes, *, previous: bool = False, timeout: float | None = None

@@ -172,3 +172,25 @@ def _present(node: Any, key: str) -> bool:
         except aspen.AspenError as error:
             if not error.retryable:
                 raise
+
+
+def test_put_with_ttl(embedded: aspen.Node) -> None:
+    kv = embedded.kv
+    with pytest.raises(aspen.InvalidArgument, match="not both"):
+        kv.put("k", "v", ttl=60, lease=1)
+    with pytest.raises(aspen.InvalidArgument):
+        kv.put("", "v", ttl=60)
+    assert list(kv.leases()) == []
+    assert kv.put("k", "v", ttl=1)
+    gone(kv, "k")
+
+
+def test_put_with_ttl_in_asyncio(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with await aio.open(tmp_path / "node") as node:
+            with pytest.raises(aspen.InvalidArgument):
+                await node.kv.put("", "v", ttl=30)
+            await node.kv.put("k", "v", ttl=60)
+            assert [(lease.ttl, lease.keys) async for lease in node.kv.leases()] == [(60, 1)]
+
+    asyncio.run(main())

@@ -1,0 +1,60 @@
+// Warns about misspelt options of the store's functions. Throwing would break programs that pass extra properties.
+'use strict';
+
+const WARNINGS_MAX = 1000;
+
+const CALL = ['timeoutMs', 'signal'];
+const KEYS = ['prefix', 'start', 'end'];
+const PAGE = ['limit', 'reverse', 'keysOnly'];
+const READ = [...CALL, 'stale', 'stalenessMs', 'leaseRead', 'revision'];
+
+const KNOWN = {
+  call: CALL,
+  signal: ['signal'],
+  keys: KEYS,
+  put: [...CALL, 'lease', 'previous', 'ttlMs'],
+  get: READ,
+  delete: [...CALL, 'previous'],
+  cas: [...CALL, 'lease'],
+  range: [...READ, ...KEYS, ...PAGE, 'pageEntries'],
+  transact: [...CALL, 'attempts'],
+  watch: [...CALL, ...KEYS, 'key', 'revision', 'previous', 'puts', 'deletes', 'progressMs', 'bufferBytes'],
+  quota: ['bytesMax', 'keysMax'],
+  scanIndex: [...CALL, ...PAGE, 'value', 'start', 'end'],
+  directory: [...CALL, 'create', 'existOk', 'layer'],
+  batchPut: ['lease', 'previous'],
+  batchDelete: ['previous'],
+  batchRange: [...KEYS, ...PAGE],
+  transactionPut: ['lease'],
+  transactionRange: [...CALL, ...KEYS, ...PAGE, 'pageEntries'],
+  openGroup: [...CALL, 'found'],
+  backup: [...CALL, 'stale'],
+  node: [
+    ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',
+    'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',
+    'leaseReads', 'memberReads',
+  ],
+};
+
+/** @type {Set<string>} */
+const warned = new Set();
+
+/**
+ * Warns once per function and option. The option's value is never printed.
+ * @param {string} where the function's name
+ * @param {unknown} options
+ * @param {keyof typeof KNOWN} kind
+ */
+function warnUnknown(where, options, kind = 'call') {
+  if (typeof options !== 'object' || options === null) return;
+  for (const name of Object.keys(options)) {
+    if (KNOWN[kind].includes(name)) continue;
+    const shown = name.slice(0, 40).replace(/\p{Cc}/gu, '?');
+    const message = `${where}: unknown option "${shown}"; the options are ${KNOWN[kind].join(', ')}`;
+    if (warned.has(message) || warned.size >= WARNINGS_MAX) continue;
+    warned.add(message);
+    process.emitWarning(message, 'AspenWarning', 'ASPEN_UNKNOWN_OPTION');
+  }
+}
+
+module.exports = { warnUnknown };
