@@ -254,6 +254,16 @@ TEST_F(Capi, ATicketForLessThanNoTimeIsRefused) {
   EXPECT_THAT(aspen_op_message(ticket.get()), testing::HasSubstr("must not be negative"));
 }
 
+TEST_F(Capi, TicketOptionsOfTheFirstReleaseAreAccepted) {
+  Op founder = open_op(ASPEN_MODE_FOUND, root_ + "/f", "127.0.0.1:0");
+  NodePtr node(aspen_op_take_node(founder.get()));
+  aspen_ticket_options_t options;
+  aspen_ticket_options_init(&options, offsetof(aspen_ticket_options_t, allow));
+  aspen_op_t* raw = nullptr;
+  ASSERT_EQ(aspen_ticket_new(node.get(), &options, nullptr, 0, &raw), ASPEN_OK);
+  EXPECT_EQ(aspen_op_status(finished(raw).get()), ASPEN_OK);
+}
+
 TEST_F(Capi, ACancelledOpenIsCancelled) {
   Op founder = open_op(ASPEN_MODE_FOUND, root_ + "/f", "127.0.0.1:0");
   NodePtr node(aspen_op_take_node(founder.get()));

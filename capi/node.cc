@@ -272,7 +272,8 @@ int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_options_t* optio
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
   aspen_ticket_options_t wanted;
-  if (node == nullptr || node->handle->forked() || !aspen::capi::read_options(options, &wanted) ||
+  if (node == nullptr || node->handle->forked() ||
+      !aspen::capi::read_options(options, &wanted, offsetof(aspen_ticket_options_t, allow)) ||
       (wanted.prefix == nullptr && wanted.prefix_size > 0)) {
     return ASPEN_INVALID_ARGUMENT;
   }
