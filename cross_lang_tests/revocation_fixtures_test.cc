@@ -5,7 +5,7 @@ namespace aspen::revocation {
 
 TEST(RevocationFixture, Messages) {
   check_message_fixture<Frame>("revocation", "frame");
-  check_message_fixture<Entry>("revocation", "entry");
+  check_message_fixture<StoredEntry>("revocation", "entry");
 }
 
 TEST(RevocationFixture, IdsAndSignature) {

@@ -15,7 +15,7 @@ Result<> Ledger::refresh() {
   for (bool more = true; more;) {
     ASPEN_TRY(const kv::RangeReply page, host_.range(rest));
     for (const kv::KeyRecord& row : page.entries) {
-      ASPEN_TRY(const Entry entry, codec::decode<Entry>(row.record.value, "stored revocation"));
+      ASPEN_TRY(const StoredEntry entry, codec::decode<StoredEntry>(row.record.value, "stored revocation"));
       ids.insert(entry.id);
       entries_.emplace(entry.id, entry);
       order_.emplace(row.record.mod_revision, entry.id);
@@ -174,8 +174,9 @@ rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
   ASPEN_CO_CHECK(co_await check_quorum(cx, id));
   const Entry entry{id, caller.node,
                     static_cast<uint64_t>(std::max<WallNs>(cx.env().wall_now(), 0) / kMillisecond)};
-  kv::Transaction write{.compares = {kv::mod_revision_is(area_key(), judged_at)},
-                        .then = {{.key = area_key()}, {.key = area_key(id), .value = codec::encode(entry)}}};
+  kv::Transaction write{
+      .compares = {kv::mod_revision_is(area_key(), judged_at)},
+      .then = {{.key = area_key()}, {.key = area_key(id), .value = codec::encode(StoredEntry{entry})}}};
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await host_.propose(cx, std::move(write)));
   if (!reply.succeeded) co_return fail(Code::UNAVAILABLE, "another revocation came first");
   log(LogLevel::warn, "{} was revoked by node {}", id, caller.node.short_string());

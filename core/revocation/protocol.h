@@ -8,6 +8,11 @@
 
 namespace aspen::revocation {
 
+// A value in the system keyspace.
+struct StoredEntry : Entry {
+  static constexpr uint64_t kKind = 1;
+};
+
 // The list only grows, in the order of the log, so its size is its version.
 struct Have {
   static constexpr uint64_t kKind = 1;

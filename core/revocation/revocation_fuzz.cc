@@ -8,7 +8,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen::revocation;
   crypto::initialize();
   const BytesView bytes = as_bytes(data, size);
-  if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Entry>(bytes)) std::abort();
+  if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<StoredEntry>(bytes))
+    std::abort();
   if (const Result<std::string> id = parse_target(bytes, {}); id && !is_id(*id)) std::abort();
   Result<SignedList> heard = codec::decode<SignedList>(bytes, "input");
   if (!heard) return 0;

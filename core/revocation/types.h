@@ -6,7 +6,6 @@
 namespace aspen::revocation {
 
 struct Entry {
-  static constexpr uint64_t kKind = 1;
   std::string id;  // of a ticket or a node
   NodeId by;
   uint64_t time_unix_ms = 0;

@@ -23,7 +23,8 @@ def revocation() -> Row:
         "network": NETWORK.hex(),
         "signed": encode(listed).hex(),
         "ids": [
-            {"keys": [key(name).hex() for name in path], "id": ticket_id(*path)} for path in (["other"], ["node", "other"])
+            {"keys": [key(name).hex() for name in path], "id": ticket_id(*path)}
+            for path in (["other"], ["node", "other"])
         ],
         "valid": [
             valid("entry", "entry", {"message": 1, **entry}),

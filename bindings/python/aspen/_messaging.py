@@ -148,7 +148,8 @@ class Messaging(NodeBase):
     def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
         """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.
 
-        `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or this node.
+        `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or
+        this node.
         """
         return run(_revocation.revoke(self, target, timeout))
 
