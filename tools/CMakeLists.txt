@@ -36,7 +36,7 @@ if(ASPEN_TESTS)
   add_test(NAME tools COMMAND tools_test --gtest_brief=1)
   aspen_fuzzer(json_input_fuzz.cc aspen_tools)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data aspen_cli channel_cli full_disk input_cli member_cli node_cli process_cli revoke_cli sim_cli)
+  foreach(cli stored_data aspen_cli channel_cli full_disk input_cli member_cli node_cli process_cli sim_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
@@ -48,6 +48,8 @@ if(ASPEN_TESTS)
   foreach(scenario mesh channel rpc daemon-migration)
     aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
   endforeach()
+  aspen_long_test(revoke_cli
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/revoke_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(upgrade
     ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/scripts/upgrade_test --new $<TARGET_FILE:aspen_command>)
 endif()
