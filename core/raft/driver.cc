@@ -129,7 +129,8 @@ Result<> Driver::check_memory(const Message& message) const {
   return fail(
       Code::CORRUPT,
       "this member's log ends at entry {}, but it has acknowledged entry {}: its files are older than that; "
-      "empty its directory and let it join again",
+      "if its directory was copied and the other copy has run, keep this one stopped and restart the other; "
+      "otherwise empty its directory and let it join again",
       core_.last_index(), message.commit);
 }
 

@@ -407,6 +407,9 @@ TEST_F(DriverTest, AMemberWhoseFilesWerePutBackStops) {
   open(three);
   EXPECT_TRUE(run_until([&] { return three.driver->failure().has_value(); }));
   EXPECT_EQ(three.driver->failure()->code, Code::CORRUPT);
+  for (const char* advice : {"directory was copied", "restart the other", "join again"}) {
+    EXPECT_TRUE(three.driver->failure()->message.contains(advice)) << three.driver->failure()->message;
+  }
   put("the others go on");
 }
 
