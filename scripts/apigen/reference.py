@@ -1,10 +1,11 @@
 """The tables of docs/reference.md."""
 
+import re
 from collections.abc import Iterable, Iterator
 
 from .c_header import reader_name
 from .model import FORMS, Field, Module, Operation
-from .output import commas, text_of, with_region, wrap
+from .output import ROOT, commas, text_of, with_region, wrap
 
 PATH = "docs/reference.md"
 
@@ -43,5 +44,28 @@ def section(module: Module) -> Iterator[str]:
         yield from table(["Field", "Type", "Notes"], rows)
 
 
+def handwritten_functions() -> Iterator[str]:
+    header = (ROOT / "capi/include/aspen.h").read_text(encoding="utf-8").split("BEGIN generated")[0]
+    rows = []
+    for part in header.split("\n/* ---- ")[1:]:
+        if names := re.findall(r"^ASPEN_API [^(]*\b(aspen_\w+)\(", part, re.MULTILINE):
+            rows.append([part.split(" --")[0], commas(*(f"`{name}`" for name in names))])
+    yield "\n## Store and node functions\n\n[`aspen.h`](../capi/include/aspen.h) documents each of these."
+    yield from table(["Section of the header", "Functions"], rows)
+
+
+def errors() -> Iterator[str]:
+    text = (ROOT / "capi/errors.def").read_text(encoding="utf-8")
+    found = re.findall(r'^ASPEN_ERROR\((\w+), *(\d+), *(\w+), *([01]), *"(.*)"\)', text, re.MULTILINE)
+    rows = (
+        [f"`{name}`", number, applied.lower(), "yes" if retryable == "1" else "no", meaning]
+        for name, number, applied, retryable, meaning in found
+    )
+    yield "\n## Errors\n\n*Applied* says whether a failed write may take effect; an error's own `applied` overrides it."
+    yield "*Retryable* says whether the same call may succeed later."
+    yield from table(["Code", "Number", "Applied", "Retryable", "Meaning"], rows)
+
+
 def files(modules: list[Module]) -> dict[str, str]:
-    return {PATH: with_region(PATH, text_of(line for module in modules for line in section(module)))}
+    lines = [line for module in modules for line in section(module)]
+    return {PATH: with_region(PATH, text_of([*lines, *handwritten_functions(), *errors()]))}
