@@ -1,0 +1,28 @@
+"""No example or broken link escapes scripts/check_docs."""
+
+import tempfile
+import unittest
+from pathlib import Path
+
+from doc_pages import broken_links, snippets
+
+
+class PagesTest(unittest.TestCase):
+    def test_output_belongs_to_the_snippets_of_its_section(self):
+        page = "```sh\na\n```\n## Next\n```go\n    b\n```\n```c\nc\n```\n```text\nout\n```\n"
+        found = [(each.line, each.language, each.code, each.output) for each in snippets(page)]
+        self.assertEqual(found, [(1, "sh", "a\n", None), (5, "go", "    b\n", "out\n"), (8, "c", "c\n", "out\n")])
+
+    def test_only_make_commands_are_skipped(self):
+        found = snippets("    make test\n    aspen status\n```\nx\n```\n")
+        self.assertEqual([(each.line, each.language) for each in found], [(2, ""), (3, "")])
+
+    def test_missing_files_and_headings(self):
+        with tempfile.TemporaryDirectory() as folder:
+            page = Path(folder, "a.md")
+            page.write_text("# C and C++\n[a](a.md#c-and-c) [b](#go) [`c`](b.md) [d](https://example.org) `e[0](f)`")
+            self.assertEqual(list(broken_links(page)), ["#go", "b.md"])
+
+
+if __name__ == "__main__":
+    unittest.main()
