@@ -43,6 +43,7 @@ class Mesh : public module::Module {
   // Exchanges records with the members in reach (if none is, with other peers): they get this node's current
   // record, and this node gets what they know. Of two nodes that sync, the later one sees the earlier.
   // Concurrent calls share a round. An unreachable node delays it for a bounded time and does not fail it.
+  // The first sync of a storeless node waits until it gets an answer.
   virtual rt::Task<Result<>> sync(rt::Cx& cx) = 0;
   // sync(), unless one has completed before.
   virtual rt::Task<Result<>> enter(rt::Cx& cx) = 0;

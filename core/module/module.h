@@ -68,7 +68,7 @@ class Module {
   // still get their callbacks until they close.
   virtual std::vector<net::Subprotocol> subprotocols() = 0;
   virtual rt::Task<Result<>> start(rt::Cx& /*cx*/) { co_return Result<>(); }
-  // The network, the store and earlier modules still work. Cancelled after ModuleSet::kStopTime.
+  // The network, the store and earlier modules still work. Cancelled after kStopTimeMax (module_set.cc).
   virtual rt::Task<Result<>> stop(rt::Cx& /*cx*/) { co_return Result<>(); }
   // Shown in the node's status document, under "modules".
   virtual Counters status() const = 0;

@@ -9,8 +9,6 @@ namespace aspen::module {
 
 class ModuleSet {
  public:
-  static constexpr DurationNs kStopTime = 2 * kSecond;  // for each module
-
   ModuleSet() = default;
   // Destroys the modules, last first.
   ~ModuleSet();
