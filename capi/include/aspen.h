@@ -35,7 +35,7 @@
  * freed while another thread is inside a call with it. The library calls back only aspen_log_fn. It installs
  * no signal handler, writes to no standard stream and does not exit. After a fork, a child's copies of
  * handles are inert: calls with them are refused, freeing them leaves the parent alone. A child opens nodes
- * of its own.
+ * of its own; only clients, if the parent has opened a data directory.
  */
 #ifndef ASPEN_H
 #define ASPEN_H
