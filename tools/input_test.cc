@@ -18,7 +18,7 @@ TEST(Input, Durations) {
 }
 
 TEST(Input, CountsAndSizes) {
-  for (const char* text : {"1100", "1,100", "1_100", "1.1e3", "1.1k", "+1100", "0x44c", "02114"}) {
+  for (const char* text : {"1100", "1,100", "1_100", "1.1e3", "1.1k", "+1100", "0x44c", "01100"}) {
     EXPECT_EQ(parse_count(text).value_or(0), 1100u) << text;
     EXPECT_EQ(parse_size(text).value_or(0), 1100u) << text;
   }

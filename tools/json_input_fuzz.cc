@@ -10,9 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const Result<std::string> text = decode_text_file(std::string(data, data + size));
   if (!text) return 0;
   if (parse_duration(*text).value_or(1) <= 0) std::abort();
-  if (!text->contains('0')) {  // octal prints a warning
-    if (const auto count = parse_count(*text); count && parse_size(*text).value_or(0) != *count) std::abort();
-  }
+  if (const auto count = parse_count(*text); count && parse_size(*text).value_or(0) != *count) std::abort();
   const Result<Json> json = parse_json(*text);
   if (json) {
     const Result<Json> again = parse_json(json_text(*json));

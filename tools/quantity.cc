@@ -54,15 +54,11 @@ long double multiplier_of(std::string_view unit, bool bytes) {
   return std::pow(binary ? 1024.0L : 1000.0L, static_cast<long double>(power + 1));
 }
 
-// Hex and octal in C's notation, which the options have always read.
-std::optional<uint64_t> prefixed_number(std::string_view text) {
-  if (!text.starts_with('0')) return std::nullopt;
-  const bool hex = text.starts_with("0x");
+std::optional<uint64_t> hex_number(std::string_view text) {
+  if (!text.starts_with("0x")) return std::nullopt;
   uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin() + (hex ? 2 : 0), text.end(), number, hex ? 16 : 8);
+  const auto [end, error] = std::from_chars(text.begin() + 2, text.end(), number, 16);
   if (error != std::errc() || end != text.end()) return std::nullopt;
-  if (!hex && number >= 8)
-    fmt::print(stderr, "warning: {} is octal for {}; omit the leading 0 for decimal\n", text, number);
   return number;
 }
 
@@ -70,7 +66,7 @@ Result<uint64_t> parse_amount(std::string_view text, bool bytes) {
   std::string_view rest = trimmed(text);
   if (rest.starts_with('+')) rest.remove_prefix(1);
   const std::string plain = without_separators(lowercase(rest));
-  if (const auto prefixed = prefixed_number(plain)) return *prefixed;
+  if (const auto hex = hex_number(plain)) return *hex;
   rest = plain;
   const auto number = take_number(rest);
   const long double multiplier = multiplier_of(rest, bytes);
