@@ -107,6 +107,7 @@ Issuer next_issuer(Membership before, const Grant& grant) {
   const bool admin = powers.allows(Permission::admin, {});
   const bool same = powers.is_member() == before.is_member() && admin == before.allows(Permission::admin, {});
   powers.share = same ? before.share : share_of(grant.subject, admin);
+  powers.from_plain_client = before.from_plain_client || (!powers.is_member() && powers.allow.empty());
   powers.links = std::move(before.links);
   powers.links.push_back({grant.subject, grant.revocation_id});
   return {grant.subject, grant.kind, std::move(powers)};

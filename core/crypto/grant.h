@@ -70,6 +70,8 @@ struct Membership {
   // That of the chain's first link without admin, or else of its first that is not a member's. So a holder
   // without admin gets no further share by delegating or by making node keys.
   Share share = kMembersShare;
+  // A link is a client's without an allow list. Such tickets predate revocation, so their admin excludes it.
+  bool from_plain_client = false;
 
   // An empty `name` asks for the permission on all names.
   bool allows(Permission permission, BytesView name) const;

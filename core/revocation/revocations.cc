@@ -245,6 +245,10 @@ rt::Task<Result<Frame>> RevocationDriver::handle(rt::Cx& cx, Caller caller, Fram
     co_return have->count < list_.size() ? Frame(list_.message()) : Frame(Have{list_.size()});
   }
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, ""));
+  if (caller.ticket.from_plain_client) {
+    co_return fail(Code::PERMISSION_DENIED,
+                   "revocation needs a member's ticket, or one made from that with `--allow admin`");
+  }
   if (!host_->has_replica()) co_return fail(Code::NOT_LEADER, "this node is not a member");
   if (const auto* query = std::get_if<Query>(&request)) co_return co_await ledger_.query(cx, *query);
   if (const auto* wanted = std::get_if<Revoke>(&request))

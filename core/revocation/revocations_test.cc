@@ -73,6 +73,14 @@ TEST_F(RevocationTest, TheLeaderCanBeRevokedButNotByAClientsTicket) {
   TestNode admin = client(ticket_), plain = client(admin.ticket({.roles = crypto::kRoleClient}).value());
   TestNode& leader = members[leader_of(members)];
   EXPECT_EQ(revoke(plain, leader.facts.id).error().code, Code::PERMISSION_DENIED);
+  const node::TicketOptions explicitly{.allow =
+                                           crypto::parse_allow(std::vector<std::string>{"admin"}).value()};
+  TestNode named = client(admin.ticket(explicitly).value()),
+           self_made = client(plain.ticket(explicitly).value());
+  EXPECT_EQ(revoke(named, leader.facts.id).error().code, Code::PERMISSION_DENIED);
+  EXPECT_TRUE(fails(revoke(plain, named.facts.id), Code::PERMISSION_DENIED, "--allow admin"));
+  EXPECT_TRUE(fails(revoke(self_made, named.facts.id), Code::PERMISSION_DENIED, "--allow admin"));
+  EXPECT_TRUE(revoke(named, self_made.facts.id));
   ASSERT_TRUE(revoke(admin, leader.facts.id));
   EXPECT_TRUE(plain.put("k", "v"));
   EXPECT_TRUE(revoked(leader.put("k", "v")));
