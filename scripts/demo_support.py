@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -62,20 +63,18 @@ def checked(command: list[str], what: str, **options: Any) -> str:
 # --- the installed packages ---
 
 
-def install(go_program: str) -> tuple[str, str, str]:
-    """The Python, Node and Go sides as a user has them: installed packages, not the source tree."""
-    os.makedirs(WORK, exist_ok=True)
-    environment = {**os.environ, "ASPEN_LIB_DIR": os.path.join(BUILD, "lib"), "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+def install_python(environment: dict[str, str]) -> str:
     venv = os.path.join(WORK, "venv")
     python = os.path.join(venv, "bin", "python")
-    screen.say("pip install .")
     if not os.path.exists(python):
         base = os.path.join(ROOT, "build", "venv", "bin", "python")
         checked([base if os.path.exists(base) else "python3", "-m", "venv", venv], "python -m venv")
     pip = [python, "-m", "pip", "install", "--quiet", "--force-reinstall", "--no-deps", ROOT]
     checked(pip, "pip install .", env=environment, cwd=ROOT)
+    return python
 
-    screen.say("npm install .")
+
+def install_node(environment: dict[str, str]) -> str:
     project = os.path.join(WORK, "node")
     shutil.rmtree(project, ignore_errors=True)
     os.makedirs(project)
@@ -86,12 +85,20 @@ def install(go_program: str) -> tuple[str, str, str]:
         json.dump(package, file)
     npm = ["npm", "install", "--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error"]
     checked(npm, "npm install", env=environment, cwd=project)
+    return project
 
-    screen.say("go build")
+
+def install(go_program: str) -> tuple[str, str, str]:
+    """The Python, Node and Go sides as a user has them: installed packages, not the source tree."""
+    os.makedirs(WORK, exist_ok=True)
+    environment = {**os.environ, "ASPEN_LIB_DIR": os.path.join(BUILD, "lib"), "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+    screen.say("pip install, npm install and go build")
     environment["PATH"] += ":/usr/local/go/bin"  # where Go's own installer puts it
     program = os.path.join(WORK, os.path.basename(go_program))
-    checked(["go", "build", "-o", program, "."], "go build", env=environment, cwd=go_program)
-    return python, project, program
+    with ThreadPoolExecutor() as pool:
+        python, project = pool.submit(install_python, environment), pool.submit(install_node, environment)
+        checked(["go", "build", "-o", program, "."], "go build", env=environment, cwd=go_program)
+    return python.result(), project.result(), program
 
 
 # --- nodes ---
