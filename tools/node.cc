@@ -88,13 +88,21 @@ std::string network_of_ticket(const std::string& given) {
   return document.is_object() ? document.value("network_id", "") : "";
 }
 
-// Never replaces the ticket of another network: it may be the only way into that network.
-Result<> save_ticket(const std::string& path, const std::string& ticket) {
+// Never discards the ticket of another network: it may be the only way into that network.
+Result<> save_ticket(const NodeArguments& arguments, const std::string& ticket) {
+  const std::string& path = arguments.ticket_file;
   std::error_code error;
   const std::string before =
       std::filesystem::is_regular_file(path, error) ? network_of_ticket("@" + path) : "";
   const std::string network = network_of_ticket(ticket);
   if (before.empty() || before == network) return write_ticket(path, ticket);
+  if (!arguments.restore_from.empty()) {  // a restore replaces the network on purpose
+    const std::string kept = fmt::format("{}.{:.8}", path, before);
+    TOOLS_TRY(const std::string old, read_ticket("@" + path));
+    TOOLS_CHECK(write_ticket(kept, old));
+    log_line("aspen: the previous network's ticket is now in " + kept);
+    return write_ticket(path, ticket);
+  }
   const std::string beside = fmt::format("{}.{:.8}", path, network);
   TOOLS_CHECK(write_ticket(beside, ticket));
   log_line(
@@ -112,7 +120,7 @@ Result<> announce(const Node& node, const NodeArguments& arguments, aspen_cq_t* 
   }
   if (!arguments.ticket_file.empty()) {
     if (!ticket) return std::unexpected(std::move(ticket).error());
-    TOOLS_CHECK(save_ticket(arguments.ticket_file, *ticket));
+    TOOLS_CHECK(save_ticket(arguments, *ticket));
   }
   print_json({{"event", "ready"},
               {"node_id", aspen_node_id(node.get())},
@@ -163,7 +171,7 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
     if (arguments.ticket_file.empty() || members == members_of(*status)) continue;
     const Result<std::string> ticket = node_ticket(node, queue, signals);
     const Result<> written =
-        ticket ? save_ticket(arguments.ticket_file, *ticket) : Result<>(std::unexpected(ticket.error()));
+        ticket ? save_ticket(arguments, *ticket) : Result<>(std::unexpected(ticket.error()));
     if (written) members = members_of(*status);
     if (!written && !told) log_line("aspen: the ticket file is old: " + written.error().message);
     told = !written;

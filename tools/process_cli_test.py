@@ -115,6 +115,15 @@ class Directories(InDirectory):
         self.assertEqual(beside.read_text().strip(), json.loads(founder.ready)["ticket"])
         self.assertRegex(founder.end()[1], f"warning.*another network.*{beside}")
 
+    def test_a_restore_replaces_the_ticket_file_and_keeps_a_copy(self):
+        with self.found():
+            self.ok("kv", "put", "k", "v")
+            self.ok("backup", "saved")
+        before = Path("ticket").read_text()
+        self.start("restored", "--restore-from", "saved", "--ticket-file", "ticket")
+        self.assertEqual(self.ok("kv", "get", "k").strip(), b"v")
+        self.assertEqual([path.read_text() for path in Path().glob("ticket.*")], [before])
+
     def test_what_cannot_be_read_is_neither_empty_nor_damaged(self):
         with self.found():
             self.ok("kv", "put", "k", "v")
