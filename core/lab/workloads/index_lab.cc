@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
+#include "core/kv/tuple.h"
 #include "core/lab/workloads/visit.h"
 
 namespace aspen::lab {
@@ -144,6 +145,17 @@ std::string check_member(kv::StateMachine& machine, const kv::Index& index) {
   return compare_page({index.name, index.prefix, index.extractor}, request, *all, records);
 }
 
+// A json: index compares numbers by value. Rewrites the small integer that an entry or a bound starts with as
+// a double, so that byte order is that order.
+Bytes by_value(const IndexPlan& plan, const Bytes& bytes) {
+  for (int number = 0; number < 16 && plan.extractor.starts_with("json:"); ++number) {
+    const Bytes integer = kv::pack({number}).value();
+    if (bytes.starts_with(integer))
+      return kv::pack({static_cast<double>(number)}).value() + bytes.substr(integer.size());
+  }
+  return bytes;
+}
+
 }  // namespace
 
 std::unique_ptr<Script> document_script(uint64_t client) {
@@ -155,13 +167,16 @@ std::string compare_page(const IndexPlan& plan, const kv::IndexScanRequest& requ
   // What the page speaks of.
   Bytes start = request.start, end = request.end;
   if (page.more) (request.reverse ? start : end) = page.continuation;
+  start = by_value(plan, start);
+  end = by_value(plan, end);
   const Result<kv::Extractor> extractor = kv::Extractor::parse(plan.extractor);
   ASPEN_ASSERT(extractor.has_value());
   std::map<Bytes, kv::KeyRecord> expected;
   for (const kv::KeyRecord& record : records) {
     for (const Bytes& value : extractor->extract(record.record.value)) {
       Bytes entry = kv::index_entry(value, record.key);
-      if (entry >= start && (end.empty() || entry < end)) expected.emplace(std::move(entry), record);
+      const Bytes place = by_value(plan, entry);
+      if (place >= start && (end.empty() || place < end)) expected.emplace(std::move(entry), record);
     }
   }
   for (const kv::IndexEntry& entry : page.entries) {
