@@ -66,8 +66,8 @@ TEST_F(DialTest, RacedAddressesGiveOneConnection) {
 
 TEST_F(DialTest, AllAddressesOfANameAreDialed) {
   b.open(loop);
-  const std::vector<Address> all{*Address::parse(b_at("[::1]")), silent->local_address(),
-                                 *Address::parse(b.address)};
+  std::vector<Address> all{*Address::parse(b_at("[::1]")), silent->local_address(),
+                           *Address::parse(b.address)};
   open_dialer([all](std::string_view) { return all; });
   ASSERT_TRUE(dialer->connect(b.id(), "b.test:1"));
   EXPECT_TRUE(connects());
