@@ -4,6 +4,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/base/node_id.h"
 #include "core/module/system_store.h"
 
 namespace aspen::revocation {
