@@ -53,7 +53,7 @@ if(ASPEN_TESTS)
   target_link_libraries(capi_test_member PRIVATE aspen aspen_options Threads::Threads)
   add_dependencies(capi_test capi_test_member)
   add_test(NAME capi COMMAND capi_test --gtest_brief=1)
-  set_tests_properties(capi capi_c PROPERTIES TIMEOUT 120)
+  set_tests_properties(capi capi_c PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
 
   # What the library exports, against the committed list and the committed ABI.
   aspen_shared(aspen_unstripped)

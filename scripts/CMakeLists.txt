@@ -4,7 +4,7 @@ if(ASPEN_SANITIZE)
 endif()
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 add_test(NAME tidy COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy
-  --compiler ${CMAKE_CXX_COMPILER} --objects ${CMAKE_BINARY_DIR}/tidy)
+  --only format,dependencies,sites,sizes,white_space,architecture,mutants)
 aspen_long_test(all_headers ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tidy --only headers --all-headers
   --compiler ${CMAKE_CXX_COMPILER} --objects ${CMAKE_BINARY_DIR}/tidy)
 add_test(NAME doc_pages_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/doc_pages_test.py)
