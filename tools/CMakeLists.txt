@@ -1,5 +1,14 @@
 # The `aspen` command: one file per command, over aspen.h only.
 
+if(NOT ASPEN_TOOLS)
+  # The fuzz preset: only the parsers. The linker drops the unused functions that call the engine.
+  add_library(aspen_parsers STATIC bytes_text.cc json_input.cc output.cc quantity.cc)
+  target_link_libraries(aspen_parsers PUBLIC aspen_base nlohmann_json::nlohmann_json -Wl,--gc-sections)
+  target_compile_options(aspen_parsers PRIVATE -ffunction-sections)
+  aspen_fuzzer(json_input_fuzz.cc aspen_parsers)
+  return()
+endif()
+
 find_package(CLI11 REQUIRED)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
