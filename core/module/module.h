@@ -20,7 +20,16 @@ class PeerTable;
 class SystemStore;
 
 // Continues node::SubprotocolId, which also has 10; docs/wire.md is the registry.
-enum SubprotocolId : uint8_t { kMesh = 6, kChannel = 7, kRpc = 8, kDaemon = 9, kRevocation = 11 };
+enum SubprotocolId : uint8_t {
+  kMesh = 6,
+  kChannel = 7,
+  kRpc = 8,
+  kDaemon = 9,
+  kRevocation = 11,
+  kCoord = 12,
+  kMonitor = 13,
+  kAdmin = 14
+};
 
 struct Identity {
   const crypto::KeyPair& key;

@@ -26,7 +26,19 @@ enum class Area : uint8_t {
   daemon_owner = 2,
   daemon_input = 3,
   daemon_checkpoint = 4,
-  revocation = 5
+  revocation = 5,
+  coord = 6,
+  coord_lease = 7,
+  coord_timer = 8,
+  queue = 9,
+  collection = 10,
+  registry = 11,
+  daemon_quarantine = 12,
+  daemon_group = 13,
+  placement = 14,
+  audit = 15,
+  admin = 16,
+  channel_policy = 17,
 };
 
 inline Bytes system_key(Area area, BytesView rest) {
