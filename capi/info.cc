@@ -73,7 +73,7 @@ constexpr int32_t kErrorCount = 0
 #include "capi/errors.def"
 #undef ASPEN_ERROR
     ;
-static_assert(kErrorCount == ASPEN_REMOTE_ERROR);
+static_assert(kErrorCount == ASPEN_BACKPRESSURE);
 
 const Limit* find_limit(int32_t limit) {
   return limit >= 1 && limit <= aspen_limit_count() ? &kLimits[limit - 1] : nullptr;

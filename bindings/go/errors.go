@@ -41,6 +41,11 @@ var (
 	ErrCompacted        = codeNamed("COMPACTED")
 	ErrQuotaExceeded    = codeNamed("QUOTA_EXCEEDED")
 	ErrRemote           = codeNamed("REMOTE_ERROR")
+	ErrFenced           = codeNamed("FENCED")
+	ErrWrongKind        = codeNamed("WRONG_KIND")
+	ErrBarrierBroken    = codeNamed("BARRIER_BROKEN")
+	ErrBadRequest       = codeNamed("BAD_REQUEST")
+	ErrBackpressure     = codeNamed("BACKPRESSURE")
 )
 
 // String is the code's name, such as "NOT_LEADER"; "UNKNOWN" of a code this package does not know.

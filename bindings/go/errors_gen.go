@@ -40,4 +40,9 @@ var errorTable = []errorInfo{
 	{"COMPACTED", 25, false, false, "the revision is older than what the store keeps"},
 	{"QUOTA_EXCEEDED", 26, false, false, "the change would take more than the quota of its prefix"},
 	{"REMOTE_ERROR", 27, true, false, "the handler or daemon that was called reported an error"},
+	{"FENCED", 28, false, false, "the lock, leadership or delivery is no longer the caller's"},
+	{"WRONG_KIND", 29, false, false, "the name is in use for another kind of object"},
+	{"BARRIER_BROKEN", 30, false, false, "a party left before the barrier opened"},
+	{"BAD_REQUEST", 31, false, false, "a request or message does not have the expected type"},
+	{"BACKPRESSURE", 32, false, true, "the receiver cannot take more without waiting"},
 }

@@ -51,6 +51,11 @@ const std::vector<Row>& golden() {
       {25, "COMPACTED", NO, false},
       {26, "QUOTA_EXCEEDED", NO, false},
       {27, "REMOTE_ERROR", MAYBE, false},
+      {28, "FENCED", NO, false},
+      {29, "WRONG_KIND", NO, false},
+      {30, "BARRIER_BROKEN", NO, false},
+      {31, "BAD_REQUEST", NO, false},
+      {32, "BACKPRESSURE", NO, true},
   };
   return rows;
 }

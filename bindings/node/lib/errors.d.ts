@@ -28,7 +28,12 @@ declare namespace errors {
     | 'INTERNAL'
     | 'COMPACTED'
     | 'QUOTA_EXCEEDED'
-    | 'REMOTE_ERROR';
+    | 'REMOTE_ERROR'
+    | 'FENCED'
+    | 'WRONG_KIND'
+    | 'BARRIER_BROKEN'
+    | 'BAD_REQUEST'
+    | 'BACKPRESSURE';
 
   interface ErrorInfo {
     readonly name: ErrorName;

@@ -29,4 +29,9 @@ module.exports = Object.freeze([
   Object.freeze({ name: "COMPACTED", number: 25, applied: "no", retryable: false, text: "the revision is older than what the store keeps" }),
   Object.freeze({ name: "QUOTA_EXCEEDED", number: 26, applied: "no", retryable: false, text: "the change would take more than the quota of its prefix" }),
   Object.freeze({ name: "REMOTE_ERROR", number: 27, applied: "maybe", retryable: false, text: "the handler or daemon that was called reported an error" }),
+  Object.freeze({ name: "FENCED", number: 28, applied: "no", retryable: false, text: "the lock, leadership or delivery is no longer the caller's" }),
+  Object.freeze({ name: "WRONG_KIND", number: 29, applied: "no", retryable: false, text: "the name is in use for another kind of object" }),
+  Object.freeze({ name: "BARRIER_BROKEN", number: 30, applied: "no", retryable: false, text: "a party left before the barrier opened" }),
+  Object.freeze({ name: "BAD_REQUEST", number: 31, applied: "no", retryable: false, text: "a request or message does not have the expected type" }),
+  Object.freeze({ name: "BACKPRESSURE", number: 32, applied: "no", retryable: true, text: "the receiver cannot take more without waiting" }),
 ]);

@@ -39,4 +39,9 @@ ERRORS: Tuple[ErrorInfo, ...] = (
     ErrorInfo("COMPACTED", 25, False, False, "the revision is older than what the store keeps"),
     ErrorInfo("QUOTA_EXCEEDED", 26, False, False, "the change would take more than the quota of its prefix"),
     ErrorInfo("REMOTE_ERROR", 27, True, False, "the handler or daemon that was called reported an error"),
+    ErrorInfo("FENCED", 28, False, False, "the lock, leadership or delivery is no longer the caller's"),
+    ErrorInfo("WRONG_KIND", 29, False, False, "the name is in use for another kind of object"),
+    ErrorInfo("BARRIER_BROKEN", 30, False, False, "a party left before the barrier opened"),
+    ErrorInfo("BAD_REQUEST", 31, False, False, "a request or message does not have the expected type"),
+    ErrorInfo("BACKPRESSURE", 32, False, True, "the receiver cannot take more without waiting"),
 )

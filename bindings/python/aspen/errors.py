@@ -193,6 +193,26 @@ class RemoteError(AspenError):
     """An RPC handler or a daemon raised an error. The message has its type and text."""
 
 
+class Fenced(AspenError):
+    """The lock, leadership or delivery is no longer the caller's."""
+
+
+class WrongKind(AspenError):
+    """The name is in use for another kind of object."""
+
+
+class BarrierBroken(AspenError):
+    """A party left before the barrier opened."""
+
+
+class BadRequest(AspenError):
+    """A request or message does not have the expected type."""
+
+
+class Backpressure(AspenError):
+    """The receiver cannot take more without waiting."""
+
+
 class Conflict(AspenError):
     """Others changed what a transaction or branch goes by; nothing was changed. Not of the engine's table."""
 
