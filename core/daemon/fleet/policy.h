@@ -1,0 +1,99 @@
+// The parts of a daemon's record that placement, supervision and groups use.
+#pragma once
+
+#include "core/daemon/fleet/limits.h"
+#include "core/daemon/limits.h"
+#include "core/module/access.h"
+#include "core/module/codec.h"
+
+namespace aspen::daemon {
+
+inline constexpr codec::Bounds kPolicyName{.max = module::kNameBytesMax, .text = true};
+
+enum class ExitKind : uint8_t {
+  normal = 0,    // the daemon finished
+  error = 1,     // it raised, or exited with a message
+  shutdown = 2,  // its supervisor ended it
+  killed = 3,    // a program or an operator ended it
+  linked = 4,    // a linked daemon exited
+  lost = 5,      // it was supervised and its host failed
+  stopped = 6,   // it was deleted; never stored
+};
+
+inline const char* to_string(ExitKind kind) {
+  constexpr std::array kNames{"normal", "error", "shutdown", "killed", "linked", "lost", "stopped"};
+  return kNames.at(static_cast<size_t>(kind));
+}
+
+// A daemon's latest exit. It stays in the record after a restart.
+struct Exit {
+  uint64_t count = 0;  // of its exits so far
+  ExitKind kind = ExitKind::normal;
+  std::string message = {};
+
+  static void fields(auto& self, auto& field) {
+    field("count", self.count);
+    field("exit_kind", self.kind, {.max = std::to_underlying(ExitKind::stopped)});
+    field("message", self.message, {.max = kReasonBytesMax, .text = true});
+  }
+};
+
+struct Placement {
+  std::vector<std::string> tags = {};  // a host needs all of them
+  std::string spread = {};             // KEY: each value of the hosts' tags KEY=VALUE is a failure domain
+
+  static void fields(auto& self, auto& field) {
+    field("tags", self.tags, {.max = module::kNameBytesMax, .count = kRequiredTagsMax, .text = true});
+    field("spread", self.spread, kPolicyName);
+  }
+};
+
+// A daemon whose state was copied after its event at `position`.
+struct Ancestor {
+  std::string name;
+  uint64_t life = 0;
+  uint64_t position = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("name", self.name, kPolicyName);
+    field("life", self.life);
+    field("position", self.position);
+  }
+};
+
+// What the exits of another daemon do to this one. A link is one relation in each direction.
+struct Relation {
+  enum class Kind : uint8_t { monitor = 0, link = 1, trap = 2 };
+
+  std::string target;
+  uint64_t life = 0;  // of the target
+  Kind kind = Kind::monitor;
+  uint64_t seen = 0;  // the target's Exit::count that has been handled
+
+  static void fields(auto& self, auto& field) {
+    field("target", self.target, kPolicyName);
+    field("life", self.life);
+    field("relation_kind", self.kind, {.max = std::to_underlying(Kind::trap)});
+    field("seen", self.seen);
+  }
+};
+
+struct Policy {
+  Placement placement = {};
+  std::string group = {};   // the supervisor or group that manages the daemon
+  bool supervised = false;  // an exception in `process` is an exit, and so is the loss of its host
+  std::vector<Ancestor> ancestry = {};  // the parent first
+  std::vector<Relation> relations = {};
+  std::vector<NodeId> standbys = {};  // hosts that keep a warm copy
+
+  static void fields(auto& self, auto& field) {
+    field("placement", self.placement);
+    field("group", self.group, kPolicyName);
+    field("supervised", self.supervised);
+    field("ancestry", self.ancestry, {.count = kAncestorsMax});
+    field("relations", self.relations, {.count = kRelationsMax});
+    field("standbys", self.standbys, {.count = kStandbysMax});
+  }
+};
+
+}  // namespace aspen::daemon
