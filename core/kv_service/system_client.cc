@@ -40,6 +40,12 @@ class SystemClient final : public module::SystemStore {
     co_return co_await router_.range(cx, std::move(request), {}, kKeyspace);
   }
 
+  rt::Task<Result<kv::RangeReply>> range_local(rt::Cx& cx, kv::RangeRequest request) override {
+    ASPEN_CO_CHECK(kv::validate_bound(request.start));
+    ASPEN_CO_CHECK(kv::validate_bound(request.end));
+    co_return co_await router_.range(cx, std::move(request), kAnyAge, kKeyspace);
+  }
+
   rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
                                                                uint64_t first_revision) override {
     kv::WatchRequest request{

@@ -62,6 +62,10 @@ class SystemStore {
   // Linearizable.
   virtual rt::Task<Result<kv::GetReply>> get(rt::Cx& cx, kv::GetRequest request) = 0;
   virtual rt::Task<Result<kv::RangeReply>> range(rt::Cx& cx, kv::RangeRequest request) = 0;
+  // From this member's replica, or from any member's on a client. It needs no quorum and may be stale.
+  virtual rt::Task<Result<kv::RangeReply>> range_local(rt::Cx& cx, kv::RangeRequest request) {
+    return range(cx, std::move(request));
+  }
   // Changes in [start, end) from `first_revision` on.
   virtual rt::Task<Result<std::unique_ptr<SystemWatch>>> watch(rt::Cx& cx, Bytes start, Bytes end,
                                                                uint64_t first_revision) = 0;
