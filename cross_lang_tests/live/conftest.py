@@ -1,0 +1,85 @@
+"""Fixtures for tests that run programs in several languages against a real cluster.
+
+A program NAME is programs/NAME.py, NAME.mjs, NAME/main.go or NAME.c. It finds the cluster through $ASPEN_TICKET.
+Run the tests with `scripts/test demo live`; the demo step installs the packages that they use.
+"""
+
+import functools
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "scripts"))
+
+from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
+
+SOURCES = Path(__file__).parent / "programs"
+
+
+@functools.cache
+def command(language: str, name: str) -> list[str]:
+    """Builds a program once, and returns the command that runs it."""
+    if language == "python":
+        return [f"{WORK}/venv/bin/python", f"{SOURCES}/{name}.py"]
+    if language == "node":
+        for source in SOURCES.glob("*.mjs"):
+            target = Path(WORK, "node", source.name)
+            if not target.exists() or target.read_bytes() != source.read_bytes():
+                shutil.copy(source, target)
+        return ["node", f"{WORK}/node/{name}.mjs"]
+    program = f"{WORK}/{name}-{language}"
+    if language == "go":
+        go = shutil.which("go") or "/usr/local/go/bin/go"
+        checked([go, "build", "-buildvcs=false", "-o", program, f"./{name}"], "go build", cwd=SOURCES)
+    else:
+        flags = [f"-I{ROOT}/capi/include", f"-L{BUILD}/lib", f"-Wl,-rpath,{BUILD}/lib", "-laspen", "-pthread"]
+        checked(["cc", "-Wall", "-Wextra", "-Werror", "-o", program, f"{SOURCES}/{name}.c", *flags], "cc")
+    return [program]
+
+
+class Programs:
+    """Starts programs with text pipes for standard input and output."""
+
+    def __init__(self, ticket: str) -> None:
+        self.environment = {**os.environ, "ASPEN_TICKET": ticket}
+        self.started: list[subprocess.Popen[str]] = []
+
+    def start(self, language: str, name: str, *arguments: object, **options: Any) -> subprocess.Popen[str]:
+        options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "env": self.environment} | options
+        process = subprocess.Popen([*command(language, name), *map(str, arguments)], encoding="utf-8", **options)
+        self.started.append(process)
+        return process
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "long: runs in `make test-long` instead of `make test`")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Three `aspen node` processes, shared by the tests of one file."""
+    members = Cluster(str(tmp_path_factory.mktemp("cluster")))
+    try:
+        members.start()
+        members.watching = False  # ask status() for the leader
+        members.wait_until_whole()
+        yield members
+    finally:
+        members.stop()
+
+
+@pytest.fixture(scope="module")
+def programs(cluster: Cluster) -> Iterator[Programs]:
+    """Programs that still run after the last test of a file are killed."""
+    running = Programs(cluster.ticket)
+    yield running
+    for process in running.started:
+        process.kill()
+        process.wait()
