@@ -70,21 +70,8 @@ type LimitTable struct {
 	IndexValueBytes    uint64
 	IndexDocumentBytes uint64 // of a JSON value
 
-	ArgumentBytes       uint64
-	MeshTags            uint64
-	MeshPeers           uint64
-	MeshWatches         uint64
-	ChannelMessageBytes uint64
-	ChannelPublishBytes uint64
-	ChannelWindowBytes  uint64
-	RPCBodyBytes        uint64
-	RPCMethods          uint64
-	RPCServices         uint64
-	RPCServiceCalls     uint64
-	DaemonEventBytes    uint64
-	DaemonStateBytes    uint64
-	DaemonSubscriptions uint64
-	DaemonInstances     uint64
+	ModuleLimits
+	ArgumentBytes uint64
 }
 
 // Limits gives the engine's bounds.
@@ -126,21 +113,8 @@ func Limits() LimitTable {
 		IndexValueBytes:    get(C.ASPEN_LIMIT_INDEX_VALUE_BYTES),
 		IndexDocumentBytes: get(C.ASPEN_LIMIT_INDEX_DOCUMENT_BYTES),
 
-		ArgumentBytes:       get(C.ASPEN_LIMIT_ARGUMENT_BYTES),
-		MeshTags:            get(C.ASPEN_LIMIT_MESH_TAGS),
-		MeshPeers:           get(C.ASPEN_LIMIT_MESH_PEERS),
-		MeshWatches:         get(C.ASPEN_LIMIT_MESH_WATCHES),
-		ChannelMessageBytes: get(C.ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES),
-		ChannelPublishBytes: get(C.ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES),
-		ChannelWindowBytes:  get(C.ASPEN_LIMIT_CHANNEL_WINDOW_BYTES),
-		RPCBodyBytes:        get(C.ASPEN_LIMIT_RPC_BODY_BYTES),
-		RPCMethods:          get(C.ASPEN_LIMIT_RPC_METHODS),
-		RPCServices:         get(C.ASPEN_LIMIT_RPC_SERVICES),
-		RPCServiceCalls:     get(C.ASPEN_LIMIT_RPC_SERVICE_CALLS),
-		DaemonEventBytes:    get(C.ASPEN_LIMIT_DAEMON_EVENT_BYTES),
-		DaemonStateBytes:    get(C.ASPEN_LIMIT_DAEMON_STATE_BYTES),
-		DaemonSubscriptions: get(C.ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS),
-		DaemonInstances:     get(C.ASPEN_LIMIT_DAEMON_INSTANCES),
+		ArgumentBytes: get(C.ASPEN_LIMIT_ARGUMENT_BYTES),
+		ModuleLimits:  moduleLimits(),
 	}
 }
 

@@ -586,7 +586,7 @@ export interface TicketInfo {
 export function inspectTicket(ticket: string): TicketInfo;
 
 /** The engine's bounds; sizes in bytes. */
-export const limits: {
+export const limits: import('./limits_gen.js').ModuleLimits & {
   readonly keyBytes: number;
   readonly valueBytes: number;
   readonly transactionOps: number;
@@ -619,20 +619,6 @@ export const limits: {
   readonly indexValueBytes: number;
   readonly indexDocumentBytes: number;
   readonly argumentBytes: number;
-  readonly meshTags: number;
-  readonly meshPeers: number;
-  readonly meshWatches: number;
-  readonly channelMessageBytes: number;
-  readonly channelPublishBytes: number;
-  readonly channelWindowBytes: number;
-  readonly rpcBodyBytes: number;
-  readonly rpcMethods: number;
-  readonly rpcServices: number;
-  readonly rpcServiceCalls: number;
-  readonly daemonEventBytes: number;
-  readonly daemonStateBytes: number;
-  readonly daemonSubscriptions: number;
-  readonly daemonInstances: number;
 };
 
 /**
