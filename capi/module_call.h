@@ -111,6 +111,7 @@ class ModuleCall : public ModuleTarget {
     const char* name;
     bool waits = false;      // for incoming items: no default timeout, one at a time per handle
     bool read_only = false;  // its errors say "not applied"
+    bool blocks = false;     // until a condition holds: no default timeout
   };
 
   template <typename Target>
@@ -124,7 +125,7 @@ class ModuleCall : public ModuleTarget {
     if (!read_options(given, &all, offsetof(Options, timeout_ns) + sizeof all.timeout_ns))
       set_malformed("options");
     timeout_ns_ = duration("timeout_ns", all.timeout_ns);
-    if (!traits_.waits) timeout_ns_ = timeout_or_default(timeout_ns_);
+    if (!traits_.waits && !traits_.blocks) timeout_ns_ = timeout_or_default(timeout_ns_);
     return all;
   }
 

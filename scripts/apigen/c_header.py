@@ -14,6 +14,7 @@ TYPES = {
     "bytes_list": "const aspen_bytes_t*",
     "u32": "uint32_t",
     "u64": "uint64_t",
+    "i64": "int64_t",
     "duration": "int64_t",
     "enum": "int32_t",
 }

@@ -10,7 +10,7 @@ from .output import NOTICE, clang_format, commas, pascal
 def copy_input(field: Field, prefix: str) -> str:
     """Checks and copies a C value with the method of capi::Arguments that is named after its type."""
     values = field.c_names(prefix)
-    if field.type in ("u32", "u64"):
+    if field.type in ("u32", "u64", "i64"):
         return values[0]
     if field.enum:
         values += [field.enum.values[0].engine, field.enum.values[-1].engine]
@@ -28,6 +28,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"return in.post({method}, std::tuple{{{commas('in.handle_id()', *inputs)}}});\n}}"
         return
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
+    traits += [".blocks = true"] * op.blocks
     result = "capi::Plain{}"
     if isinstance(op.result, Handle):
         result = f"&k{pascal(op.result.name)}Kind"

@@ -131,6 +131,7 @@ def parse_operation(module: model.Module, name: str, table: Table, errors: list[
         result=table.lookup("result", results),
         errors=[table.known("error", error, errors) for error in table.get("errors", list, [])],
         read_only=table.get("read_only", bool, shape in ("paged", "stream", "inbound")),
+        blocks=table.get("blocks", bool, False),
     )
     check_shape(op, table)
     for field in op.inputs:
@@ -170,7 +171,7 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
         module.records.append(model.Record(name, table.doc(), table.get("engine", str), fields))
     for name, table in top.sections("options", "fields"):
         module.options.append(model.Options(name, parse_fields(module, table, "fields", model.INPUT_TYPES)))
-    for name, table in top.sections("operations", "doc shape engine on args options result errors read_only"):
+    for name, table in top.sections("operations", "doc shape engine on args options result errors read_only blocks"):
         module.operations.append(parse_operation(module, name, table, errors))
     for options in module.options:
         if all(op.options is not options for op in module.operations):

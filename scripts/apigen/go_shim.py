@@ -15,6 +15,7 @@ TYPES = {
     "bytes_list": ("[][]byte", 'in.bytesList("{0}", {0})', ""),
     "u32": ("uint32", "C.uint32_t({0})", "uint32"),
     "u64": ("uint64", "C.uint64_t({0})", "uint64"),
+    "i64": ("int64", "C.int64_t({0})", "int64"),
     "duration": ("time.Duration", "C.int64_t({0})", "time.Duration"),
     "enum": ("int32", "C.int32_t({0})", "int32"),
 }

@@ -14,6 +14,7 @@ FORMS = {
     "bytes_list": "bytes_list",
     "u32": "u32",
     "u64": "u64",
+    "i64": "i64",
     "duration": "duration",
 }
 INPUT_TYPES = FORMS.keys() - {"node_list"}
@@ -133,6 +134,7 @@ class Operation:
     result: Result | None
     errors: list[str]
     read_only: bool
+    blocks: bool  # it waits for a condition, so it has no default timeout
 
     @property
     def waits(self) -> bool:

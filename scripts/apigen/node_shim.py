@@ -19,6 +19,7 @@ TYPES = {
     "bytes_list": ("bytes_list", "readonly Uint8Array[]"),
     "u32": ("number<uint32_t>", "number"),
     "u64": ("bigint", "bigint"),
+    "i64": ("signed_bigint", "bigint"),
     "duration": ("number<int64_t>", "number"),
     "enum": ("number<int32_t>", "number"),
 }
@@ -61,7 +62,8 @@ def source(modules: list[Module]) -> Iterator[str]:
     for module in modules:
         for record in module.records:
             yield f"\nvoid flatten_{record.name}(FlatArray& to, const aspen_{record.name}_t& from) {{"
-            yield from (f"to.add({commas(*field.c_names('from.'))});" for field in record.fields)
+            for field in record.fields:
+                yield f"to.{'add_signed' if field.form == 'i64' else 'add'}({commas(*field.c_names('from.'))});"
             yield "}"
         yield from (line for op in module.operations for line in operation(op))
     yield "\n}  // namespace\n\nvoid add_api_functions(Napi::Object exports) {"

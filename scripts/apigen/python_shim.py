@@ -17,6 +17,7 @@ TYPES = {
     "bytes_list": ("const std::vector<py::bytes>&", "c_bytes_list({0})", "list[bytes]"),
     "u32": ("uint32_t", "{0}", "int"),
     "u64": ("uint64_t", "{0}", "int"),
+    "i64": ("int64_t", "{0}", "int"),
     "duration": ("int64_t", "{0}", "int"),
     "enum": ("int32_t", "{0}", "int"),
 }

@@ -43,6 +43,12 @@ class Inputs {
     const Napi::Value value = next();
     return check(value.IsBigInt(), name, "a bigint") ? get_uint64(value) : 0;
   }
+  int64_t signed_bigint(const char* name) {
+    const Napi::Value value = next();
+    bool fits = false;
+    const int64_t number = value.IsBigInt() ? value.As<Napi::BigInt>().Int64Value(&fits) : 0;
+    return check(fits, name, "a bigint from -2^63 to 2^63-1") ? number : 0;
+  }
   const char* text(const char* name) { return to_text(name, next()); }
   // NULs are escaped, because refusing the message would lose the failure.
   const char* error_text(const char* /*name*/) {
@@ -101,6 +107,7 @@ class FlatArray {
     push(Napi::Number::New(env_, static_cast<double>(number)));
   }
   void add(uint64_t number) { push(Napi::BigInt::New(env_, number)); }
+  void add_signed(int64_t number) { push(Napi::BigInt::New(env_, number)); }
   void add(const char* text) { push(Napi::String::New(env_, text)); }
   void add(const void* data, size_t size) {
     push(Napi::Buffer<uint8_t>::Copy(env_, static_cast<const uint8_t*>(data), size));
