@@ -75,6 +75,10 @@ std::string Arguments::text(const char* name, const char* text) {
   return std::string(subject_);
 }
 
+std::string Arguments::optional_text(const char* name, const char* text) {
+  return text != nullptr ? std::string(checked_text(name, text)) : std::string();
+}
+
 std::string Arguments::error_text(const char* /*name*/, const char* text) {
   return text != nullptr ? repaired_text({text, strnlen(text, kArgumentTextBytesMax)}) : "";
 }
@@ -115,6 +119,16 @@ std::vector<Bytes> Arguments::bytes_list(const char* name, const aspen_bytes_t* 
   std::vector<Bytes> list(count);
   for (size_t i = 0; i < count; ++i) {
     if (items[i].size > 0) list[i].assign(static_cast<const char*>(items[i].data), items[i].size);
+  }
+  return list;
+}
+
+module::Headers Arguments::headers(const char* name, const aspen_header_t* items, size_t count) {
+  module::Headers list;
+  if (!check_list(name, items, count)) return list;
+  for (size_t i = 0; i < count && !error_; ++i) {
+    list.push_back(
+        {std::string(checked_text(name, items[i].name)), std::string(checked_text(name, items[i].value))});
   }
   return list;
 }

@@ -11,6 +11,7 @@
 #include "capi/include/aspen.h"
 #include "core/base/error.h"
 #include "core/crypto/grant.h"
+#include "core/module/headers.h"
 
 namespace aspen::capi {
 
@@ -25,6 +26,8 @@ std::string repaired_text(std::string_view text);
 class Arguments {
  public:
   std::string text(const char* name, const char* text);
+  // NULL: empty.
+  std::string optional_text(const char* name, const char* text);
   // Never refused, so that a failure is always reported: repaired, and cut if it is too long.
   static std::string error_text(const char* name, const char* text);
   // NULL or empty: none.
@@ -35,6 +38,7 @@ class Arguments {
   std::vector<std::string> text_list(const char* name, const char* const* items, size_t count);
   std::vector<Bytes> bytes_list(const char* name, const aspen_bytes_t* items, size_t count,
                                 size_t size_max = kArgumentBytesMax);
+  module::Headers headers(const char* name, const aspen_header_t* items, size_t count);
   int64_t duration(const char* name, int64_t value_ns);
   template <typename Enum>
   Enum enumerator(const char* name, int32_t value, Enum first, Enum last) {

@@ -1,5 +1,7 @@
 #include "capi/module_call.h"
 
+#include "core/module/status.h"
+
 namespace aspen::capi {
 namespace {
 
@@ -96,3 +98,8 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
 }
 
 }  // namespace aspen::capi
+
+uint32_t aspen_op_application_status(const aspen_op_t* op) {
+  const auto* result = aspen::capi::result_of(op);
+  return result != nullptr && result->error ? aspen::module::status_of(*result->error) : 0;
+}

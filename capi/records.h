@@ -7,6 +7,7 @@
 #include <forward_list>
 
 #include "capi/op.h"
+#include "core/module/headers.h"
 
 namespace aspen::capi {
 
@@ -42,11 +43,20 @@ class RecordStore {
     items = list.data();
     count = list.size();
   }
+  void set(const module::Headers& from, const aspen_header_t*& items, size_t& count) {
+    count = from.size();
+    items = nullptr;
+    if (from.empty()) return;
+    std::vector<aspen_header_t>& list = headers_.emplace_front();
+    for (const module::Header& header : from) list.push_back({header.name.c_str(), header.value.c_str()});
+    items = list.data();
+  }
 
  private:
   std::optional<NodeId> last_node_;
   std::forward_list<std::string> node_texts_;
   std::forward_list<std::vector<const char*>> lists_;
+  std::forward_list<std::vector<aspen_header_t>> headers_;
 };
 
 template <typename Value, typename Record>

@@ -55,14 +55,45 @@ func (in *apiInputs) copiedText(name, text string) *C.char {
 	return (*C.char)(unsafe.Pointer(&in.copiedBytes([]byte(text))[0]))
 }
 
+func (in *apiInputs) optionalText(name, text string) *C.char {
+	if text == "" {
+		return nil
+	}
+	return in.copiedText(name, text)
+}
+
 func (in *apiInputs) copiedBytes(data []byte) []byte {
 	memory := in.allocate(len(data))
 	copy(memory, data)
 	return memory
 }
 
+// apiArray returns count zeroed items in C memory.
+func apiArray[T any](in *apiInputs, count int) []T {
+	var item T
+	memory := in.allocate(count * int(unsafe.Sizeof(item)))
+	for i := range memory { // the write barrier reads a pointer's old value
+		memory[i] = 0
+	}
+	return unsafe.Slice((*T)(unsafe.Pointer(&memory[0])), count)
+}
+
+func (in *apiInputs) headers(name string, headers map[string]string) *C.aspen_header_t {
+	if len(headers) == 0 {
+		return nil
+	}
+	list := apiArray[C.aspen_header_t](in, len(headers))[:0]
+	for key, value := range headers {
+		list = append(list, C.aspen_header_t{name: in.copiedText(name, key), value: in.copiedText(name, value)})
+	}
+	return &list[0]
+}
+
 func (in *apiInputs) textList(name string, texts []string) **C.char {
-	list := make([]*C.char, len(texts)+1)
+	if len(texts) == 0 {
+		return nil
+	}
+	list := apiArray[*C.char](in, len(texts))
 	for i, text := range texts {
 		list[i] = in.copiedText(name, text)
 	}
@@ -81,7 +112,7 @@ func (in *apiInputs) bytesList(name string, items [][]byte) *C.aspen_bytes_t {
 		return nil
 	}
 	memory := in.allocate(total)
-	list := make([]C.aspen_bytes_t, len(items)+1)
+	list := apiArray[C.aspen_bytes_t](in, len(items)+1)
 	for i, item := range items {
 		list[i] = C.aspen_bytes_t{data: unsafe.Pointer(&memory[0]), size: C.size_t(len(item))}
 		memory = memory[copy(memory, item):]
@@ -129,6 +160,26 @@ func apiBytes(data unsafe.Pointer, size C.size_t) []byte {
 func apiStrings(texts **C.char, count C.size_t) []string {
 	return apiList(texts, count, func(text *C.char) string { return C.GoString(text) })
 }
+
+func apiHeaders(items *C.aspen_header_t, count C.size_t) map[string]string {
+	if count == 0 {
+		return nil
+	}
+	headers := make(map[string]string, count)
+	for _, item := range unsafe.Slice(items, count) {
+		headers[C.GoString(item.name)] = C.GoString(item.value)
+	}
+	return headers
+}
+
+func apiFlag(value bool) C.uint8_t {
+	if value {
+		return 1
+	}
+	return 0
+}
+
+func apiBool(flag C.uint8_t) bool { return flag != 0 }
 
 func apiList[From, To any](items *From, count C.size_t, convert func(From) To) []To {
 	list := make([]To, count)

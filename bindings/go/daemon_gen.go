@@ -162,7 +162,7 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cName := in.text("name", name)
-	cOn := in.copiedText("on", on)
+	cOn := in.optionalText("on", on)
 	options := C.aspen_spawn_options_t{struct_size: C.sizeof_aspen_spawn_options_t, timeout_ns: timeout(ctx)}
 	options.on = cOn
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
@@ -270,7 +270,7 @@ func apiDaemonMigrate(ctx context.Context, node *Node, name string, to string) (
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
-	cTo := in.copiedText("to", to)
+	cTo := in.optionalText("to", to)
 	options := C.aspen_migrate_options_t{struct_size: C.sizeof_aspen_migrate_options_t, timeout_ns: timeout(ctx)}
 	options.to = cTo
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {

@@ -94,6 +94,7 @@ type Error struct {
 	Applied   Applied // of a change: whether it can have taken effect
 	Retryable bool    // the same call may succeed later without anything being changed
 	Revision  uint64  // of ErrCompacted: the oldest that is kept, the first that can be read or watched; else 0
+	Status    int     // of ErrRemote: the application status that the handler gave; else 0
 	cause     error
 }
 

@@ -96,6 +96,9 @@ func (op *operation) err(ctx context.Context) *Error {
 	if err.Code == ErrCompacted {
 		err.Revision = uint64(op.result.revision)
 	}
+	if err.Code == ErrRemote {
+		err.Status = int(op.result.revision)
+	}
 	err.Name = err.Code.String()
 	return err
 }

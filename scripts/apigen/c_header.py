@@ -12,6 +12,8 @@ TYPES = {
     "bytes": "const void*",
     "text_list": "const char* const*",
     "bytes_list": "const aspen_bytes_t*",
+    "header_list": "const aspen_header_t*",
+    "bool": "uint8_t",
     "u32": "uint32_t",
     "u64": "uint64_t",
     "i64": "int64_t",

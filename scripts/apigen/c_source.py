@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from .c_header import init_signature, reader_signature, signature
-from .model import Field, Handle, Module, Operation, Record, Records
+from .model import Field, Handle, Module, Operation, Options, Record, Records
 from .output import NOTICE, clang_format, commas, pascal
 
 
@@ -12,6 +12,10 @@ def copy_input(field: Field, prefix: str) -> str:
     values = field.c_names(prefix)
     if field.type in ("u32", "u64", "i64"):
         return values[0]
+    if field.type == "bool":
+        return f"{values[0]} != 0"
+    if field.type == "text" and prefix:
+        return f'in.optional_text("{field.name}", {values[0]})'
     if field.enum:
         values += [field.enum.values[0].engine, field.enum.values[-1].engine]
     if field.limit:
@@ -19,14 +23,22 @@ def copy_input(field: Field, prefix: str) -> str:
     return f'in.{"enumerator" if field.enum else field.type}("{field.name}", {commas(*values)})'
 
 
+def copy_options(options: Options) -> list[str]:
+    copies = {field.name.removesuffix("_ns"): copy_input(field, "given.") for field in options.fields}
+    if not options.engine:
+        return list(copies.values())
+    return [f"{options.engine}{{{commas(*(f'.{name} = {copy}' for name, copy in copies.items()))}}}"]
+
+
 def operation(module: Module, op: Operation) -> Iterator[str]:
     method = f"&{module.engine}::{op.engine}"
-    inputs = [copy_input(field, "" if field in op.args else "given.") for field in op.inputs]
+    inputs = [copy_input(field, "") for field in op.args]
     yield f"\n{signature(op)} {{"
     if not op.options:
         yield f"capi::ModuleAnswer in({op.on});"
         yield f"return in.post({method}, std::tuple{{{commas('in.handle_id()', *inputs)}}});\n}}"
         return
+    inputs += copy_options(op.options)
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
     traits += [".blocks = true"] * op.blocks
     result = "capi::Plain{}"

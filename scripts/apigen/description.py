@@ -169,8 +169,9 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
     for name, table in top.sections("records", "doc engine fields"):
         fields = parse_fields(module, table, "fields", model.OUTPUT_TYPES)
         module.records.append(model.Record(name, table.doc(), table.get("engine", str), fields))
-    for name, table in top.sections("options", "fields"):
-        module.options.append(model.Options(name, parse_fields(module, table, "fields", model.INPUT_TYPES)))
+    for name, table in top.sections("options", "fields engine"):
+        fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
+        module.options.append(model.Options(name, fields, table.get("engine", str, "")))
     for name, table in top.sections("operations", "doc shape engine on args options result errors read_only blocks"):
         module.operations.append(parse_operation(module, name, table, errors))
     for options in module.options:

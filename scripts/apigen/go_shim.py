@@ -13,6 +13,8 @@ TYPES = {
     "bytes": ("[]byte", "lend({0})", "apiBytes"),
     "text_list": ("[]string", 'in.textList("{0}", {0})', "apiStrings"),
     "bytes_list": ("[][]byte", 'in.bytesList("{0}", {0})', ""),
+    "header_list": ("map[string]string", 'in.headers("{0}", {0})', "apiHeaders"),
+    "bool": ("bool", "apiFlag({0})", "apiBool"),
     "u32": ("uint32", "C.uint32_t({0})", "uint32"),
     "u64": ("uint64", "C.uint64_t({0})", "uint64"),
     "i64": ("int64", "C.int64_t({0})", "int64"),
@@ -20,7 +22,7 @@ TYPES = {
     "enum": ("int32", "C.int32_t({0})", "int32"),
 }
 # cgo forbids Go pointers inside a struct that it passes, so options are copied to C memory.
-OPTION_CONVERSIONS = {"text": 'in.copiedText("{0}", {0})', "bytes": "in.copiedBytes({0})"}
+OPTION_CONVERSIONS = {"text": 'in.optionalText("{0}", {0})', "bytes": "in.copiedBytes({0})"}
 
 
 def go_name(field: Field) -> str:

@@ -12,6 +12,8 @@ FORMS = {
     "text_list": "text_list",
     "node_list": "text_list",
     "bytes_list": "bytes_list",
+    "headers": "header_list",
+    "bool": "bool",
     "u32": "u32",
     "u64": "u64",
     "i64": "i64",
@@ -116,6 +118,7 @@ class Options:
 
     name: str
     fields: list[Field]
+    engine: str  # the C++ struct in which the engine takes them; empty: one parameter each
 
     @property
     def c_name(self) -> str:

@@ -17,6 +17,8 @@ TYPES = {
     "bytes": ("bytes", "Uint8Array"),
     "text_list": ("text_list", "readonly string[]"),
     "bytes_list": ("bytes_list", "readonly Uint8Array[]"),
+    "header_list": ("headers", "readonly string[]"),  # names and values, alternating
+    "bool": ("flag", "boolean"),
     "u32": ("number<uint32_t>", "number"),
     "u64": ("bigint", "bigint"),
     "i64": ("signed_bigint", "bigint"),
@@ -24,6 +26,7 @@ TYPES = {
     "enum": ("number<int32_t>", "number"),
 }
 RESULT_TYPES = {form: types[1] for form, types in TYPES.items()} | {"bytes": "Buffer", "text_list": "string[]"}
+RESULT_TYPES["header_list"] = "Readonly<Record<string, string>>"
 
 
 def inputs(op: Operation) -> list[Field]:
@@ -80,7 +83,8 @@ def script(module: Module) -> Iterator[str]:
         yield "\n/** @param {unknown[]} flat */"
         yield f"function read{pascal(reader.name)}(flat) {{\n  const records = [];"
         yield f"  for (let at = 0; at < flat.length; at += {len(fields)}) {{\n    records.push({{"
-        yield from (f"      {camel(field.name)}: flat[at + {index}]," for index, field in enumerate(fields))
+        for index, field in enumerate(fields):
+            yield f"      {camel(field.name)}: flat[at + {index}]{' ?? {}' if field.type == 'headers' else ''},"
         yield f"    }});\n  }}\n  return {'records' if reader.many else 'records[0]'};\n}}"
     yield ""
     yield from (f"exports.{each.name} = {each.number};" for each in module.constants)

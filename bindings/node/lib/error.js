@@ -15,6 +15,7 @@ class AspenError extends Error {
     // Not for users: what an operation answers although it failed.
     if (text) Object.defineProperty(this, 'report', { value: text });
     if (this.code === 'COMPACTED' && revision) this.firstRevision = revision;
+    if (this.code === 'REMOTE_ERROR') this.status = Number(revision ?? 0);
   }
 
   // An error of this package itself: nothing was sent, so nothing was applied.

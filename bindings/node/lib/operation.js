@@ -53,4 +53,16 @@ function tagList(tags = []) {
   return Array.from(tags, (tag) => text(tag, 'a tag'));
 }
 
-module.exports = { invoke, knownOptions, tagList };
+/**
+ * @param {Readonly<Record<string, string>>} [headers]
+ * @returns {string[]} names and values, alternating
+ */
+function headerList(headers) {
+  if (headers === undefined) return [];
+  if (Object.prototype.toString.call(headers) !== '[object Object]') {
+    throw new TypeError('headers must be a plain object with string values');
+  }
+  return Object.entries(headers).flatMap(([name, value]) => [text(name, 'a header name'), text(value, `header ${name}`)]);
+}
+
+module.exports = { headerList, invoke, knownOptions, tagList };

@@ -62,6 +62,16 @@ class Inputs {
   }
   std::vector<const char*> text_list(const char* name) { return list(name, &Inputs::to_text); }
   std::vector<aspen_bytes_t> bytes_list(const char* name) { return list(name, &Inputs::to_bytes); }
+  std::vector<aspen_header_t> headers(const char* name) {
+    const std::vector<const char*> flat = text_list(name);
+    std::vector<aspen_header_t> pairs;
+    for (size_t i = 0; i + 1 < flat.size(); i += 2) pairs.push_back({flat[i], flat[i + 1]});
+    return pairs;
+  }
+  uint8_t flag(const char* name) {
+    const Napi::Value value = next();
+    return check(value.IsBoolean(), name, "true or false") && value.As<Napi::Boolean>().Value() ? 1 : 0;
+  }
 
  private:
   Napi::Value next() { return info_[index_++]; }
@@ -116,6 +126,17 @@ class FlatArray {
     FlatArray list(env_);
     for (size_t i = 0; i < count; ++i) list.add(texts[i]);
     push(list.value());
+  }
+  void add(uint8_t flag) { push(Napi::Boolean::New(env_, flag != 0)); }
+  // Properties are defined, not assigned, because a header may be named __proto__.
+  void add(const aspen_header_t* headers, size_t count) {
+    if (count == 0) return push(env_.Undefined());
+    const auto object = Napi::Object::New(env_);
+    for (size_t i = 0; i < count; ++i) {
+      object.DefineProperty(Napi::PropertyDescriptor::Value(
+          headers[i].name, Napi::String::New(env_, headers[i].value), napi_default_jsproperty));
+    }
+    push(object);
   }
 
  private:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from .errors import InvalidArgument
 
@@ -30,3 +30,11 @@ def to_tags(tags: Iterable[str] | None) -> list[str]:
         return []
     require_list(tags, "tags")
     return [to_name(tag, "tag") for tag in tags]
+
+
+def to_headers(headers: Mapping[str, str] | None) -> dict[str, str]:
+    if headers is None:
+        return {}
+    if not isinstance(headers, Mapping):
+        raise TypeError(f"headers is {type(headers).__name__}; it must be a dict of strings")
+    return {to_name(name, "header name"): to_name(value, f"header {name!r}") for name, value in headers.items()}

@@ -33,7 +33,7 @@ from ._types import (
     Status,
     TicketInfo,
 )
-from .errors import Compacted, InvalidArgument, make
+from .errors import Compacted, InvalidArgument, RemoteError, make
 
 T = TypeVar("T")
 
@@ -62,6 +62,8 @@ class Call(Generic[T]):
             error = make(status, op.message(), "maybe" if op.applied_maybe() else "no", op.retryable())
             if isinstance(error, Compacted):
                 error.first = op.revision()
+            elif isinstance(error, RemoteError):
+                error.status = op.revision()
             raise error
         return self._result(op)
 

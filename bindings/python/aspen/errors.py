@@ -192,6 +192,12 @@ class QuotaExceeded(AspenError):
 class RemoteError(AspenError):
     """An RPC handler or a daemon raised an error. The message has its type and text."""
 
+    status: int = 0
+    """The application status that the handler gave, 1 to 65535; otherwise 0."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (self.message,), vars(self)
+
 
 class Fenced(AspenError):
     """The lock, leadership or delivery is no longer the caller's."""

@@ -43,6 +43,15 @@ inline std::vector<aspen_bytes_t> c_bytes_list(const std::vector<py::bytes>& ite
   return list;
 }
 
+inline std::vector<aspen_header_t> c_headers(const char* name, const py::dict& headers) {
+  std::vector<aspen_header_t> list;
+  for (const auto& [key, value] : headers) {
+    list.push_back({c_text(name, py::reinterpret_borrow<py::str>(key)),
+                    c_text(name, py::reinterpret_borrow<py::str>(value))});
+  }
+  return list;
+}
+
 // The message of a failure. NULs and lone surrogates are escaped, because refusing it would lose the failure.
 class ErrorText {
  public:
@@ -73,6 +82,16 @@ inline py::list to_python(const char* const* texts, size_t count) {
   py::list list(count);
   for (size_t i = 0; i < count; ++i) list[i] = to_python(texts[i]);
   return list;
+}
+
+inline bool to_python(uint8_t flag) {
+  return flag != 0;
+}
+
+inline py::dict to_python(const aspen_header_t* headers, size_t count) {
+  py::dict dict;
+  for (size_t i = 0; i < count; ++i) dict[to_python(headers[i].name)] = to_python(headers[i].value);
+  return dict;
 }
 
 template <typename T>
