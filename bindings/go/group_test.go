@@ -278,3 +278,23 @@ func TestADroppedNodeClosesItsGroups(t *testing.T) {
 		return true
 	})
 }
+
+func TestGroupLocalQueriesAndWaits(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	group, err := node.OpenGroup(ctx, sumGroup, &sum{}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, wait := range []func(context.Context) (GroupLeader, error){group.WaitOnline, group.WaitIsLeader} {
+		if leader, err := wait(ctx); err != nil || leader.ID != node.ID() {
+			t.Fatal(leader, err)
+		}
+	}
+	if total, err := group.QueryLocal(ctx, nil); err != nil || string(total) != "0" {
+		t.Fatal(total, err)
+	}
+	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+	defer cancel()
+	_, err = group.WaitLeaderChanged(short, "")
+	wantCode(t, err, ErrDeadlineExceeded)
+}

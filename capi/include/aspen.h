@@ -1494,6 +1494,49 @@ ASPEN_API int32_t aspen_daemon_stop(aspen_node_t* node, const char* name,
                                     const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op);
 
+/* ---- Group reads ------------------------------------------------------------------------------------ */
+
+/* Local reads of a group that was opened with aspen_group_open, and waits for its state. */
+
+/* What to wait for. */
+enum {
+  ASPEN_GROUP_CONDITION_ONLINE = 0,        /* a leader has a quorum and this node has caught up */
+  ASPEN_GROUP_CONDITION_LEADER = 1,        /* this node is the leader */
+  ASPEN_GROUP_CONDITION_LEADER_CHANGED = 2 /* a node other than `known` is the leader */
+};
+
+/* The leader of a group, as this node knows it. */
+typedef struct aspen_group_leader {
+  const char* id; /* a node id */
+  uint64_t term;
+} aspen_group_leader_t;
+ASPEN_API const aspen_group_leader_t* aspen_op_group_leader(const aspen_op_t* op);
+
+typedef struct aspen_group_query_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_group_query_options_t;
+ASPEN_API void aspen_group_query_options_init(aspen_group_query_options_t* options, size_t struct_size);
+
+/* Asks this node's state machine. It needs no quorum, and the answer may be stale. Result:
+ * aspen_op_reply. Errors: NOT_FOUND, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_group_query_local(aspen_node_t* node, uint64_t group, const void* question,
+                                          size_t question_size, const aspen_group_query_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_group_wait_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const char* known;  /* a node id; the last leader that the caller saw; none: the current one */
+} aspen_group_wait_options_t;
+ASPEN_API void aspen_group_wait_options_init(aspen_group_wait_options_t* options, size_t struct_size);
+
+/* Waits until a condition holds, by default without a time limit. `condition`: ASPEN_GROUP_CONDITION_*.
+ * Result: aspen_op_group_leader. Errors: NOT_FOUND. */
+ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t condition,
+                                   const aspen_group_wait_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
 /* ---- Mesh ------------------------------------------------------------------------------------------- */
 
 /* The nodes of a network, their addresses, tags and liveness. A client enters the mesh at its first use. */

@@ -107,7 +107,9 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   GroupOptions options = defaults_;
   options.id = spec.id;
   options.log_entries_max = spec.log_entries_max;
-  options.on_failure = [id = spec.id](const Error& error) {
+  options.on_state = [this](const raft::Status&) { changed_.notify_all(); };
+  options.on_failure = [this, id = spec.id](const Error& error) {
+    changed_.notify_all();
     log(LogLevel::error, "group {} has stopped on this node: {}", id, error.to_string());
   };
   const Group::Ground ground{platform_.executor(), part->region, *background_, links_};
@@ -218,6 +220,7 @@ rt::Task<Result<>> Groups::begin_to_end(rt::Cx& cx, raft::GroupId id) {
 rt::Task<Result<>> Groups::end(rt::Cx& cx, raft::GroupId id) {
   Part& part = *parts_.at(id);
   part.closing = true;
+  changed_.notify_all();
   part.region.cancel({rt::CancelKind::shutdown, "the group is closing"});
   co_await part.region.close();
   part.group->detach();

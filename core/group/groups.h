@@ -32,6 +32,7 @@
 #include "core/group/group.h"
 #include "core/group/log_host.h"
 #include "core/group/platform.h"
+#include "core/rt/notify.h"
 #include "core/rt/semaphore.h"
 
 namespace aspen::node {
@@ -86,6 +87,8 @@ class Groups {
   rt::Task<Result<Bytes>> change(rt::Cx& cx, raft::GroupId id, Request request);
   // Errors: NOT_FOUND.
   Result<raft::Status> status(raft::GroupId id);
+  // Notified when any group changes its role, term or leader, stops or closes.
+  rt::Notify& changed() { return changed_; }
 
   // Null when it is not open here.
   Group* find(raft::GroupId id);
@@ -140,6 +143,7 @@ class Groups {
   Router& router_;
   rt::Region ending_;  // of closes, which outlast the tasks that asked for them
   GroupOptions defaults_;
+  rt::Notify changed_;
   std::unique_ptr<rt::Lane> background_;
   std::map<raft::GroupId, std::unique_ptr<Part>> parts_;
   std::set<raft::GroupId> logs_changing_;  // of which the log is being opened or erased

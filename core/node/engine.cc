@@ -8,6 +8,7 @@
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/net/address.h"
+#include "core/node/group_reads.h"
 #include "core/node/modules.h"
 #include "core/node/revocation_host.h"
 
@@ -189,6 +190,7 @@ Result<> Engine::make_modules() {
   const module::Context context{platform_.executor(), background_, *module_identity_, *peers_,
                                 system_store_.get()};
   revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
+  modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
   router_->may_retry = [this] { return check_grant(); };
   return add_modules(*modules_, context, options_);
 }

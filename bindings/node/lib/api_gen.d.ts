@@ -169,6 +169,31 @@ export function daemonStop(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<void>;
 
+/** a leader has a quorum and this node has caught up */
+export const GROUP_CONDITION_ONLINE: 0;
+
+/** this node is the leader */
+export const GROUP_CONDITION_LEADER: 1;
+
+/** a node other than `known` is the leader */
+export const GROUP_CONDITION_LEADER_CHANGED: 2;
+
+/** The leader of a group, as this node knows it. */
+export interface GroupLeader {
+  id: string;
+  term: bigint;
+}
+
+/** Asks this node's state machine. It needs no quorum, and the answer may be stale. */
+export function groupQueryLocal(
+  node: NodeHandle, tag: number, timeoutNs: number, group: bigint, question: Uint8Array,
+): Promise<Buffer>;
+
+/** Waits until a condition holds, by default without a time limit. */
+export function groupWait(
+  node: NodeHandle, tag: number, timeoutNs: number, group: bigint, condition: number, known: string,
+): Promise<GroupLeader>;
+
 /** answers probes */
 export const PEER_STATE_ALIVE: 0;
 

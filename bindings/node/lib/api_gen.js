@@ -115,6 +115,25 @@ exports.daemonMigrate = (...args) => native.daemonMigrate(...args).then(readMigr
 exports.daemonStop = native.daemonStop;
 
 /** @param {unknown[]} flat */
+function readGroupLeader(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      id: flat[at + 0],
+      term: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+exports.GROUP_CONDITION_ONLINE = 0;
+exports.GROUP_CONDITION_LEADER = 1;
+exports.GROUP_CONDITION_LEADER_CHANGED = 2;
+exports.groupQueryLocal = native.groupQueryLocal;
+/** @param {unknown[]} args */
+exports.groupWait = (...args) => native.groupWait(...args).then(readGroupLeader);
+
+/** @param {unknown[]} flat */
 function readPeerList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 4) {

@@ -33,6 +33,17 @@ export interface StateMachine {
   load(state: Buffer): void | PromiseLike<void>;
 }
 
+/** The leader of a group, as this node knows it. */
+export interface GroupLeader {
+  readonly id: string;
+  readonly term: bigint;
+}
+
+export interface GroupQueryOptions extends CallOptions {
+  /** Do not contact other members: no quorum is needed, and the answer may be stale. */
+  local?: boolean | undefined;
+}
+
 export interface GroupOptions extends CallOptions {
   /**
    * Begin the group: on one node, once; the others join it. A node that had a part in it before goes on from what is on
@@ -70,7 +81,13 @@ export class Group {
    */
   propose(command: Bytes, options?: CallOptions): Promise<Buffer>;
   /** Asks this node's machine, which has then applied every command that was answered before the call. */
-  query(question: Bytes, options?: CallOptions): Promise<Buffer>;
+  query(question: Bytes, options?: GroupQueryOptions): Promise<Buffer>;
+  /** Waits until a leader has a quorum and this node has caught up. Waits have no default time limit. */
+  waitOnline(options?: CallOptions): Promise<GroupLeader>;
+  /** Waits until this node is the leader. Fails with NOT_FOUND once the group is closed. */
+  waitIsLeader(options?: CallOptions): Promise<GroupLeader>;
+  /** Waits for a leader other than the node with id `known`, by default the current leader. */
+  waitLeaderChanged(options?: CallOptions & { known?: string | undefined }): Promise<GroupLeader>;
   /**
    * Stops taking part, until it is opened again; its vote counts all the same. The machine is then asked for nothing
    * any more. Idempotent.

@@ -1,10 +1,12 @@
 // Groups, which replicate a state machine of the program's own. See group.d.ts.
 'use strict';
 
+const api = require('./api_gen.js');
 const native = require('./native.js');
 const { bytes, checkOptions, runOn, uint64 } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { Loop } = require('./machine.js');
+const { invoke, knownOptions } = require('./operation.js');
 const { warnUnknown } = require('./options.js');
 
 const METHODS = ['apply', 'query', 'save', 'load'];
@@ -28,8 +30,25 @@ class Group {
   }
 
   async query(question, options) {
-    warnUnknown('group.query', options);
+    warnUnknown('group.query', options, 'groupQuery');
+    const { local, timeoutMs, signal } = checkOptions(options);
+    if (local === true) {
+      return invoke(api.groupQueryLocal, this.#handle, { timeoutMs, signal }, this.id, bytes(question, 'question'));
+    }
     return this.#run(options, native.groupQuery, bytes(question, 'question'));
+  }
+
+  async waitOnline(options) {
+    return invoke(api.groupWait, this.#handle, options, this.id, api.GROUP_CONDITION_ONLINE, '');
+  }
+
+  async waitIsLeader(options) {
+    return invoke(api.groupWait, this.#handle, options, this.id, api.GROUP_CONDITION_LEADER, '');
+  }
+
+  async waitLeaderChanged(options) {
+    const { known = '', ...call } = knownOptions(options, 'known');
+    return invoke(api.groupWait, this.#handle, call, this.id, api.GROUP_CONDITION_LEADER_CHANGED, known);
   }
 
   async close(options) {

@@ -34,7 +34,7 @@ export {
   type RangeResult, type RangeSelection, type TransactionResult,
 } from './batch.js';
 export { Directory, type DirectoryOptions } from './directory.js';
-export { type Command, Group, type GroupOptions, type StateMachine } from './group.js';
+export { type Command, Group, type GroupLeader, type GroupOptions, type GroupQueryOptions, type StateMachine } from './group.js';
 export { type IndexEntry, type IndexInfo, type IndexScanOptions } from './index_scan.js';
 export { type Quota, type QuotaLimits } from './keeping.js';
 export { type BackupManifest, type Verification } from './keeping.js';

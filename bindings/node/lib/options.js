@@ -28,6 +28,7 @@ const KNOWN = {
   transactionPut: ['lease'],
   transactionRange: [...CALL, ...KEYS, ...PAGE, 'pageEntries'],
   openGroup: [...CALL, 'found'],
+  groupQuery: [...CALL, 'local'],
   backup: [...CALL, 'stale'],
   node: [
     ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',

@@ -316,6 +316,49 @@ Napi::Value daemon_stop(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+void flatten_group_leader(FlatArray& to, const aspen_group_leader_t& from) {
+  to.add(from.id);
+  to.add(from.term);
+}
+
+Napi::Value group_query_local(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_group = in.bigint("group");
+  const auto c_question = in.bytes("question");
+  if (!in.valid()) return in.throw_error();
+  aspen_group_query_options_t options;
+  aspen_group_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_group_query_local(node, c_group, c_question.data(), c_question.size(), &options, queue, tag,
+                                   op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value group_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_group = in.bigint("group");
+  const auto c_condition = in.number<int32_t>("condition");
+  const auto c_known = in.text("known");
+  if (!in.valid()) return in.throw_error();
+  aspen_group_wait_options_t options;
+  aspen_group_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.known = c_known;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_group_wait(node, c_group, c_condition, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_group_leader, flatten_group_leader>, start);
+}
+
 void flatten_peer(FlatArray& to, const aspen_peer_t& from) {
   to.add(from.id);
   to.add(from.state);
@@ -646,6 +689,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonMigrate", daemon_migrate);
   add_function(exports, "daemonStop", daemon_stop);
   add_function(exports, "daemonHostClose", close_handle<aspen_daemon_host_t, aspen_daemon_host_close>);
+  add_function(exports, "groupQueryLocal", group_query_local);
+  add_function(exports, "groupWait", group_wait);
   add_function(exports, "meshPeers", mesh_peers);
   add_function(exports, "meshFind", mesh_find);
   add_function(exports, "meshWatchOpen", mesh_watch_open);

@@ -255,3 +255,14 @@ test('await using closes a group', { skip: !Symbol.asyncDispose }, async (t) => 
   await group[Symbol.asyncDispose]();
   await rejects(group.query(''), { code: 'NOT_FOUND' });
 });
+
+test('local queries and waits', async (t) => {
+  const node = await embedded(t);
+  const group = await node.openGroup(id, new Sum(), { found: true });
+  assert.deepEqual(await group.waitOnline(), await group.waitIsLeader());
+  assert.equal((await group.waitIsLeader()).id, node.id);
+  assert.equal(await text(group.query('', { local: true })), '0');
+  const waiting = rejects(group.waitLeaderChanged({ known: node.id }), { code: 'NOT_FOUND' });
+  await group.close();
+  await waiting;
+});

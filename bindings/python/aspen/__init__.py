@@ -40,7 +40,7 @@ from ._keeping import Problem, Verification
 from ._keys import KeyRange
 from ._lease import Lease
 from ._leases import LeaseInfo
-from ._machine import Command, StateMachine
+from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Service, Stream, Subscription
 from ._revocation import Revocation, RevokedMember
@@ -124,6 +124,7 @@ _LONG_LIVED: Sequence[type] = (
     Command,
     Event,
     Group,
+    GroupLeader,
     Lease,
     LeaseInfo,
     StateMachine,
@@ -233,6 +234,7 @@ __all__ = [
     "Fenced",
     "GrantExpired",
     "Group",
+    "GroupLeader",
     "GroupStatus",
     "InUse",
     "IndexEntry",

@@ -8,7 +8,7 @@ from typing import Self
 from . import _machine, _native
 from ._aio_run import completions_here, run
 from ._lifetime import ExcType, NodeBase, Traceback
-from ._machine import StateMachine
+from ._machine import GroupLeader, StateMachine
 from ._types import Bytes
 
 
@@ -48,9 +48,22 @@ class Group(_machine.GroupBase[asyncio.Task[None]]):
         """As `aspen.Group.propose`."""
         return await run(_machine.propose(self._node, self.number, command, timeout))
 
-    async def query(self, question: Bytes = b"", *, timeout: float | None = None) -> bytes:
+    async def query(self, question: Bytes = b"", *, local: bool = False, timeout: float | None = None) -> bytes:
         """As `aspen.Group.query`."""
-        return await run(_machine.query(self._node, self.number, question, timeout))
+        ask = _machine.query_local if local else _machine.query
+        return await run(ask(self._node, self.number, question, timeout))
+
+    async def wait_online(self, *, timeout: float | None = None) -> GroupLeader:
+        """As `aspen.Group.wait_online`."""
+        return await run(_machine.wait(self, _native.GROUP_CONDITION_ONLINE, timeout))
+
+    async def wait_is_leader(self, *, timeout: float | None = None) -> GroupLeader:
+        """As `aspen.Group.wait_is_leader`."""
+        return await run(_machine.wait(self, _native.GROUP_CONDITION_LEADER, timeout))
+
+    async def wait_leader_changed(self, known: str | None = None, *, timeout: float | None = None) -> GroupLeader:
+        """As `aspen.Group.wait_leader_changed`."""
+        return await run(_machine.wait(self, _native.GROUP_CONDITION_LEADER_CHANGED, timeout, known))
 
     async def close(self, *, timeout: float | None = None) -> None:
         """As `aspen.Group.close`."""

@@ -7,7 +7,7 @@ from typing import Self
 
 from . import _machine, _native
 from ._lifetime import ExcType, NodeBase, Traceback
-from ._machine import StateMachine
+from ._machine import GroupLeader, StateMachine
 from ._run import run
 from ._types import Bytes
 
@@ -77,12 +77,25 @@ class Group(_machine.GroupBase[Worker]):
         """
         return run(_machine.propose(self._node, self.number, command, timeout))
 
-    def query(self, question: Bytes = b"", *, timeout: float | None = None) -> bytes:
+    def query(self, question: Bytes = b"", *, local: bool = False, timeout: float | None = None) -> bytes:
         """Asks this node's machine, which has then carried out every command that was answered before the call.
 
-        Limits and errors are as of `propose`.
+        Limits and errors are as of `propose`. With `local` it needs no quorum, and the answer may be stale.
         """
-        return run(_machine.query(self._node, self.number, question, timeout))
+        ask = _machine.query_local if local else _machine.query
+        return run(ask(self._node, self.number, question, timeout))
+
+    def wait_online(self, *, timeout: float | None = None) -> GroupLeader:
+        """Waits until a leader has a quorum and this node has caught up. Waits have no default time limit."""
+        return run(_machine.wait(self, _native.GROUP_CONDITION_ONLINE, timeout))
+
+    def wait_is_leader(self, *, timeout: float | None = None) -> GroupLeader:
+        """Waits until this node is the leader. Errors: NotFound once the group is closed."""
+        return run(_machine.wait(self, _native.GROUP_CONDITION_LEADER, timeout))
+
+    def wait_leader_changed(self, known: str | None = None, *, timeout: float | None = None) -> GroupLeader:
+        """Waits for a leader other than the node with id `known`, by default the current leader."""
+        return run(_machine.wait(self, _native.GROUP_CONDITION_LEADER_CHANGED, timeout, known))
 
     def close(self, *, timeout: float | None = None) -> None:
         """Stops taking part until it is opened again, with a new machine. Its vote counts all the same.

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
+from functools import partial
 from typing import Generic, TypeVar
 
 from . import _native
+from ._arguments import to_name
 from ._calls import Call, to_nanoseconds, to_number
 from ._keys import to_bytes
 from ._lifetime import NodeBase
@@ -25,6 +27,14 @@ class Command:
     """Its place among the group's commands: each has a larger one than those before it."""
     time: float
     """Unix time in seconds, the same everywhere; never less than that of the command before."""
+
+
+@dataclass(frozen=True, slots=True)
+class GroupLeader:
+    """The leader of a group, as this node knows it."""
+
+    id: str
+    term: int
 
 
 class StateMachine(ABC):
@@ -172,6 +182,17 @@ def propose(node: NodeBase, number: int, command: Bytes, timeout: float | None) 
 def query(node: NodeBase, number: int, question: Bytes, timeout: float | None) -> Call[bytes]:
     native, data, timeout_ns = node._native, to_bytes(question, "question"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.group_query(number, data, timeout_ns, queue, tag), _native.Op.reply)
+
+
+def query_local(node: NodeBase, number: int, question: Bytes, timeout: float | None) -> Call[bytes]:
+    arguments = number, to_bytes(question, "question"), to_nanoseconds(timeout)
+    return Call(partial(_native.group_query_local, node._native, *arguments), _native.Op.reply)
+
+
+def wait(group: GroupBase[W], condition: int, timeout: float | None, known: str | None = None) -> Call[GroupLeader]:
+    arguments = group.number, condition, to_name(known or "", "known"), to_nanoseconds(timeout)
+    submit = partial(_native.group_wait, group._node._native, *arguments)
+    return Call(submit, lambda op: GroupLeader(*_native.read_group_leader(op)))
 
 
 def _nothing(op: _native.Op) -> None:

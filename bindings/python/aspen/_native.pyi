@@ -506,6 +506,24 @@ def daemon_stop(
 ) -> Op:
     """Stops a daemon and deletes its state."""
 
+GROUP_CONDITION_ONLINE: int
+GROUP_CONDITION_LEADER: int
+GROUP_CONDITION_LEADER_CHANGED: int
+
+def read_group_leader(op: Op, /) -> tuple[str, int]:
+    """(id, term)"""
+
+def group_query_local(
+    node: Node, group: int, question: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks this node's state machine. It needs no quorum, and the answer may be stale. Result:
+    Op.reply."""
+
+def group_wait(
+    node: Node, group: int, condition: int, known: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until a condition holds, by default without a time limit. Result: read_group_leader."""
+
 PEER_STATE_ALIVE: int
 PEER_STATE_SUSPECT: int
 PEER_STATE_FAILED: int

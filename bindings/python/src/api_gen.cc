@@ -237,6 +237,40 @@ Op daemon_stop(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue
   return made(status, op, "aspen_daemon_stop");
 }
 
+py::tuple group_leader_tuple(const aspen_group_leader_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.term));
+}
+
+Op group_query_local(Node& node, uint64_t group, const py::bytes& question, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
+  const auto c_group = group;
+  const auto c_question = std::string_view(question);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_group_query_options_t options;
+  aspen_group_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_group_query_local(node.handle(), c_group, c_question.data(), c_question.size(),
+                                                 &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_group_query_local");
+}
+
+Op group_wait(Node& node, uint64_t group, int32_t condition, const py::str& known, int64_t timeout_ns,
+              Queue* queue, uint64_t tag) {
+  const auto c_group = group;
+  const auto c_condition = condition;
+  const auto c_known = c_text("known", known);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_group_wait_options_t options;
+  aspen_group_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.known = c_known;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_group_wait(node.handle(), c_group, c_condition, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_group_wait");
+}
+
 using MeshWatch = Handle<aspen_mesh_watch_t, aspen_mesh_watch_free>;
 
 py::tuple peer_tuple(const aspen_peer_t& from) {
@@ -491,6 +525,12 @@ void bind_api(py::module_& module) {
   module.def("daemon_subscribe", &daemon_subscribe);
   module.def("daemon_migrate", &daemon_migrate);
   module.def("daemon_stop", &daemon_stop);
+  module.attr("GROUP_CONDITION_ONLINE") = 0;
+  module.attr("GROUP_CONDITION_LEADER") = 1;
+  module.attr("GROUP_CONDITION_LEADER_CHANGED") = 2;
+  module.def("read_group_leader", &read_record<aspen_op_group_leader, group_leader_tuple>);
+  module.def("group_query_local", &group_query_local);
+  module.def("group_wait", &group_wait);
   module.attr("PEER_STATE_ALIVE") = 0;
   module.attr("PEER_STATE_SUSPECT") = 1;
   module.attr("PEER_STATE_FAILED") = 2;

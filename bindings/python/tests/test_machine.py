@@ -68,6 +68,40 @@ def members(root: Path) -> Iterator[list[aspen.Node]]:
         yield [node for _, node in cluster._nodes.values()]
 
 
+def test_waits_follow_the_leader_and_local_reads_need_no_quorum(tmp_path: Path) -> None:
+    with ThreadPoolExecutor() as pool, members(tmp_path) as nodes:
+        groups = {node.id: node.open_group(GROUP, Sum(), found=node is nodes[0], timeout=30) for node in nodes}
+        first = groups[nodes[1].id].wait_online()
+        leader = groups.pop(first.id)
+        leader.propose("5")
+        elected = {id: pool.submit(group.wait_is_leader) for id, group in groups.items()}
+        changes = [pool.submit(group.wait_leader_changed, first.id) for group in groups.values()]
+        leader.close()
+        second = max((change.result(60) for change in changes), key=lambda seen: seen.term)
+        assert second.term > first.term and elected.pop(second.id).result(60).id == second.id
+
+        leader = groups.pop(second.id)
+        [last] = groups.values()
+        last.wait_online()
+        leader.close()
+        assert last.query(local=True) == b"5"
+        for needs_quorum in (last.query, last.wait_online):
+            with pytest.raises(aspen.DeadlineExceeded):
+                needs_quorum(timeout=0.1)
+        waiting = pool.submit(last.wait_is_leader)
+        last.close()
+        with pytest.raises(aspen.NotFound):
+            waiting.result(60)
+
+
+def test_waits_on_an_embedded_node(node: Any) -> None:
+    with node.open_group(GROUP, Sum(), found=True) as group:
+        assert group.wait_is_leader().id == group.wait_online().id == node.id
+        assert group.query(local=True) == b"0"
+        with pytest.raises(aspen.DeadlineExceeded):
+            group.wait_leader_changed(timeout=0.02)
+
+
 def test_three_nodes_keep_a_sum(tmp_path: Path) -> None:
     with members(tmp_path) as nodes, ExitStack() as stack:
         machines = [Sum() for _ in nodes]
