@@ -47,6 +47,7 @@ export * from './types/handle.js';
 export * from './types/mesh.js';
 export * from './types/revocation.js';
 export * from './types/rpc.js';
+export * from './types/schema.js';
 
 /** Bytes: a string is taken as UTF-8. */
 export type Bytes = string | Uint8Array;
