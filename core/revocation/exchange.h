@@ -3,6 +3,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/revocation/protocol.h"
 
@@ -12,30 +13,13 @@ namespace aspen::revocation {
 rt::Task<Result<Frame>> ask(rt::Cx& cx, module::PeerTable& peers, NodeId node, Frame request,
                             DurationNs time);
 
-struct Caller {
-  NodeId node;
-  crypto::Membership ticket;
-};
+using module::Caller;
 
-// Runs `handler` as a background task for each request.
-class Responder {
+// Decodes requests, and sends a handler's error as an Outcome.
+class Responder : public module::Responder {
  public:
   using Handler = std::function<rt::Task<Result<Frame>>(rt::Cx&, Caller, Frame)>;
-  Responder(const module::Context& context, Handler handler)
-      : context_(context), handler_(std::move(handler)) {}
-
-  void accept(net::Stream& stream);
-  void stop() { stopped_ = true; }
-
- private:
-  struct Request;
-  rt::Task<Result<>> answer(rt::Cx& cx, std::shared_ptr<Request> request, Bytes bytes);
-
-  module::Context context_;
-  Handler handler_;
-  // A request counts until both its stream and its task have ended.
-  std::multimap<NodeId, std::weak_ptr<Request>> requests_;
-  bool stopped_ = false;
+  Responder(const module::Context& context, Handler handler);
 };
 
 }  // namespace aspen::revocation
