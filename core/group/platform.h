@@ -33,6 +33,7 @@ class Home {
   virtual Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) = 0;
   // Of the disk that it is on, with what others have there; 0: nobody knows.
   virtual uint64_t disk_bytes() const { return 0; }
+  virtual uint64_t free_bytes() const { return 0; }
 };
 
 // The key of a node without a directory. Held by one engine at a time.

@@ -91,6 +91,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
                                                     in_flight, limits::kRequestsPerPeerMax))));
   }
   ++in_flight;
+  ++requests_;
   Respond counted = [this, alive = std::weak_ptr<bool>(alive_), node = caller.node,
                      respond = std::move(respond)](Response response) mutable {
     if (!alive.expired()) {

@@ -51,6 +51,8 @@ class Service {
   bool has_stopped() const { return replica_.driver().failure().has_value(); }
   // A kStore stream a peer opened.
   void accept(net::Stream& stream);
+  // Admitted since the node started.
+  uint64_t requests() const { return requests_; }
 
  private:
   void write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond);
@@ -99,6 +101,7 @@ class Service {
   CheckRows check_rows_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;
+  uint64_t requests_ = 0;
   size_t sent_on_ = 0;       // callers, since this member has stopped
   TimeNs fresh_as_of_ = -1;  // what was acknowledged before is in the state; -1: nothing is known
   std::deque<Unfinished> unfinished_;

@@ -1,6 +1,7 @@
 #include "core/net/connection_state.h"
 
 #include "core/net/endpoint_impl.h"
+#include "core/net/path_mtu.h"
 
 namespace aspen::net {
 
@@ -56,6 +57,11 @@ Result<> ConnectionState::send_datagram(uint64_t subprotocol, BytesView datagram
 
 size_t ConnectionState::datagram_bytes_max(uint64_t subprotocol) const {
   return Link::datagram_bytes_max(subprotocol);
+}
+
+size_t packet_bytes(const Connection& connection, TimeNs now) {
+  const auto* state = dynamic_cast<const ConnectionState*>(&connection);
+  return state != nullptr && state->connected() ? state->link->packet_bytes(now) : 0;
 }
 
 void ConnectionState::close(Code code, std::string_view reason) {

@@ -40,6 +40,11 @@ Address Link::remote() const {
   return Address(ngtcp2_conn_get_path(quic_)->remote.addr);
 }
 
+size_t Link::packet_bytes(TimeNs now) const {
+  if (closed()) return 0;
+  return std::min(ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_), mtu_.packet_bytes_max(now));
+}
+
 DurationNs Link::round_trip() const {
   if (closed()) return 0;
   return static_cast<DurationNs>(quic::path_info(quic_).smoothed_rtt);

@@ -103,6 +103,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   TimeNs created_at() const { return created_at_; }
   Address remote() const;
   DurationNs round_trip() const;
+  size_t packet_bytes(TimeNs now) const;
   // Why it closed.
   const Error& why() const { return *why_; }
   // The peer closed it in favour of another connection between the two nodes.

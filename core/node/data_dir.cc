@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -181,6 +182,11 @@ Result<std::unique_ptr<store::Store>> DataDir::open_state(size_t cache_bytes) {
 
 uint64_t DataDir::disk_bytes() const {
   return store::volume_bytes(path_);
+}
+
+uint64_t DataDir::free_bytes() const {
+  struct statvfs volume{};
+  return ::statvfs(path_.c_str(), &volume) == 0 ? uint64_t{volume.f_bavail} * volume.f_frsize : 0;
 }
 
 Result<> DataDir::claim(const std::string& path) const {

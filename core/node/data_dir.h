@@ -35,6 +35,7 @@ class DataDir final : public Home {
   Result<std::unique_ptr<journal::Directory>> open_groups() override;
   Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) override;
   uint64_t disk_bytes() const override;
+  uint64_t free_bytes() const override;
   const std::string& path() const { return path_; }
   // Makes the directory `path` this node's, by a file OWNER in it, before anything is stored there. Errors:
   // WRONG_NODE when it is another one's.

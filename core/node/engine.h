@@ -71,6 +71,8 @@ class Engine {
   std::unordered_map<uint64_t, std::function<void()>> cancels;
 
  private:
+  friend class MonitorHost;
+
   rt::Task<Result<Bytes>> change_members(rt::Cx& cx, raft::GroupId group, Request request);
   Result<> identify();
   Result<> identify_by_dir();

@@ -28,6 +28,7 @@ void LogWriter::start() {
   end_closed();
   if (writing_ || queue_.batches.empty()) return;
   writing_ = true;
+  write_began_ = executor_.now();
   auto queue = std::make_shared<Queue>(std::exchange(queue_, {}));
   auto result = std::make_shared<Result<>>();
   auto submitted = lane_.submit([&logs = logs_, queue, result] { *result = logs.write(queue->batches); },
@@ -39,6 +40,7 @@ void LogWriter::start() {
 
 void LogWriter::finished(Queue queue, const Result<>& result) {
   writing_ = false;
+  if (result) sync_times_.add(executor_.now() - write_began_);
   executor_.at_turn_end(turn_end_);
   std::vector<Done> ended;
   bool shorter = false;

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "core/raft/log_journal.h"
+#include "core/raft/sync_times.h"
 #include "core/rt/offload.h"
 
 namespace aspen::raft {
@@ -40,6 +41,7 @@ class LogWriter {
   void open(GroupId group) { closed_.erase(group); }
   void close(GroupId group);
   LogJournal& logs() { return logs_; }
+  const SyncTimes& sync_times() const { return sync_times_; }
 
  private:
   struct Queue {
@@ -62,6 +64,8 @@ class LogWriter {
   rt::Timer timer_;
   Queue queue_;
   bool writing_ = false;
+  TimeNs write_began_ = 0;
+  SyncTimes sync_times_;
   Queue waiting_;  // for room
   std::set<GroupId> closed_;
   bool maintaining_ = false;  // or the timer is armed for it
