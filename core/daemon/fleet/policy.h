@@ -30,11 +30,15 @@ struct Exit {
   uint64_t count = 0;  // of its exits so far
   ExitKind kind = ExitKind::normal;
   std::string message = {};
+  uint64_t cause = 0;     // of a `linked` exit: identifies the exit that began the cascade
+  bool is_final = false;  // its supervisor will not restart it
 
   static void fields(auto& self, auto& field) {
     field("count", self.count);
     field("exit_kind", self.kind, {.max = std::to_underlying(ExitKind::stopped)});
     field("message", self.message, {.max = kReasonBytesMax, .text = true});
+    field("cause", self.cause);
+    field("is_final", self.is_final);
   }
 };
 
