@@ -212,6 +212,9 @@ Json spell(const kv::Op& op) {
     case kv::Op::Kind::transaction:
       out["transaction"] = spell(op.nested.at(0));
       break;
+    case kv::Op::Kind::step:
+      out.update({{"key", hex(op.key)}, {"value", hex(op.value)}});
+      break;
     case kv::Op::Kind::attach:
       out.update({{"key", hex(op.key)}, {"lease", number(op.lease)}});
       break;

@@ -171,6 +171,9 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
+  if (is_step_lease(command.prefix, command.keyspace) || !steps_of(command.transaction).empty()) {
+    return kClusterVersionSteps;
+  }
   return std::max(version_needed(command.keyspace),
                   command.share == kMembersShare ? kClusterVersionFirst : kClusterVersionShares);
 }
@@ -182,7 +185,7 @@ bool adds_data(const Command& command) {
 bool may_forget(const Command& command) {
   const bool erases = command.kind == Kind::write || command.kind == Kind::lease_revoke ||
                       command.kind == Kind::leases_expire;
-  return erases && !adds_data(command);
+  return erases && !adds_data(command) && steps_of(command.transaction).empty();
 }
 
 Bytes encode(const Command& command) {

@@ -53,7 +53,7 @@ Result<> Draft::check_size(size_t more_ops, size_t more_bytes, size_t more_key_b
   // A branch compares what it writes too, and asks for each compare what has changed.
   size_t writes = writes_.size() + erased_.size();
   size_t compares = reads_.size() + (branch_ ? writes : 0);
-  size_t count = more_ops * (branch_ ? 3 : 1) + writes + compares * (branch_ ? 2 : 1);
+  size_t count = more_ops * (branch_ ? 3 : 1) + writes + steps_.size() + compares * (branch_ ? 2 : 1);
   size_t bytes = more_bytes + write_bytes_ + (reads_.bytes() + erased_.bytes()) * (branch_ ? 3 : 1);
   if (branch_) bytes += 4 * (more_key_bytes + write_key_bytes_);
   if (count > limits::kTransactionOpsMax) {
@@ -188,6 +188,14 @@ Result<> Draft::erase_range(BytesView start, BytesView end) {
   return {};
 }
 
+Result<> Draft::add_step(Op step) {
+  const size_t bytes = step.key.size() + step.value.size();
+  ASPEN_CHECK(check_size(1, bytes));
+  write_bytes_ += bytes;
+  steps_.push_back(std::move(step));
+  return {};
+}
+
 std::vector<Compare> Draft::compares() const {
   KeyRanges checked = reads_;
   if (branch_ && !ASPEN_MUTANT("kv-branch-writes-unchecked")) {
@@ -225,6 +233,7 @@ Transaction Draft::transaction() const {
       transaction.then.push_back({.kind = Op::Kind::erase, .key = key});
     }
   }
+  transaction.then.insert(transaction.then.end(), steps_.begin(), steps_.end());
   if (!branch_) return transaction;
   // Else: what has changed of what was compared?
   for (const Compare& compare : transaction.compares) {
@@ -283,6 +292,7 @@ Result<std::vector<Draft::Conflict>> Draft::commit_into_parent() {
   for (const auto& [start, rest] : reads_.by_start()) merged.reads_.add(start, rest.end);
   for (const auto& [start, rest] : erased_.by_start()) ASPEN_CHECK(merged.erase_range(start, rest.end));
   for (const auto& [key, write] : writes_) ASPEN_CHECK(merged.write(key, write.value, write.lease));
+  for (const Op& step : steps_) ASPEN_CHECK(merged.add_step(step));
   ASPEN_CHECK(merged.check_size(0, 0));
   *parent_ = std::move(merged);
   return conflicts;

@@ -60,9 +60,11 @@ class Draft {
   Result<> put(BytesView key, BytesView value, LeaseId lease = 0);
   Result<> erase(BytesView key);
   Result<> erase_range(BytesView start, BytesView end);
+  // An Op::Kind::step, which runs when the draft commits.
+  Result<> add_step(Op step);
 
   // Nothing was changed: there is nothing to carry out.
-  bool changes_nothing() const { return writes_.empty() && erased_.size() == 0; }
+  bool changes_nothing() const { return writes_.empty() && erased_.size() == 0 && steps_.empty(); }
   // What commits a draft, or a branch that is no other's.
   Transaction transaction() const;
 
@@ -107,6 +109,7 @@ class Draft {
   uint64_t stamp_ = 0;  // of the latest change
   KeyRanges reads_;
   Writes writes_;
+  std::vector<Op> steps_;
   KeyRanges erased_;  // before any of the writes
   size_t write_bytes_ = 0;
   size_t write_key_bytes_ = 0;  // of them

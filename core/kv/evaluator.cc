@@ -168,6 +168,8 @@ Result<OpResult> Evaluator::run_one(const Op& op) {
       return attach(op);
     case Op::Kind::changes:
       return changes(op);
+    case Op::Kind::step:
+      return step(op);
   }
   return fail(Code::INTERNAL, "unknown operation {}", static_cast<uint8_t>(op.kind));
 }
@@ -293,6 +295,18 @@ Result<OpResult> Evaluator::nested(const Op& op) {
   result.succeeded = !failed;
   ASPEN_TRY(result.results, run_all(failed ? inner.otherwise : inner.then));
   return result;
+}
+
+Result<OpResult> Evaluator::step(const Op& op) {
+  ASPEN_TRY(Bytes reply, run_step_(op));
+  if (revision_.generation().keyspace == Keyspace::user) return OpResult{};
+  if (reply.size() > limits::kValueBytesMax) {
+    return revision_.refuse(Code::LIMIT_EXCEEDED, "the reply is over {} bytes; ask for less",
+                            limits::kValueBytesMax);
+  }
+  Record record{std::move(reply), revision_.index(), revision_.index(), 1};
+  ASPEN_CHECK(spend({}, record));
+  return OpResult{.kind = OpResult::Kind::got, .record = std::move(record)};
 }
 
 // --- bounds ---

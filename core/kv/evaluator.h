@@ -4,6 +4,8 @@
 // Thread safety: none.
 #pragma once
 
+#include <functional>
+
 #include "core/kv/reply.h"
 #include "core/kv/revision.h"
 #include "core/kv/transaction.h"
@@ -12,8 +14,10 @@ namespace aspen::kv {
 
 class Evaluator {
  public:
+  using RunStep = std::function<Result<Bytes>(const Op&)>;
   // Of what happened before `compacted` nothing is known.
-  Evaluator(Revision& revision, uint64_t compacted) : revision_(revision), compacted_(compacted) {}
+  Evaluator(Revision& revision, uint64_t compacted, RunStep run_step)
+      : revision_(revision), compacted_(compacted), run_step_(std::move(run_step)) {}
 
   Result<WriteReply> run(const Transaction& transaction);
 
@@ -40,6 +44,7 @@ class Evaluator {
   Result<OpResult> range(const Op& op);
   Result<OpResult> changes(const Op& op);
   Result<OpResult> nested(const Op& op);
+  Result<OpResult> step(const Op& op);
 
   // Makes room in the reply.
   Result<> spend(size_t bytes);
@@ -54,6 +59,7 @@ class Evaluator {
 
   Revision& revision_;
   const uint64_t compacted_;
+  const RunStep run_step_;
   size_t reply_bytes_ = 0;
   size_t rows_ = 0;
   size_t changes_rows_ = 0;  // that changes have looked at

@@ -74,7 +74,8 @@ std::vector<Bytes> decode_prefixes(wire::Reader& reader) {
   if (reader.at_end()) return {};
   std::vector<Bytes> prefixes(reader.count(kPrefixesMax, "prefixes of a lease"));
   if (prefixes.empty()) reader.refuse("an empty list of prefixes");
-  for (Bytes& prefix : prefixes) prefix = reader.bytes(limits::kGrantScopeBytesMax, "prefix of a lease");
+  for (Bytes& prefix : prefixes)
+    prefix = reader.bytes(limits::kGrantScopeBytesMax + kStepLeaseMark.size(), "prefix of a lease");
   return prefixes;
 }
 

@@ -34,6 +34,8 @@
 // Version 7 adds the system keyspace, and the cluster version in the progress row. At cluster version 1 all
 // rows but the head are those of version 6, so older members can read snapshots.
 //
+// Version 8 has the same rows; its log may hold steps (extension.h).
+//
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
 // which the row with the highest counter is right. A row whose replies are all acknowledged is overwritten
@@ -52,7 +54,7 @@
 
 namespace aspen::kv::layout {
 
-inline constexpr uint64_t kFormatVersion = 7;
+inline constexpr uint64_t kFormatVersion = 8;
 inline constexpr uint64_t kFormatVersionMin = 2;
 
 enum class RowKind : uint8_t {

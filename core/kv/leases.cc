@@ -77,6 +77,8 @@ Result<uint64_t> revoke_lease(Revision& revision, LeaseId id, BytesView prefix) 
   auto lease = find_lease(revision.rows(), revision.generation(), id);
   if (!lease && lease.error().code != Code::NOT_FOUND) return forward_error(std::move(lease));
   bool in_reach = lease && (lease->prefix.starts_with(prefix) || ASPEN_MUTANT("kv-lease-revoked-by-anybody"));
+  const Keyspace keyspace = revision.generation().keyspace;
+  in_reach = in_reach && is_step_lease(lease->prefix, keyspace) == is_step_lease(prefix, keyspace);
   if (!in_reach) return revision.refuse(Code::NOT_FOUND, "lease {} does not exist", id);
   return end_lease(revision, id, lease->share);
 }
@@ -87,8 +89,11 @@ Result<uint64_t> expire_leases(Revision& revision, const std::vector<LeaseId>& i
     ASPEN_TRY(std::optional<Bytes> row, revision.rows().get(layout::lease_key(revision.generation(), id)));
     if (row) {
       ASPEN_TRY(layout::LeaseRow lease, layout::decode_lease(*row));
-      keys += lease.keys;
-      key_bytes += lease.key_bytes;
+      // Extension::lease_ended may write one short key.
+      constexpr uint64_t kStepKeyBytes = 64;
+      const bool for_steps = is_step_lease(lease.prefix, revision.generation().keyspace);
+      keys += for_steps ? 1 : lease.keys;
+      key_bytes += for_steps ? kStepKeyBytes : lease.key_bytes;
       value_bytes += lease.value_bytes;
       const bool large = value_bytes > limits::kLeaseValueBytesMax;
       if (keys > limits::kRevisionKeysMax || key_bytes > limits::kRevisionKeyBytesMax || large) break;

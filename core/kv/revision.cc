@@ -41,6 +41,9 @@ Result<> Revision::check_lease(LeaseId lease, BytesView key) {
     ASPEN_TRY(std::optional<Bytes> row, rows_.get(layout::lease_key(generation_, lease)));
     if (!row) return refuse(Code::NOT_FOUND, "lease {} does not exist", lease);
     ASPEN_TRY(layout::LeaseRow found, layout::decode_lease(*row));
+    if (is_step_lease(found.prefix, generation_.keyspace)) {
+      return refuse(Code::INVALID_ARGUMENT, "lease {} takes no keys", lease);
+    }
     known_lease_ = lease;
     known_prefixes_ = std::move(found.prefixes);
     known_prefix_ = std::move(found.prefix);

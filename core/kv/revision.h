@@ -72,6 +72,7 @@ class Revision {
   }
   // How many those are.
   size_t count_changes(BytesView start, BytesView end) const;
+  size_t count_changes() const { return changes_.size(); }
 
   // A lease with no key yet, whose id is the index.
   void grant_lease(const layout::LeaseRow& lease);

@@ -5,6 +5,7 @@
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/kv/evaluator.h"
+#include "core/kv/extension.h"
 #include "core/kv/history.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_numbers.h"
@@ -57,6 +58,12 @@ struct StateMachine::Span {
   store::Batch others;  // rows that no command reads
   PerKeyspace<std::vector<ChangeSet>> changes;
   PerKeyspace<std::vector<LeaseNews>> leases;
+  std::vector<Bytes> signals;
+
+  // Of the command that is being applied.
+  Revision* revision = nullptr;
+  WallNs now = 0;
+  std::optional<Revision> system;  // what the steps of a user's transaction change
 };
 
 // Writes a snapshot into a generation of its own, and makes that the state.
@@ -167,8 +174,10 @@ class StateMachine::Sink final : public raft::SnapshotSink {
   bool kept_ = false;
 };
 
-Result<std::unique_ptr<StateMachine>> StateMachine::open(std::unique_ptr<store::Store> store) {
+Result<std::unique_ptr<StateMachine>> StateMachine::open(std::unique_ptr<store::Store> store,
+                                                         const Extension* extension) {
   std::unique_ptr<StateMachine> machine(new StateMachine(std::move(store)));
+  machine->extension_ = extension;
   ASPEN_TRY(std::optional<Bytes> head, machine->store_->get(layout::head_key()));
   if (!head) ASPEN_CHECK(machine->create());
   ASPEN_CHECK(machine->load());
@@ -268,6 +277,7 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   written_compacted_.store(compacted_, std::memory_order_release);
   applied_.store(index, std::memory_order_release);
   if (unfinished_ && unfinished_->meta.index <= index) ASPEN_CHECK(forget_unfinished());
+  if (on_signals_ && !span.signals.empty()) on_signals_(span.signals);
   for (Keyspace keyspace : kKeyspaces) {
     if (on_changes_[keyspace]) on_changes_[keyspace]({before, index, std::move(span.changes[keyspace])});
     if (on_leases_[keyspace] && !span.leases[keyspace].empty()) on_leases_[keyspace](span.leases[keyspace]);
@@ -320,14 +330,18 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
   const Keyspace keyspace = command.keyspace;
   Revision revision(span.rows, quotas_, indexes_, {generation_, keyspace}, entry.index);
   if (command.forgets) revision.forget();
+  span.revision = &revision;
+  span.now = entry.time;
+  span.system.reset();
   auto run = [&]() -> Result<Bytes> {
-    ASPEN_TRY(Bytes reply, carry_out(command, entry.time, revision));
-    ASPEN_TRY(ChangeSet changes, revision.finish(on_changes_[keyspace] != nullptr));
-    if (!changes.events.empty()) span.changes[keyspace].push_back(std::move(changes));
+    ASPEN_TRY(Bytes reply, carry_out(command, entry.time, revision, span));
+    ASPEN_CHECK(finish(revision, span));
+    // Steps use neither leases' keys nor quotas, so this refuses nothing.
+    if (span.system) ASPEN_CHECK(finish(*span.system, span));
     return reply;
   };
   Result<Bytes> reply = run();
-  if (!reply && revision.refused()) {
+  if (!reply && (revision.refused() || (span.system && span.system->refused()))) {
     span.rows.roll_back();
     return encode_error_reply(reply.error());
   }
@@ -343,14 +357,41 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
   return reply;
 }
 
-Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revision& revision) {
+Result<> StateMachine::finish(Revision& revision, Span& span) {
+  const Keyspace keyspace = revision.generation().keyspace;
+  if (keyspace == Keyspace::system && extension_ != nullptr) {
+    StepContext context{revision, span.now, span.signals};
+    for (const auto& [lease, share] : revision.ended_leases())
+      ASPEN_CHECK(extension_->lease_ended(context, lease));
+  }
+  ASPEN_TRY(ChangeSet changes, revision.finish(on_changes_[keyspace] != nullptr));
+  if (!changes.events.empty()) span.changes[keyspace].push_back(std::move(changes));
+  return {};
+}
+
+Result<Bytes> StateMachine::run_step(const Op& step, Span& span) {
+  if (extension_ == nullptr) return fail(Code::UNSUPPORTED, "this state machine cannot apply steps");
+  if (span.revision->generation().keyspace == Keyspace::user && !span.system) {
+    span.system.emplace(span.rows, quotas_, indexes_, layout::Generation(generation_, Keyspace::system),
+                        span.revision->index());
+  }
+  StepContext context{span.system ? *span.system : *span.revision, span.now, span.signals};
+  return extension_->run(context, step);
+}
+
+Result<WallNs> StateMachine::next_due() const {
+  return extension_->next_due(*store_, {generation_, Keyspace::system});
+}
+
+Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revision& revision, Span& span) {
   DoneReply done{.revision = revision.index()};
   switch (command.kind) {
     case Command::Kind::open_session:
     case Command::Kind::close_session:
       break;
     case Command::Kind::write: {
-      ASPEN_TRY(WriteReply reply, Evaluator(revision, compacted_).run(command.transaction));
+      auto step = [this, &span](const Op& op) { return run_step(op, span); };
+      ASPEN_TRY(WriteReply reply, Evaluator(revision, compacted_, step).run(command.transaction));
       return encode(reply);
     }
     case Command::Kind::raise_version:

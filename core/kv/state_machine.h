@@ -33,10 +33,14 @@
 
 namespace aspen::kv {
 
+class Extension;
+
 class StateMachine final : public raft::StateMachine {
  public:
   // Takes the whole store. Errors: CORRUPT; UNSUPPORTED when another version of the format wrote it; IO.
-  static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<store::Store> store);
+  // Without an extension it cannot apply steps.
+  static Result<std::unique_ptr<StateMachine>> open(std::unique_ptr<store::Store> store,
+                                                    const Extension* extension = nullptr);
 
   // Requires: the first entry follows applied(). Errors: UNSUPPORTED for a command that this build cannot
   // decode, CORRUPT for one that is newer than the cluster version; none of the entries is stored then.
@@ -78,6 +82,13 @@ class StateMachine final : public raft::StateMachine {
   void on_leases(OnLeases listener, Keyspace keyspace = Keyspace::user) {
     on_leases_[keyspace] = std::move(listener);
   }
+
+  // Called at the end of every apply() whose steps gave signals (StepContext). Some may be spurious.
+  using OnSignals = std::function<void(const std::vector<Bytes>&)>;
+  void on_signals(OnSignals listener) { on_signals_ = std::move(listener); }
+  const Extension* extension() const { return extension_; }
+  // As Extension::next_due. Requires: an extension.
+  Result<WallNs> next_due() const;
 
   // Changes from the revision `from` on, made from what is kept of them: whole revisions, as many as their
   // keys and values make `bytes_max`, at least one. Nothing when the store is not there yet. The previous
@@ -134,7 +145,9 @@ class StateMachine final : public raft::StateMachine {
   Result<Bytes> apply_entry(const raft::Entry& entry, Span& span);
   Result<Bytes> apply_in_session(const Command& command, const raft::Entry& entry, Span& span);
   Result<Bytes> apply_command(const Command& command, const raft::Entry& entry, Span& span);
-  Result<Bytes> carry_out(const Command& command, WallNs now, Revision& revision);
+  Result<Bytes> carry_out(const Command& command, WallNs now, Revision& revision, Span& span);
+  Result<Bytes> run_step(const Op& step, Span& span);
+  Result<> finish(Revision& revision, Span& span);
   Result<uint64_t> compact(uint64_t to, Revision& revision);
   Result<uint64_t> grant_lease(const Command& command, WallNs now, Revision& revision);
   Result<> check_revision(uint64_t revision) const;
@@ -159,6 +172,8 @@ class StateMachine final : public raft::StateMachine {
   SessionTable sessions_;
   PerKeyspace<OnChanges> on_changes_;
   PerKeyspace<OnLeases> on_leases_;
+  OnSignals on_signals_;
+  const Extension* extension_ = nullptr;
 };
 
 }  // namespace aspen::kv

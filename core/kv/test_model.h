@@ -365,6 +365,8 @@ class TestModel {
           result.range = range(now, op.range);
           result.range.revision = index_;
           break;
+        case Op::Kind::step:
+          break;
         case Op::Kind::changes:
           result.kind = OpResult::Kind::ranged;
           if (op.range.revision < compacted) {

@@ -79,6 +79,8 @@ class TestPrograms {
         op.key = key();
         op.lease = below(2) == 0 ? lease() : 0;
         break;
+      case Op::Kind::step:
+        break;
       case Op::Kind::changes:
         op.range = {.start = key(), .end = below(3) == 0 ? Bytes() : key(), .revision = revision(latest)};
         break;

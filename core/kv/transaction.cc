@@ -80,6 +80,10 @@ void encode(wire::Writer& writer, const Op& op) {
     case Op::Kind::transaction:
       encode(writer, op.nested.at(0));
       return;
+    case Op::Kind::step:
+      writer.bytes(op.key);
+      writer.bytes(op.value);
+      return;
     case Op::Kind::attach:
       writer.bytes(op.key);
       writer.u64(op.lease);
@@ -97,7 +101,7 @@ Transaction decode_transaction(wire::Reader& reader, size_t depth, size_t& items
 
 Op decode_op(wire::Reader& reader, size_t depth, size_t& items) {
   Op op;
-  op.kind = decode_kind(reader, Op::Kind::changes, "operation");
+  op.kind = decode_kind(reader, Op::Kind::step, "operation");
   switch (op.kind) {
     case Op::Kind::put:
       op.key = reader.bytes(limits::kKeyBytesMax, "key");
@@ -127,6 +131,10 @@ Op decode_op(wire::Reader& reader, size_t depth, size_t& items) {
         break;
       }
       op.nested.push_back(decode_transaction(reader, depth + 1, items));
+      break;
+    case Op::Kind::step:
+      op.key = reader.bytes(limits::kKeyBytesMax, "key");
+      op.value = reader.bytes(limits::kValueBytesMax, "value");
       break;
     case Op::Kind::attach:
       op.key = reader.bytes(limits::kKeyBytesMax, "key");
@@ -204,6 +212,7 @@ Result<> validate(const Op& op, size_t depth, Size& size) {
     case Op::Kind::put:
     case Op::Kind::erase:
     case Op::Kind::get:
+    case Op::Kind::step:
     case Op::Kind::attach:
       ASPEN_CHECK(validate_key(op.key));
       ASPEN_CHECK(validate_value(op.value));
@@ -262,6 +271,18 @@ bool Op::operator==(const Op& other) const {
 
 bool Transaction::operator==(const Transaction& other) const {
   return compares == other.compares && then == other.then && otherwise == other.otherwise;
+}
+
+std::vector<const Op*> steps_of(const Transaction& transaction) {
+  std::vector<const Op*> steps;
+  for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
+    for (const Op& op : *ops) {
+      if (op.kind == Op::Kind::step) steps.push_back(&op);
+      for (const Transaction& nested : op.nested)
+        std::ranges::copy(steps_of(nested), std::back_inserter(steps));
+    }
+  }
+  return steps;
 }
 
 void encode(wire::Writer& writer, const Transaction& transaction) {

@@ -64,9 +64,12 @@ struct Op {
     get = 4,
     range = 5,
     transaction = 6,
-    attach = 7,  // gives a record another lease and leaves its value; nothing happens to an absent key
-    changes = 8  // reads which keys of a range were changed, or erased, after its revision: as many as there
-                 // is room for
+    attach = 7,   // gives a record another lease and leaves its value; nothing happens to an absent key
+    changes = 8,  // reads which keys of a range were changed, or erased, after its revision: as many as there
+                  // is room for
+    // Evaluated by the extension (extension.h): `key` is a name and `value` the request. In the system
+    // keyspace the result is a get's, with the reply as its value; otherwise it is an empty change.
+    step = 9
   } kind = Kind::put;
   Bytes key = {};
   Bytes value = {};   // of a put
@@ -86,6 +89,9 @@ struct Transaction {
 
   bool operator==(const Transaction&) const;
 };
+
+// Of both branches, at any depth.
+std::vector<const Op*> steps_of(const Transaction& transaction);
 
 void encode(wire::Writer& writer, const Transaction& transaction);
 Transaction decode_transaction(wire::Reader& reader);

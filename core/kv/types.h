@@ -45,11 +45,19 @@ constexpr BytesView scoped_part(BytesView key, Keyspace keyspace) {
   return keyspace == Keyspace::system && !key.empty() ? key.substr(1) : key;
 }
 
+// Begins the prefix of a system lease that is for steps (extension.h). No key can be attached to one, and
+// only a command with the mark revokes it, so daemons and coordination cannot end each other's leases.
+inline constexpr BytesView kStepLeaseMark{"\0", 1};
+constexpr bool is_step_lease(BytesView prefix, Keyspace keyspace) {
+  return keyspace == Keyspace::system && prefix.starts_with(kStepLeaseMark);
+}
+
 // The cluster version says which commands the log may hold (core/kv_service/cluster_version.h).
 inline constexpr uint32_t kClusterVersionFirst = 1;
 inline constexpr uint32_t kClusterVersionSystemKeyspace = 2;
 inline constexpr uint32_t kClusterVersionShares = 2;
-inline constexpr uint32_t kClusterVersionMax = 2;  // the newest that this build can apply
+inline constexpr uint32_t kClusterVersionSteps = 3;
+inline constexpr uint32_t kClusterVersionMax = 3;  // the newest that this build can apply
 constexpr uint32_t version_needed(Keyspace keyspace) {
   return keyspace == Keyspace::system ? kClusterVersionSystemKeyspace : kClusterVersionFirst;
 }

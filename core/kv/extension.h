@@ -1,0 +1,42 @@
+// Operations whose meaning is defined above the store, such as acquiring a lock (core/coord).
+//
+// A step (Op::Kind::step) may be part of a transaction of either keyspace. The extension evaluates it over
+// the system keyspace, in the transaction's revision, so both take effect or neither does.
+//
+// Thread safety: an extension has no state.
+#pragma once
+
+#include "core/kv/revision.h"
+#include "core/kv/transaction.h"
+
+namespace aspen::kv {
+
+struct StepContext {
+  Revision& revision;  // of the system keyspace
+  WallNs now;          // log time
+  // The keys whose change is reported to StateMachine::on_signals. An empty one: a due time changed.
+  std::vector<Bytes>& signals;
+  std::optional<Error> store_failure = {};  // tells a failed read from a refusal
+};
+
+class Extension {
+ public:
+  virtual ~Extension() = default;
+
+  // Whether a client may propose the step. The permission for its name, op.key, is checked elsewhere.
+  virtual Result<> check(const Op& step) const = 0;
+  virtual bool adds_data(const Op& step) const = 0;
+  // The name that a client needs permission for to wait for this key. Errors: PERMISSION_DENIED.
+  virtual Result<BytesView> awaited_name(BytesView key) const = 0;
+
+  // Returns the reply. Errors: as Revision's.
+  virtual Result<Bytes> run(StepContext& context, const Op& step) const = 0;
+  // Changes at most one key.
+  virtual Result<> lease_ended(StepContext& context, LeaseId lease) const = 0;
+
+  // The leader proposes tick() when the log time reaches next_due(). kNever: nothing is due.
+  virtual Result<WallNs> next_due(const store::Reader& rows, layout::Generation generation) const = 0;
+  virtual Op tick() const = 0;
+};
+
+}  // namespace aspen::kv
