@@ -11,8 +11,8 @@ constexpr uint64_t kLastKind = static_cast<uint64_t>(RequestKind::transfer_leade
 enum SnapshotAnswerKind : uint64_t { kAccepted = 1, kRefused = 2, kBegin = 3 };
 
 bool is_request_kind(uint64_t encoded) {
-  for (RequestKind kind :
-       {RequestKind::write, RequestKind::get, RequestKind::range, RequestKind::lease_keep_alive}) {
+  for (RequestKind kind : {RequestKind::write, RequestKind::get, RequestKind::range,
+                           RequestKind::lease_keep_alive, RequestKind::wait}) {
     if (encoded == kv::encoded_kind(kind, kv::Keyspace::system)) return true;
   }
   return encoded != 0 && encoded <= kLastKind;

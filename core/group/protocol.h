@@ -48,13 +48,16 @@ enum class RequestKind : uint8_t {
   // body: MemberRequest; reply: MemberRemoved, when the change is committed
   remove_member = 14,
   transfer_leadership = 15,  // body: TransferRequest; reply: NewLeader, once it leads
+  // Of the system keyspace only. body: kv::GetRequest; reply: kv::GetReply (step_service.h)
+  wait = 16,
 };
 
 struct Request {
   RequestKind kind = RequestKind::get;
-  Freshness freshness = {};                    // of get and range
-  Bytes body;                                  // of status and members: none
-  kv::Keyspace keyspace = kv::Keyspace::user;  // of write, get, range and lease_keep_alive
+  Freshness freshness = {};                     // of get and range
+  Bytes body;                                   // of status and members: none
+  kv::Keyspace keyspace = kv::Keyspace::user;   // of write, get, range and lease_keep_alive
+  uint32_t version = kv::kClusterVersionFirst;  // not sent: what a member needs to decode the body
 };
 
 // Where to ask instead.

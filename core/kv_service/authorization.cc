@@ -62,6 +62,7 @@ constexpr PermissionRow kPermissions[] = {
     {kv::Command::Kind::raise_version, kv::Keyspace::user, Need::leader},
 
     {RequestKind::write, kv::Keyspace::system, Need::ticket},
+    {RequestKind::wait, kv::Keyspace::system, Need::ticket},  // StepService checks the name
     {RequestKind::get, kv::Keyspace::system, Need::named_keys},
     {RequestKind::range, kv::Keyspace::system, Need::named_keys},
     {RequestKind::lease_keep_alive, kv::Keyspace::system, Need::lessee},
@@ -84,10 +85,15 @@ struct AreaRow {
   KeyRule write;
 };
 
+constexpr KeyRule kCoordinateRule{Need::named_keys, Permission::coordinate};
 constexpr KeyRule kDaemonRule{Need::named_keys, Permission::daemon};
 
 // The system keyspace. An area without a row is denied.
 constexpr AreaRow kAreas[] = {
+    {module::Area::coord, kCoordinateRule, {Need::leader}},
+    {module::Area::queue, kCoordinateRule, {Need::leader}},
+    {module::Area::collection, kCoordinateRule, {Need::leader}},
+    {module::Area::registry, kCoordinateRule, {Need::leader}},
     {module::Area::daemon_record, kDaemonRule, kDaemonRule},
     {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
     {module::Area::daemon_input, kDaemonRule, kDaemonRule},
@@ -138,6 +144,8 @@ Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspac
   switch (op.kind) {
     case kv::Op::Kind::transaction:
       return check_keys(who, op.nested.at(0), keyspace);
+    case kv::Op::Kind::step:
+      return who.require(Permission::coordinate, op.key);
     case kv::Op::Kind::get:
       return key(KeyUse::read);
     case kv::Op::Kind::range:
@@ -179,6 +187,12 @@ Result<> check_keys(const crypto::Membership& who, const Request& request) {
   return check_keys(who, KeyUse::read, range.start, range.end, request.keyspace);
 }
 
+std::vector<Bytes> step_lease_scope(const Caller& caller) {
+  std::vector<Bytes> scope = caller.ticket->prefixes(Permission::coordinate);
+  for (Bytes& prefix : scope) prefix.insert(0, kv::kStepLeaseMark);
+  return scope;
+}
+
 template <typename Asked>
 Result<> check_permission(const Caller& caller, const Asked& asked, BytesView prefix = {}) {
   const PermissionRow* row = std::ranges::find_if(kPermissions, [&](const PermissionRow& one) {
@@ -200,6 +214,8 @@ Result<> check_permission(const Caller& caller, const Asked& asked, BytesView pr
     case Need::reader:
       return who.require_some(Permission::kv_read);
     case Need::lessee:
+      if (kv::is_step_lease(prefix, asked.keyspace)) return who.require_some(Permission::coordinate);
+      if (std::is_same_v<Asked, Request> && !renewal_scope(caller, asked.keyspace).empty()) return {};
       return who.require_some(lease_permission(asked.keyspace));
     case Need::prefix_admin:
       return who.require(Permission::admin, prefix);
@@ -230,6 +246,20 @@ Caller Caller::member(const NodeId& node) {
 
 Permission lease_permission(kv::Keyspace keyspace) {
   return keyspace == kv::Keyspace::user ? Permission::kv_write : Permission::daemon;
+}
+
+std::vector<Bytes> lease_scope(const Caller& caller, const kv::Command& command) {
+  if (kv::is_step_lease(command.prefix, command.keyspace)) return step_lease_scope(caller);
+  std::vector<Bytes> scope = caller.ticket->prefixes(lease_permission(command.keyspace));
+  std::erase_if(scope, [&](const Bytes& prefix) { return kv::is_step_lease(prefix, command.keyspace); });
+  return scope;
+}
+
+std::vector<Bytes> renewal_scope(const Caller& caller, kv::Keyspace keyspace) {
+  std::vector<Bytes> scope = lease_scope(caller, {.keyspace = keyspace});
+  if (keyspace == kv::Keyspace::system)
+    std::ranges::move(step_lease_scope(caller), std::back_inserter(scope));
+  return scope;
 }
 
 Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace) {

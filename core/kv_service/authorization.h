@@ -21,6 +21,10 @@ struct Caller {
 
 // The permission to grant, renew, attach to and revoke leases.
 crypto::Permission lease_permission(kv::Keyspace keyspace);
+// The prefixes of the leases that the caller may use in this command, and of those that it may renew. Leases
+// for steps need `coordinate` instead.
+std::vector<Bytes> lease_scope(const Caller& caller, const kv::Command& command);
+std::vector<Bytes> renewal_scope(const Caller& caller, kv::Keyspace keyspace);
 
 // For reading or watching [start, end). An empty `end` is no end. Errors: PERMISSION_DENIED.
 Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace);

@@ -15,9 +15,11 @@ Error interrupted(const RangeErased& erased, const Error& error) {
 }
 
 // For a ticket that may write the keys but not list them.
-rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::KeyRange range) {
+rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::KeyRange range,
+                                                std::vector<kv::Op> guards) {
   kv::Command command;
   command.transaction.then = {{.kind = kv::Op::Kind::erase_range, .range = {range.start, range.end}}};
+  std::ranges::copy(guards, std::back_inserter(command.transaction.then));
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await router.write(cx, std::move(command)));
   RangeErased erased;
   erased.keys = reply.results.at(0).count;
@@ -27,14 +29,15 @@ rt::Task<Result<RangeErased>> erase_in_one_step(rt::Cx& cx, Router& router, kv::
 
 }  // namespace
 
-rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range) {
+rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range,
+                                          std::vector<kv::Op> guards) {
   RangeErased erased;
   uint32_t step = kStepKeys;
   for (bool more = true; more;) {
     auto page = co_await router.range(
         cx, {.start = range.start, .end = range.end, .limit = step, .keys_only = true}, {});
     if (!page && page.error().code == Code::PERMISSION_DENIED && erased.keys == 0) {
-      co_return co_await erase_in_one_step(cx, router, std::move(range));
+      co_return co_await erase_in_one_step(cx, router, std::move(range), std::move(guards));
     }
     if (!page) co_return std::unexpected(interrupted(erased, page.error()));
     erased.revision = std::max(erased.revision, page->revision);
@@ -44,6 +47,7 @@ rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRan
     kv::Command command;
     command.transaction.then = {
         {.kind = kv::Op::Kind::erase_range, .range = {.start = range.start, .end = end}}};
+    std::ranges::copy(guards, std::back_inserter(command.transaction.then));
     auto reply = co_await router.write(cx, std::move(command));
     // Of large values there may be too many.
     if (!reply && reply.error().code == Code::LIMIT_EXCEEDED && step > 1) {

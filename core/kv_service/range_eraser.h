@@ -18,7 +18,8 @@ struct RangeErased {
 };
 
 // `range.end` empty: no end. Errors: as of a write; they say how many keys are gone, and calling again goes
-// on.
-rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range);
+// on. `guards` are steps, such as a fence, that go into every command.
+rt::Task<Result<RangeErased>> erase_range(rt::Cx& cx, Router& router, kv::KeyRange range,
+                                          std::vector<kv::Op> guards = {});
 
 }  // namespace aspen::node

@@ -11,7 +11,7 @@ Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& r
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options) {
   std::unique_ptr<Replica> replica(new Replica(platform, std::move(options)));
   ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
-  ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db)));
+  ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db), replica->options_.extension));
   // The format version must be on disk before the log has commands that an older build would skip.
   if (replica->machine_->applied() == 0) ASPEN_CHECK(replica->machine_->flush());
   replica->options_.group.id = kStoreGroup;

@@ -22,6 +22,7 @@ struct ReplicaOptions {
   size_t cache_bytes = 0;  // as NodeOptions::cache_bytes
   bool member_reads = false;
   kv::CompactionPolicy::Options history = {};
+  const kv::Extension* extension = nullptr;
 };
 
 class Replica {

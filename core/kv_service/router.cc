@@ -137,6 +137,7 @@ void Router::set_leader(const NodeId& leader) {
 }
 
 void Router::answer_pending(Peer& peer, const Error& error) {
+  peer.waits.clear();
   for (auto& [id, reply] : std::exchange(peer.pending, {}))
     reply->set({std::unexpected(error), std::nullopt});
 }
@@ -151,6 +152,7 @@ Result<> Router::open_stream(Peer& peer, net::Connection& connection) {
     auto response = decode_response(frame);
     if (!response) return stream->reset(Code::PROTOCOL, response.error().message);
     peer.heard = executor_.now();
+    peer.waits.erase(response->id);
     if (auto pending = peer.pending.extract(response->id))
       pending.mapped()->set(std::move(response->response));
   });
@@ -270,7 +272,8 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
     co_return unsent(Error(Code::CONNECTION_LOST, "the connection ended"));
   }
   Peer& peer = known->second;
-  if (const uint32_t needed = kv::version_needed(request.keyspace); peer.stream->version() < needed) {
+  if (const uint32_t needed = std::max(request.version, kv::version_needed(request.keyspace));
+      peer.stream->version() < needed) {
     reached = leader_ == node;  // final only for the leader: another node may no longer be a member
     co_return unsent(Error(
         reached ? Code::UNSUPPORTED : Code::UNAVAILABLE,
@@ -281,16 +284,21 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
   reached = true;
   uint64_t id = next_id_++;
   if (auto queued = peer.stream->send(encode_request(id, request)); !queued) co_return unsent(queued.error());
-  if (peer.pending.empty()) peer.heard = executor_.now();
+  if (peer.pending.size() == peer.waits.size()) peer.heard = executor_.now();
+  if (request.kind == RequestKind::wait) peer.waits.insert(id);
   peer.pending.emplace(id, &reply);
   rt::Timer timer(executor_, [&] {
     if (reply.has_value()) return;
     peer.pending.erase(id);
+    peer.waits.erase(id);
     reply.set(refused(Error(Code::CONNECTION_LOST, "no answer in time")));
   });
   if (patience != kNoPatience) timer.arm(cx.now() + patience);
   auto answer = co_await reply.recv(cx);
-  if (!reply.has_value()) peer.pending.erase(id);  // once answered, the peer may have been forgotten
+  if (!reply.has_value()) {  // once answered, the peer may have been forgotten
+    peer.pending.erase(id);
+    peer.waits.erase(id);
+  }
   if (!answer) co_return refused(answer.error());
   if (ASPEN_BUGGIFY("node-router-drops-connection")) {
     net::Connection* connection = endpoint_->find(node);
@@ -549,9 +557,12 @@ rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, 
   for (;;) {
     command.acknowledged_below = number.acknowledged_below();
     if (ASPEN_MUTANT("node-acknowledges-all")) command.acknowledged_below = session_.next_sequence;
-    auto reply = co_await route(
-        cx, {.kind = RequestKind::write, .body = kv::encode(command), .keyspace = command.keyspace},
-        maybe_applied);
+    auto reply = co_await route(cx,
+                                {.kind = RequestKind::write,
+                                 .body = kv::encode(command),
+                                 .keyspace = command.keyspace,
+                                 .version = kv::version_needed(command)},
+                                maybe_applied);
     Applied unless_told = maybe_applied ? Applied::MAYBE : Applied::NO;
     if (!reply) co_return std::unexpected(Error(reply.error().code, unless_told, reply.error().message));
     auto decoded = decode(*reply);
@@ -593,7 +604,7 @@ rt::Task<Result<>> Router::watch_leader(rt::Cx& cx) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kSuspectPeriod)));
     if (!leader_ || *leader_ == self_) continue;
     auto it = peers_.find(*leader_);
-    if (it == peers_.end() || it->second.pending.empty()) continue;
+    if (it == peers_.end() || it->second.pending.size() == it->second.waits.size()) continue;
     DurationNs suspect_after = ASPEN_BUGGIFY("node-router-suspects-early") ? 0 : kSuspectAfter;
     if (cx.now() - it->second.heard < suspect_after) continue;
     ASPEN_CO_CHECK(co_await look_for_leader(cx, *leader_));

@@ -97,6 +97,7 @@ class Router {
     std::string address;
     net::Stream* stream = nullptr;
     std::unordered_map<uint64_t, Reply*> pending;
+    std::set<uint64_t> waits;  // pending requests whose silence is no sign of a fault
     TimeNs heard = 0;
     TimeNs avoid_until = 0;                          // it could not be reached a moment ago
     std::vector<rt::Oneshot<Result<>>*> connecting;  // calls that wait for the stream

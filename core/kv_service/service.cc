@@ -13,7 +13,8 @@ namespace {
 // The newest lease that the command uses, unless the caller may use all. The state machine checks a
 // revocation against one prefix only, so one by a ticket with several is checked here.
 kv::LeaseId lease_to_check(const Caller& caller, const kv::Command& command) {
-  if (caller.ticket->allows(lease_permission(command.keyspace), {})) return 0;
+  const bool for_steps = kv::is_step_lease(command.prefix, command.keyspace);
+  if (!for_steps && caller.ticket->allows(lease_permission(command.keyspace), {})) return 0;
   if (command.kind != kv::Command::Kind::lease_revoke)
     return LeaseService::newest_attached(command.transaction);
   return command.prefixes.empty() ? 0 : command.leases.at(0);
@@ -123,6 +124,8 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
       return change_members(request, std::move(counted));
     case RequestKind::group_command:
       return group_command(request.body, std::move(counted));
+    case RequestKind::wait:
+      return steps_.wait(caller, request.body, with_hint(std::move(counted)));
     case RequestKind::lease_keep_alive:
     case RequestKind::lease_info:
     case RequestKind::lease_list:
@@ -133,7 +136,10 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
 Result<> Service::attribute(const Caller& caller, kv::Command& command) {
   using Kind = kv::Command::Kind;
   if (command.kind == Kind::lease_grant || command.kind == Kind::lease_revoke) {
-    ASPEN_CHECK(LeaseService::restrict(caller.ticket->prefixes(lease_permission(command.keyspace)), command));
+    const LeaseService::Scope scope = lease_scope(caller, command);
+    if (kv::is_step_lease(command.prefix, command.keyspace))
+      command.prefix.clear();  // the scope has the mark
+    ASPEN_CHECK(LeaseService::restrict(scope, command));
   }
   if (command.kind != Kind::open_session && command.kind != Kind::lease_grant) return {};
   command.owner = caller.node;
@@ -152,6 +158,7 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
   if (valid) valid = kv::validate(*decoded);
+  if (valid) valid = steps_.check(decoded->transaction);
   if (valid && keyspace == kv::Keyspace::system) valid = check_rows_(*caller.ticket, decoded->transaction);
   if (valid) valid = replica_.version().require(kv::version_needed(*decoded));
   if (valid && decoded->kind != kv::Command::Kind::write) {
@@ -192,7 +199,7 @@ void Service::propose_if_own(const Caller& caller, const kv::Command& decoded, B
   Result<> own = check_session(caller.node, decoded.session);
   if (const kv::LeaseId lease = lease_to_check(caller, decoded); own && lease != 0) {
     const LeaseService& leases = leases_[decoded.keyspace];
-    const LeaseService::Scope scope = caller.ticket->prefixes(lease_permission(decoded.keyspace));
+    const LeaseService::Scope scope = lease_scope(caller, decoded);
     own = decoded.kind == kv::Command::Kind::write ? leases.check_attached(scope, decoded.transaction)
                                                    : leases.check_visible(scope, lease);
   }
@@ -220,7 +227,8 @@ void Service::propose(const kv::Command& decoded, Bytes command, Respond respond
     respond(failure(std::move(reply).error()));
   };
   using Adds = raft::Driver::Adds;
-  const Adds adds = kv::adds_data(decoded) ? Adds::data : Adds::nothing;
+  const Adds adds =
+      kv::adds_data(decoded) || steps_.adds_data(decoded.transaction) ? Adds::data : Adds::nothing;
   replica_.driver().propose(std::move(command), std::move(answer), adds);
 }
 
@@ -317,15 +325,19 @@ void Service::go_on() {
   if (!unfinished_.empty()) executor_.schedule(go_on_);
 }
 
+StepService::Answer Service::with_hint(Respond respond) {
+  return
+      [this, alive = std::weak_ptr<bool>(alive_), respond = std::move(respond)](Result<Bytes> reply) mutable {
+        if (reply || alive.expired()) return respond({std::move(reply), std::nullopt});
+        respond(failure(std::move(reply).error()));
+      };
+}
+
 void Service::about_leases(const Caller& caller, const Request& request, Respond respond) {
-  auto answer = [this, alive = std::weak_ptr<bool>(alive_),
-                 respond = std::move(respond)](Result<Bytes> reply) mutable {
-    if (reply || alive.expired()) return respond({std::move(reply), std::nullopt});
-    respond(failure(std::move(reply).error()));
-  };
+  auto answer = with_hint(std::move(respond));
   if (request.kind == RequestKind::lease_keep_alive) {
-    leases_[request.keyspace].keep_alive(caller.ticket->prefixes(lease_permission(request.keyspace)),
-                                         request.body, std::move(answer));
+    leases_[request.keyspace].keep_alive(renewal_scope(caller, request.keyspace), request.body,
+                                         std::move(answer));
   } else if (request.kind == RequestKind::lease_info) {
     leases_[request.keyspace].info(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
                                    std::move(answer));

@@ -23,6 +23,7 @@
 #include "core/kv_service/authorization.h"
 #include "core/kv_service/lease_service.h"
 #include "core/kv_service/replica.h"
+#include "core/kv_service/step_service.h"
 #include "core/net/endpoint.h"
 
 namespace aspen::node {
@@ -49,6 +50,7 @@ class Service {
   void handle(const Caller& caller, Request request, Respond respond);
   bool is_voter() const { return replica_.group().is_voter(); }
   bool has_stopped() const { return replica_.driver().failure().has_value(); }
+  StepService& steps() { return steps_; }
   // A kStore stream a peer opened.
   void accept(net::Stream& stream);
   // Admitted since the node started.
@@ -78,6 +80,8 @@ class Service {
   void answer_in_steps(Unfinished read);
   void go_on();
   Response read_now(const Caller& caller, const Request& request) const;
+  // Adds the leader hint to an error.
+  StepService::Answer with_hint(Respond respond);
   void about_leases(const Caller& caller, const Request& request, Respond respond);
   void join(const Caller& caller, BytesView body, Respond respond);
   void change_members(const Request& request, Respond respond);
@@ -97,6 +101,7 @@ class Service {
   Replica& replica_;
   Groups& groups_;
   kv::PerKeyspace<LeaseService> leases_;
+  StepService steps_{executor_, replica_};
   std::function<std::string()> status_;
   CheckRows check_rows_;
   std::unordered_map<NodeId, size_t> in_flight_;

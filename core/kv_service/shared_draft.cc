@@ -50,6 +50,12 @@ Result<> SharedDraft::put(BytesView key, BytesView value, kv::LeaseId lease) {
   return draft_->put(key, value, lease);
 }
 
+Result<> SharedDraft::add_step(kv::Op step) {
+  const std::lock_guard lock(*lock_);
+  ASPEN_CHECK(open());
+  return draft_->add_step(std::move(step));
+}
+
 Result<> SharedDraft::erase(BytesView key) {
   std::lock_guard lock(*lock_);
   ASPEN_CHECK(open());

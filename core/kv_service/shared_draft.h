@@ -27,6 +27,7 @@ class SharedDraft {
   Result<> put(BytesView key, BytesView value, kv::LeaseId lease);
   Result<> erase(BytesView key);
   Result<> erase_range(BytesView start, BytesView end);
+  Result<> add_step(kv::Op step);
   // Forgets what was read and changed. Of a branch: INVALID_ARGUMENT, it is made anew.
   Result<> reset();
 

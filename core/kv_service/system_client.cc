@@ -54,10 +54,9 @@ class SystemClient final : public module::SystemStore {
     co_return std::unique_ptr<module::SystemWatch>(std::make_unique<SystemClientWatch>(std::move(opened)));
   }
 
-  rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, DurationNs ttl) override {
-    kv::Command command{.kind = kv::Command::Kind::lease_grant, .ttl = ttl, .keyspace = kKeyspace};
-    ASPEN_CO_TRY(const kv::DoneReply granted, co_await router_.run(cx, std::move(command)));
-    co_return granted.result;
+  rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, DurationNs ttl) override { return grant(cx, ttl, {}); }
+  rt::Task<Result<kv::LeaseId>> grant_for_steps(rt::Cx& cx, DurationNs ttl) override {
+    return grant(cx, ttl, kv::kStepLeaseMark);
   }
 
   rt::Task<Result<DurationNs>> renew(rt::Cx& cx, kv::LeaseId lease) override {
@@ -66,14 +65,38 @@ class SystemClient final : public module::SystemStore {
     co_return kept.ttls.front();
   }
 
-  rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease) override {
-    kv::Command command{.kind = kv::Command::Kind::lease_revoke, .leases = {lease}, .keyspace = kKeyspace};
-    ASPEN_CO_CHECK(co_await router_.run(cx, std::move(command)));
-    co_return Result<>();
+  rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease) override { return revoke(cx, lease, {}); }
+  rt::Task<Result<>> revoke_for_steps(rt::Cx& cx, kv::LeaseId lease) override {
+    return revoke(cx, lease, kv::kStepLeaseMark);
+  }
+
+  rt::Task<Result<kv::GetReply>> wait(rt::Cx& cx, Bytes key, uint64_t revision) override {
+    Request request{.kind = RequestKind::wait,
+                    .body = kv::encode(kv::GetRequest{std::move(key), revision}),
+                    .keyspace = kKeyspace,
+                    .version = kv::kClusterVersionSteps};
+    ASPEN_CO_TRY(const Bytes reply, co_await router_.call(cx, std::move(request)));
+    co_return kv::decode_get_reply(BytesView(reply));
   }
 
  private:
   static constexpr kv::Keyspace kKeyspace = kv::Keyspace::system;
+
+  rt::Task<Result<kv::LeaseId>> grant(rt::Cx& cx, DurationNs ttl, BytesView prefix) {
+    kv::Command command{
+        .kind = kv::Command::Kind::lease_grant, .ttl = ttl, .prefix = Bytes(prefix), .keyspace = kKeyspace};
+    ASPEN_CO_TRY(const kv::DoneReply granted, co_await router_.run(cx, std::move(command)));
+    co_return granted.result;
+  }
+
+  rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease, BytesView prefix) {
+    kv::Command command{.kind = kv::Command::Kind::lease_revoke,
+                        .leases = {lease},
+                        .prefix = Bytes(prefix),
+                        .keyspace = kKeyspace};
+    ASPEN_CO_CHECK(co_await router_.run(cx, std::move(command)));
+    co_return Result<>();
+  }
 
   Router& router_;
   WatchClient& watches_;

@@ -30,6 +30,7 @@ enum class Area : uint8_t {
   coord = 6,
   coord_lease = 7,
   coord_timer = 8,
+  coord_line = 24,
   queue = 9,
   collection = 10,
   registry = 11,
@@ -75,6 +76,12 @@ class SystemStore {
   // Renews it once and returns how long it lasts from the call on. Errors: NOT_FOUND once it has expired.
   virtual rt::Task<Result<DurationNs>> renew(rt::Cx& cx, kv::LeaseId lease) = 0;
   virtual rt::Task<Result<>> revoke(rt::Cx& cx, kv::LeaseId lease) = 0;
+
+  // The same for a lease that steps use (kv::kStepLeaseMark).
+  virtual rt::Task<Result<kv::LeaseId>> grant_for_steps(rt::Cx& cx, DurationNs ttl) = 0;
+  virtual rt::Task<Result<>> revoke_for_steps(rt::Cx& cx, kv::LeaseId lease) = 0;
+  // Reads a key once a step has changed it after `revision`. May return earlier, with the key unchanged.
+  virtual rt::Task<Result<kv::GetReply>> wait(rt::Cx& cx, Bytes key, uint64_t revision) = 0;
 };
 
 }  // namespace aspen::module

@@ -316,11 +316,13 @@ Node::OperationId Node::range(kv::RangeRequest range, Freshness freshness, Durat
                                 });
 }
 
-Node::OperationId Node::erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done) {
-  return submit<RangeErased>("erase range", timeout, std::move(done),
-                             [range = std::move(range)](Engine& engine, rt::Cx& cx) mutable {
-                               return node::erase_range(cx, engine.router(), std::move(range));
-                             });
+Node::OperationId Node::erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done,
+                                    std::vector<kv::Op> guards) {
+  return submit<RangeErased>(
+      "erase range", timeout, std::move(done),
+      [range = std::move(range), guards = std::move(guards)](Engine& engine, rt::Cx& cx) mutable {
+        return node::erase_range(cx, engine.router(), std::move(range), std::move(guards));
+      });
 }
 
 Node::OperationId Node::quotas(DurationNs timeout, Done<QuotaList> done) {

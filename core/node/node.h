@@ -114,7 +114,8 @@ class Node {
   OperationId range(kv::RangeRequest range, Freshness freshness, DurationNs timeout,
                     Done<kv::RangeReply> done);
   // Erases all keys of a range, in as many steps as it takes (range_eraser.h).
-  OperationId erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done);
+  OperationId erase_range(kv::KeyRange range, DurationNs timeout, Done<RangeErased> done,
+                          std::vector<kv::Op> guards = {});
   OperationId quotas(DurationNs timeout, Done<QuotaList> done);
   OperationId scan(kv::IndexScanRequest scan, DurationNs timeout, Done<kv::IndexScanReply> done);
   OperationId indexes(DurationNs timeout, Done<kv::IndexList> done);
