@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/coord/extension.h"
 #include "core/daemon/row_access.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
@@ -289,7 +290,8 @@ Result<> Engine::open_replica() {
           status.term);
     }
   };
-  ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history};
+  ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history,
+                         &coord::extension()};
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
   service_ = std::make_unique<Service>(
@@ -349,6 +351,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   if (replica_) {
     links_->attach(endpoint_.get());
     background_.spawn("store", [this](rt::Cx& cx) { return replica_->keep(cx); });
+    background_.spawn("steps", [this](rt::Cx& cx) { return service_->steps().run(cx); });
     background_.spawn("groups", [this](rt::Cx& cx) {
       auto has_removed = [this](const NodeId& node) {
         const raft::Config& config = replica_->driver().core().committed_config();

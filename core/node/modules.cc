@@ -1,6 +1,8 @@
 #include "core/node/modules.h"
 
 #include "core/channel/channels.h"
+#include "core/coord/locks.h"
+#include "core/coord/numbers.h"
 #include "core/daemon/daemons.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
@@ -16,6 +18,9 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   mesh::Mesh& mesh = modules.add(std::move(made));
   channel::Channels& channels = modules.add(channel::Channels::make(context, mesh));
   modules.add(rpc::Rpc::make(context, mesh));
+  coord::Client& steps = modules.add(coord::Client::make(context));
+  modules.add(coord::Locks::make(context, steps));
+  modules.add(std::make_unique<coord::Numbers>(steps));
   modules.add(daemon::Daemons::make(context, mesh, channels));
   return {};
 }

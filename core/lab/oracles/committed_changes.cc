@@ -5,11 +5,12 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
+#include "core/coord/extension.h"
 
 namespace aspen::lab {
 
 CommittedChanges::CommittedChanges() {
-  auto machine = kv::StateMachine::open(store::open_memory());
+  auto machine = kv::StateMachine::open(store::open_memory(), &coord::extension());
   ASPEN_ASSERT(machine);
   machine_ = std::move(*machine);
   machine_->on_changes([this](kv::Changes changes) {

@@ -1,0 +1,1 @@
+aspen_module(coord aspen_module TEST_LINKS aspen_node)

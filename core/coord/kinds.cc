@@ -1,0 +1,27 @@
+// The rules of each kind of object.
+#include "core/coord/barrier_rules.h"
+#include "core/coord/lock_rules.h"
+#include "core/coord/number_rules.h"
+
+namespace aspen::coord {
+
+const Rules* rules_of(Kind kind) {
+  switch (kind) {
+    case Kind::lock:
+    case Kind::semaphore:
+    case Kind::election:
+      return &kLockRules;
+    case Kind::barrier:
+      return &kBarrierRules;
+    case Kind::counter:
+      return &kCounterRules;
+    case Kind::sequence:
+      return &kSequenceRules;
+    case Kind::rate_limiter:
+      return &kRateLimiterRules;
+    default:
+      return nullptr;
+  }
+}
+
+}  // namespace aspen::coord
