@@ -36,7 +36,7 @@ test: setup ## build, lint, and run the tests in every language
 	@scripts/test
 
 test-long: setup ## run the slow tests: thousands of simulations, exhaustive explorations, a rolling upgrade
-	@scripts/test build long
+	@scripts/test build demo long
 
 lint: ## run the linters and type checkers
 	@scripts/setup --lint
