@@ -28,28 +28,75 @@ Result<> ignore_fenced(const Result<>& result) {
 
 Info describe(const std::string& name, const Stored& stored) {
   const Record& record = stored.record;
-  return {.name = name,
-          .kind = record.kind,
-          .host = stored.owner ? std::optional(record.host) : std::nullopt,
-          .epoch = record.epoch,
-          .phase = to_string(stored.owner ? record.phase : Phase::recovering),
-          .subscriptions = record.subscriptions};
+  const Ancestor parent = record.policy.ancestry.empty() ? Ancestor{} : record.policy.ancestry.front();
+  return {
+      .name = name,
+      .kind = record.kind,
+      .host = stored.owner ? std::optional(record.host) : std::nullopt,
+      .epoch = record.epoch,
+      .phase = to_string(stored.owner || record.phase == Phase::exited ? record.phase : Phase::recovering),
+      .subscriptions = record.subscriptions,
+      .target = stored.owner && record.migration != 0 ? std::optional(record.target) : std::nullopt,
+      .is_volatile = record.settings.is_volatile,
+      .group = record.policy.group,
+      .exit_reason = record.exit.count > 0 ? exit_text(record.exit) : "",
+      .parent = parent.name,
+      .parent_position = parent.position};
 }
 
-rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, std::string kind, std::optional<NodeId> on) {
-  ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
-  const Record record{.kind = kind, .nonce = cx.env().random_u64()};
+Result<> check_spawn(const Record& record) {
+  ASPEN_CHECK(module::check_name("daemon kind", record.kind));
+  const Settings& settings = record.settings;
+  if (settings.mailbox > kBacklogEventsMax)
+    return fail(Code::LIMIT_EXCEEDED, "the mailbox size is {}; at most {}", settings.mailbox,
+                kBacklogEventsMax);
+  if (settings.attempts_max > kAttemptsMax)
+    return fail(Code::LIMIT_EXCEEDED, "attempts_max is {}; at most {}", settings.attempts_max, kAttemptsMax);
+  if (settings.checkpoint_interval > kTimerDelayMax)
+    return fail(Code::LIMIT_EXCEEDED, "the checkpoint interval is over 10 years");
+  const Placement& placement = record.policy.placement;
+  if (placement.tags.size() > kRequiredTagsMax)
+    return fail(Code::LIMIT_EXCEEDED, "a daemon requires {} tags; at most {}", placement.tags.size(),
+                kRequiredTagsMax);
+  for (const std::string& tag : placement.tags) ASPEN_CHECK(module::check_name("tag", tag));
+  return placement.spread.empty() ? Result<>() : module::check_name("spread key", placement.spread);
+}
+
+rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<NodeId> on) {
+  ASPEN_CO_CHECK(check_spawn(record));
+  if (record.nonce == 0) record.nonce = cx.env().random_u64();
   for (;;) {
     ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.read(cx)));
-    if (stored.life != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
+    if (stored.record.epoch != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
     if (stored.exists())
       co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
-    if (stored.life != 0) ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
+    if (stored.life != 0 && !stored.owner)
+      ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
     ASPEN_CO_TRY(const NodeId host, overall(co_await choose_host(cx, record, on)));
-    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{kind, record.nonce, time_for_host(cx)}));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{record, time_for_host(cx)}));
     if (const auto* started = std::get_if<Moved>(&answer)) {
-      co_return Info{name_, kind, host, started->epoch, to_string(Phase::running), {}};
+      services_.senders.stall(name_);  // it knows the host of a former life
+      record.host = host;
+      record.epoch = started->epoch;
+      co_return describe(name_, {.record = record, .owner = Owner{}});
     }
+  }
+}
+
+rt::Task<Result<Statistics>> Control::inspect(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Inspect{stored.record.epoch}));
+    if (const auto* statistics = std::get_if<Statistics>(&answer)) co_return *statistics;
+  }
+}
+
+rt::Task<Result<Stored>> Control::save(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored before, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, before.record.host, Save{time_for_host(cx)}));
+    ASPEN_CO_TRY(Stored after, co_await storage_.find(cx));
+    if (std::holds_alternative<Reply>(answer) && after.life == before.life) co_return after;
   }
 }
 
@@ -83,11 +130,13 @@ rt::Task<Result<>> Control::stop(rt::Cx& cx) {
   ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
   if (stored.life == 0) co_return fail(Code::NOT_FOUND, "{} does not exist", label(name_));
   for (const uint64_t life = stored.life; stored.life == life;) {
-    const bool marked = std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping;
+    const bool marked =
+        std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping && !stored.owner;
     stored.record.subscriptions.clear();  // the caller may lack the permission to write them
     auto step = marked ? storage_.erase(cx, stored.revision) : storage_.release(cx, stored);
     ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
     maybe_applied_ = true;
+    services_.senders.stall(name_);
     ASPEN_CO_TRY(stored, overall(co_await storage_.read(cx)));
   }
   co_return Result<>();
@@ -97,6 +146,7 @@ rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
   for (;;) {
     ASPEN_CO_TRY(Stored stored, overall(co_await storage_.find(cx)));
     if (stored.hosted()) co_return stored;
+    ASPEN_CO_CHECK(overall(check_not_exited(name_, stored.record)));
     ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
   }
 }

@@ -12,16 +12,22 @@
 namespace aspen::daemon {
 
 Info describe(const std::string& name, const Stored& stored);
+// Checks what a user has chosen for a new daemon.
+Result<> check_spawn(const Record& record);
 
 class Control {
  public:
   Control(Services& services, const std::string& name)
       : services_(services), name_(name), storage_(services.storage(name)) {}
 
-  rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::optional<NodeId> on);
+  // Takes the kind, settings, policy and subscriptions from `record`, and its nonce unless that is 0.
+  rt::Task<Result<Info>> spawn(rt::Cx& cx, Record record, std::optional<NodeId> on);
   rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern);
   rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::optional<NodeId> to);
   rt::Task<Result<>> stop(rt::Cx& cx);
+  rt::Task<Result<Statistics>> inspect(rt::Cx& cx);
+  // Returns the daemon with a new checkpoint.
+  rt::Task<Result<Stored>> save(rt::Cx& cx);
 
  private:
   rt::Task<Result<Stored>> locate(rt::Cx& cx);

@@ -2,6 +2,8 @@
 #include <cstdlib>
 
 #include "core/daemon/inbox.h"
+#include "core/daemon/outputs.h"
+#include "core/daemon/timers.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
@@ -10,7 +12,14 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Row>(bytes)) std::abort();
 
   Inbox inbox(1);
-  if (const auto checkpoint = codec::decode<Checkpoint>(bytes, "input")) inbox.restore(*checkpoint);
+  if (auto checkpoint = codec::decode<Checkpoint>(bytes, "input")) {
+    inbox.restore(*checkpoint);
+    Outputs().restore(*checkpoint);
+    Timers timers;
+    timers.restore(*checkpoint);
+    for (const Input& firing : timers.due(kNever)) timers.fire(firing, 0);
+  }
+  std::ignore = verify_chain({Bytes(bytes)}, {""});
   if (const auto batch = codec::decode<Batch>(bytes, "input")) std::ignore = inbox.replay(*batch);
   Event event{.sequence = 1};
   const auto request = codec::decode<Request>(bytes, "input");

@@ -4,6 +4,7 @@
 #include "core/daemon/control.h"
 #include "core/daemon/sender.h"
 #include "core/daemon/server.h"
+#include "core/daemon/snapshots.h"
 
 namespace aspen::daemon {
 namespace {
@@ -37,14 +38,28 @@ class DaemonModule final : public Daemons {
 
   module::Counters status() const override {
     module::Counters counters = host_.status();
-    counters["senders"] = senders_.size();
+    counters["senders"] = services_.senders.size();
+    const Totals& totals = services_.totals;
+    totals.events.report(counters, "events_total", "kind");
+    for (const auto& [name, phase] : totals.migrating)
+      counters[module::series("migrating", "daemon", name)] = std::to_underlying(phase);
+    counters["event_failures_total"] = totals.event_failures;
+    counters["events_refused_total"] = totals.events_refused;
+    counters["outputs_total"] = totals.outputs;
+    counters["outputs_dropped_total"] = totals.outputs_dropped;
+    counters["quarantined_total"] = totals.quarantined;
+    counters["checkpoints_total"] = totals.checkpoints;
+    counters["snapshot_failures_total"] = totals.snapshot_failures;
+    counters["migrations_total"] = totals.migrations;
+    counters["migration_failures_total"] = totals.migration_failures;
     return counters;
   }
 
-  rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) override {
+  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
     ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind));
+    host_.queue(registration)->set_streams_restore(stream_restore);
     Result<> announced = co_await services_.mesh.sync(cx);
     if (announced) co_return registration;
     host_.remove_kind(registration);
@@ -67,14 +82,35 @@ class DaemonModule final : public Daemons {
     }
   }
 
+  void emit(uint64_t registration, uint64_t work, EffectKind kind, std::string name, Bytes data,
+            DurationNs delay, DurationNs period) override {
+    if (const auto queue = host_.queue(registration))
+      queue->emit(work, {kind, std::move(name), std::move(data), delay, period});
+  }
+
+  rt::Task<Result<>> write_state(rt::Cx& cx, uint64_t registration, uint64_t work, Bytes part) override {
+    ASPEN_CO_CHECK(co_await transfer(cx, registration, work, WorkKind::snapshot, std::move(part)));
+    co_return Result<>();
+  }
+
+  rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) override {
+    return transfer(cx, registration, work, WorkKind::restore, {});
+  }
+
   void unregister(uint64_t registration) override { host_.remove_kind(registration); }
 
-  rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::string name,
-                               std::optional<NodeId> on) override {
+  rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,
+                                    SpawnOptions options) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
-    ASPEN_CO_TRY(Info spawned, co_await Control(services_, name).spawn(cx, std::move(kind), on));
-    if (senders_.contains(name)) senders_.at(name)->stall();  // it knows the host of a former life
-    co_return spawned;
+    const Record record{.kind = kind, .settings = options.settings, .policy = options.policy};
+    if (!options.snapshot.empty()) {
+      if (!options.parent.empty())
+        co_return aspen::fail(Code::INVALID_ARGUMENT, "give a snapshot or a parent, not both");
+      co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(options.snapshot));
+    }
+    if (options.parent.empty()) co_return co_await Control(services_, name).spawn(cx, record, options.on);
+    ASPEN_CO_TRY(Snapshot parent, co_await save_snapshot(cx, services_, options.parent));
+    co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(parent));
   }
 
   rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
@@ -97,11 +133,12 @@ class DaemonModule final : public Daemons {
   }
 
   module::Ordered<Bytes> call(std::string name, Bytes data) override {
-    return submit(name, std::move(data), true);
+    return services_.senders.submit(name, std::move(data), true);
   }
 
   module::Ordered<> send(std::string name, Bytes data) override {
-    return [sent = submit(name, std::move(data), false)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+    return [sent = services_.senders.submit(name, std::move(data), false)](
+               rt::Cx& cx) mutable -> rt::Task<Result<>> {
       ASPEN_CO_CHECK(co_await sent(cx));
       co_return Result<>();
     };
@@ -122,32 +159,53 @@ class DaemonModule final : public Daemons {
     co_return co_await Control(services_, name).stop(cx);
   }
 
+  rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name).inspect(cx);
+  }
+
+  rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, std::move(name)));
+    co_return SavedSnapshot{codec::encode(saved), saved.checkpoint.position, saved.checkpoint.state_bytes};
+  }
+
+  rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) override {
+    const Result<Snapshot> saved = codec::decode<Snapshot>(id, "snapshot id");
+    if (!saved) co_return aspen::fail(Code::INVALID_ARGUMENT, "{}", saved.error().message);
+    ASPEN_CO_CHECK(check_daemon(membership(), saved->name));
+    co_return co_await services_.storage(saved->name)
+        .read_state(cx, saved->checkpoint, saved->revision, offset);
+  }
+
+  rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
+                                                              uint64_t after) override {
+    ASPEN_CO_CHECK(co_await info(cx, name));
+    co_return co_await services_.storage(name).read_quarantine(cx, after);
+  }
+
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) override {
+    ASPEN_CO_CHECK(co_await info(cx, name));
+    co_return co_await services_.storage(name).discard(cx, id);
+  }
+
+  module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
+                                                  std::vector<Bytes> data) override {
+    return module::ready(verify_chain(causes, data));
+  }
+
  private:
   const crypto::Membership& membership() const { return services_.node.identity.membership; }
 
-  module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply) {
-    Result<> valid = check_daemon(membership(), name);
-    if (valid && data.size() > kEventBytesMax) {
-      valid = aspen::fail(Code::LIMIT_EXCEEDED, "the event for {} is {} bytes; at most {}", label(name),
-                          data.size(), kEventBytesMax);
-    }
-    if (!valid) return module::ready<Bytes>(forward_error(std::move(valid)));
-    std::shared_ptr<Sender>& sender = senders_[name];
-    if (!sender) {
-      sender = std::make_shared<Sender>(services_, name);
-      services_.tasks.spawn("daemon sender", [this, name, sender](rt::Cx& cx) -> rt::Task<Result<>> {
-        co_await sender->run(cx);
-        senders_.erase(name);
-        co_return Result<>();
-      });
-    }
-    return sender->submit(std::move(data), wants_reply);
+  rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t registration, uint64_t work, WorkKind kind,
+                                   Bytes part) {
+    const std::shared_ptr<WorkQueue> queue = host_.queue(registration);
+    if (!queue) co_return aspen::fail(Code::NOT_FOUND, "this node no longer hosts the daemon's kind");
+    co_return co_await queue->transfer(cx, work, kind, std::move(part));
   }
 
   Services services_;
   Host host_{services_};
   Server server_{services_, host_};
-  std::map<std::string, std::shared_ptr<Sender>> senders_;
 };
 
 }  // namespace

@@ -7,41 +7,17 @@
 #pragma once
 
 #include "core/channel/channels.h"
+#include "core/daemon/fleet/policy.h"
+#include "core/daemon/types.h"
 
 namespace aspen::daemon {
 
-enum class WorkKind : uint8_t {
-  create = 1,    // make a new object for `instance`
-  restore = 2,   // load the state in `data`
-  process = 3,   // handle the event in `data`; the answer is the reply
-  snapshot = 4,  // the answer is the state
-  destroy = 5,   // forget `instance`; needs no answer
-};
-
-struct Work {
-  uint64_t id = 0;
-  WorkKind kind = WorkKind::process;
-  uint64_t instance = 0;
-  std::string name;  // of the daemon
-  Bytes data;
-  std::string channel;    // of an event from a subscription; otherwise empty
-  uint64_t position = 0;  // of an event: counts the daemon's inputs from 1
-  uint64_t missed = 0;    // of an event from a subscription: as channel::Message::missed
-};
-
-struct Info {
-  std::string name;
-  std::string kind;
-  std::optional<NodeId> host;  // none while it waits for one
-  uint64_t epoch = 0;
-  std::string phase;  // "running", "recovering", or the phase of a migration
-  std::vector<std::string> subscriptions;
-};
-
-struct Migrated {
-  NodeId host;
-  uint64_t epoch = 0;
-  DurationNs pause = 0;  // during which neither host took events
+struct SpawnOptions {
+  std::optional<NodeId> on = {};
+  Settings settings = {};
+  Policy policy = {};
+  std::vector<Bytes> snapshot = {};  // the parts of the initial state; or:
+  std::string parent = {};           // a daemon whose state is copied
 };
 
 class Daemons : public module::Module {
@@ -49,19 +25,46 @@ class Daemons : public module::Module {
   static std::unique_ptr<Daemons> make(const module::Context& context, mesh::Mesh& mesh,
                                        channel::Channels& channels);
 
-  // Makes this node a host of `kind`.
-  virtual rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) = 0;
+  // Makes this node a host of `kind`. With `stream_restore`, a restore item has only the state's first part.
+  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore) = 0;
+  rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) {
+    return register_host(cx, std::move(kind), false);
+  }
   // Waits for work; empty once the registration is closed.
   virtual rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t registration) = 0;
   virtual void answer(uint64_t registration, uint64_t work, Bytes data) = 0;
   // The program's code raised. For an event, the caller gets REMOTE_ERROR and the daemon keeps running.
   virtual void fail(uint64_t registration, uint64_t work, std::string message) = 0;
+  // Adds an Effect to an event. It takes place if the event is answered; an invalid one fails the event.
+  virtual void emit(uint64_t registration, uint64_t work, EffectKind kind, std::string name, Bytes data,
+                    DurationNs delay, DurationNs period) = 0;
+  // Adds a part to a snapshot, whose answer is the last part. Waits while the store is behind.
+  virtual rt::Task<Result<>> write_state(rt::Cx& cx, uint64_t registration, uint64_t work, Bytes part) = 0;
+  // The next part of a streamed restore; empty at the end.
+  virtual rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) = 0;
   // Its daemons restart on other hosts.
   virtual void unregister(uint64_t registration) = 0;
 
   // Errors: NOT_FOUND (no live node hosts the kind), ALREADY_EXISTS, REMOTE_ERROR.
-  virtual rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::string name,
-                                       std::optional<NodeId> on) = 0;
+  virtual rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,
+                                            SpawnOptions options) = 0;
+  rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::string name, std::optional<NodeId> on) {
+    return spawn_with(cx, std::move(kind), std::move(name), {.on = on});
+  }
+  // The same with the options as the C API lists them.
+  rt::Task<Result<Info>> spawn_flat(rt::Cx& cx, std::string kind, std::string name, std::optional<NodeId> on,
+                                    bool is_volatile, uint32_t mailbox, bool reject_when_full,
+                                    bool restart_on_error, uint32_t attempts_max,
+                                    DurationNs checkpoint_interval, std::vector<Bytes> snapshot,
+                                    std::string parent, std::vector<std::string> tags, std::string spread) {
+    return spawn_with(
+        cx, std::move(kind), std::move(name),
+        {on,
+         {is_volatile, mailbox, reject_when_full, restart_on_error, attempts_max, checkpoint_interval},
+         {.placement = {std::move(tags), std::move(spread)}},
+         std::move(snapshot),
+         std::move(parent)});
+  }
   virtual rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) = 0;
   // One page of daemons whose names sort after `after`; empty at the end.
   virtual rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) = 0;
@@ -74,6 +77,18 @@ class Daemons : public module::Module {
   virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) = 0;
   // Ends the daemon and deletes its state.
   virtual rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) = 0;
+
+  virtual rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) = 0;
+  // Takes a checkpoint. read_snapshot() returns the part at `offset`; empty at the end.
+  virtual rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) = 0;
+  // One page of the events that were set aside, with ids above `after`; empty at the end.
+  virtual rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
+                                                                      uint64_t after) = 0;
+  virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) = 0;
+  // See verify_chain() in cause.h.
+  virtual module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
+                                                          std::vector<Bytes> data) = 0;
 };
 
 }  // namespace aspen::daemon

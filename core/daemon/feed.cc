@@ -4,8 +4,9 @@ namespace aspen::daemon {
 
 size_t Feed::allowance(size_t earned) const {
   if (!restart_epoch_) return held_bytes_ < kFeedBufferBytesMax ? kFeedBacklogEvents : 0;
-  if (inbox_.backlog() < kFeedBacklogEvents && inbox_.backlog_bytes() < kBacklogBytesMax / 2) {
-    return kFeedBacklogEvents - inbox_.backlog();
+  const size_t share = std::min(kFeedBacklogEvents, inbox_.capacity());
+  if (inbox_.backlog() < share && inbox_.backlog_bytes() < kBacklogBytesMax / 2) {
+    return share - inbox_.backlog();
   }
   const bool has_space = inbox_.backlog_bytes() < kBacklogBytesMax + kFeedBufferBytesMax;
   return has_space ? std::min(earned / 2, kFeedBacklogEvents) : 0;

@@ -53,7 +53,10 @@ rt::Task<Result<>> Host::close(rt::Cx& cx) {
 }
 
 module::Counters Host::status() const {
-  return {{"kinds", queues_.size()}, {"instances", instances_.size()}};
+  module::Counters counters{{"kinds", queues_.size()}, {"instances", instances_.size()}};
+  for (const auto& [registration, one] : queues_)
+    counters[module::series("running", "kind", one->kind())] = one->objects();
+  return counters;
 }
 
 std::shared_ptr<WorkQueue> Host::queue(uint64_t registration) const {
@@ -203,7 +206,7 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
   } else {
     failures_.erase(name);
     // The node that began to stop the daemon may have crashed.
-    if (stored.life != 0 && queue_of(stored.record.kind))
+    if (stored.life != 0 && !stored.owner && queue_of(stored.record.kind))
       co_return co_await storage.erase(cx, stored.revision);
   }
   co_return Result<>();
@@ -239,7 +242,7 @@ rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
     stored.record.failure = failure.error;
     co_return co_await services_.storage(name).release(cx, std::move(stored));
   }
-  if (!queue_of(stored.record.kind)) co_return Result<>();
+  if (!queue_of(stored.record.kind) || stored.record.phase == Phase::exited) co_return Result<>();
   if (failure.retry_at > cx.now()) {
     schedule(name, failure.retry_at - cx.now());
   } else {

@@ -1,9 +1,21 @@
 #include "core/daemon/inbox.h"
 
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/base/mutant.h"
 
 namespace aspen::daemon {
+namespace {
+
+// A daemon is a sender whose node id is a hash of its name.
+std::optional<Origin> source_origin(const Input& input) {
+  if (!input.source || input.kind == EventKind::timer) return {};
+  const Hash id =
+      hash("aspen daemon source", {input.source->daemon, Bytes(1, static_cast<char>(input.kind))});
+  return Origin{.node = {id}, .session = input.source->life, .subscription = input.origin.subscription};
+}
+
+}  // namespace
 
 void Inbox::restore(const Checkpoint& checkpoint) {
   ASPEN_ASSERT(accepted() == 0);
@@ -27,7 +39,7 @@ Result<> Inbox::replay(const Batch& batch) {
   return {};
 }
 
-void Inbox::offer(const NodeId& sender, Event event, Respond respond) {
+void Inbox::offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal) {
   const Origin origin{.node = sender, .session = event.session, .since = event.since};
   if (event.since > durable_ || accepted_senders_.expired(origin)) return respond(Expired{durable_});
   const Mark* latest = accepted_senders_.find(origin);
@@ -35,14 +47,36 @@ void Inbox::offer(const NodeId& sender, Event event, Respond respond) {
   if (event.sequence <= last && !ASPEN_MUTANT("daemon-applies-duplicates")) {
     return answer_duplicate({origin, event.sequence}, event.wants_reply, std::move(respond));
   }
+  Input input{.origin = origin,
+              .sequence = event.sequence,
+              .floor = event.floor,
+              .wants_reply = event.wants_reply,
+              .data = std::move(event.data),
+              .source = std::move(event.source)};
+  const Mark* output = latest_of_source(input);
+  if (repeats_source(input))
+    return respond(output->position <= durable_ ? Answer(Reply{}) : Retry{"the output is being logged"});
+  if (refusal) return respond(*refusal);
   if (full()) return respond(Retry{fmt::format("it has {} unprocessed events", backlog())});
   if (event.previous > last) return respond(Retry{"an earlier event has to be sent again"});
-  unsealed_.push_back({.origin = origin,
-                       .sequence = event.sequence,
-                       .floor = event.floor,
-                       .wants_reply = event.wants_reply,
-                       .data = std::move(event.data)});
-  accept(unsealed_.back(), epoch_, std::move(respond));
+  if (input.source && input.source->previous > (output != nullptr ? output->sequence : 0))
+    return respond(Reply{.error = Error(Code::UNAVAILABLE, "an earlier output has to be sent again")});
+  accept(unsealed_.emplace_back(std::move(input)), epoch_, std::move(respond));
+}
+
+void Inbox::offer_own(Input input) {
+  if (!repeats_source(input)) accept(unsealed_.emplace_back(std::move(input)), epoch_, nullptr);
+}
+
+const Mark* Inbox::latest_of_source(const Input& input) const {
+  const std::optional<Origin> origin = source_origin(input);
+  return origin ? accepted_senders_.find(*origin) : nullptr;
+}
+
+bool Inbox::repeats_source(const Input& input) const {
+  const Mark* latest = latest_of_source(input);
+  return latest != nullptr && input.source->sequence <= latest->sequence &&
+         !ASPEN_MUTANT("daemon-applies-replayed-outputs");
 }
 
 void Inbox::answer_duplicate(const InputId& id, bool wants_reply, Respond respond) {
@@ -68,20 +102,25 @@ void Inbox::offer_message(Input message, uint64_t restart_epoch) {
     const uint64_t between = message.sequence - latest->sequence - 1;
     message.missed = latest->epoch < restart_epoch ? between : std::min(message.missed, between);
   }
-  accept(unsealed_.emplace_back(std::move(message)), epoch_, nullptr);
+  offer_own(std::move(message));
 }
 
 void Inbox::accept(const Input& input, uint64_t epoch, Respond respond) {
   const Mark mark{input.origin, input.sequence, accepted() + 1, epoch};
-  accepted_senders_.record(mark);
+  if (input.sequence != 0) accepted_senders_.record(mark);
+  std::optional<Mark> source;
+  if (const std::optional<Origin> origin = source_origin(input)) {
+    source = Mark{*origin, input.source->sequence, mark.position, epoch};
+    accepted_senders_.record(*source);
+  }
   if (input.origin.subscription == 0) positions_[{input.origin, input.sequence}] = mark.position;
-  backlog_.push_back({mark, input.floor, input.wants_reply, input.cost(), std::move(respond)});
+  backlog_.push_back({mark, input.floor, input.wants_reply, input.cost(), std::move(respond), source});
   backlog_bytes_ += input.cost();
 }
 
 Batch Inbox::seal() {
   ASPEN_ASSERT(durable_ + unsealed_.size() == accepted());
-  Batch batch{.epoch = epoch_, .first = durable_ + 1};
+  Batch batch{.epoch = epoch_, .first = durable_ + 1, .processed = processed_};
   for (size_t bytes = 0; bytes < kBatchBytes && !unsealed_.empty(); unsealed_.pop_front()) {
     bytes += batch.inputs.emplace_back(std::move(unsealed_.front())).cost();
   }
@@ -103,7 +142,8 @@ void Inbox::finish(Reply reply) {
   ++processed_;
   backlog_bytes_ -= entry.cost;
   positions_.erase({entry.mark.origin, entry.mark.sequence});
-  processed_senders_.record(entry.mark, entry.floor);
+  if (entry.mark.sequence != 0) processed_senders_.record(entry.mark, entry.floor);
+  if (entry.source) processed_senders_.record(*entry.source);
   if (entry.wants_reply) processed_senders_.keep({entry.mark, reply});
   if (entry.respond) entry.respond(std::move(reply));
 }

@@ -20,14 +20,18 @@ namespace aspen::daemon {
 
 class Inbox {
  public:
-  explicit Inbox(uint64_t epoch) : epoch_(epoch) {}
+  explicit Inbox(uint64_t epoch, size_t capacity = kBacklogEventsMax) : epoch_(epoch), capacity_(capacity) {}
+  void set_epoch(uint64_t epoch) { epoch_ = epoch; }
 
   // Requires: nothing was accepted.
   void restore(const Checkpoint& checkpoint);
   // Accepts and commits a batch that was read from the log. Errors: CORRUPT unless it is the next one.
   Result<> replay(const Batch& batch);
 
-  void offer(const NodeId& sender, Event event, Respond respond);
+  // With a `refusal`, that is the answer unless the event is a duplicate.
+  void offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal = {});
+  // Offers a timer or a signal.
+  void offer_own(Input input);
   // Offers a channel message. Messages published between the last one before `restart_epoch` and this one
   // are counted as missed.
   void offer_message(Input message, uint64_t restart_epoch);
@@ -46,7 +50,8 @@ class Inbox {
   uint64_t processed() const { return processed_; }
   size_t backlog() const { return backlog_.size(); }
   size_t backlog_bytes() const { return backlog_bytes_; }
-  bool full() const { return backlog() >= kBacklogEventsMax || backlog_bytes_ >= kBacklogBytesMax; }
+  size_t capacity() const { return capacity_; }
+  bool full() const { return backlog() >= capacity_ || backlog_bytes_ >= kBacklogBytesMax; }
 
  private:
   struct Entry {
@@ -55,13 +60,18 @@ class Inbox {
     bool wants_reply;
     size_t cost;
     Respond respond;
+    std::optional<Mark> source;
   };
 
+  // The latest input from the same daemon as `input`, or null.
+  const Mark* latest_of_source(const Input& input) const;
+  bool repeats_source(const Input& input) const;
   void accept(const Input& input, uint64_t epoch, Respond respond);
   void answer_duplicate(const InputId& id, bool wants_reply, Respond respond);
   Entry& at(uint64_t position) { return backlog_.at(position - processed_ - 1); }
 
   uint64_t epoch_;
+  size_t capacity_;
   uint64_t durable_ = 0;
   uint64_t processed_ = 0;
   SenderTable accepted_senders_;   // decides what is a duplicate

@@ -12,13 +12,18 @@ rt::Task<Result<>> Lease::keep(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Lease::refresh(rt::Cx& cx) {
+  const TimeNs began = cx.now() - (kLeaseTtl / 8);  // allows for clock drift
   if (id_ != 0) {
     auto renewed = co_await store_.renew(cx, id_);
-    if (renewed) co_return Result<>();
+    if (renewed) {
+      valid_until_ = began + *renewed;
+      co_return Result<>();
+    }
     if (renewed.error().code != Code::NOT_FOUND) co_return forward_error(std::move(renewed));
     id_ = 0;
   }
   ASPEN_CO_TRY(id_, co_await store_.grant(cx, kLeaseTtl));
+  valid_until_ = began + kLeaseTtl;
   granted_.notify_all();
   co_return Result<>();
 }

@@ -16,6 +16,8 @@ class Lease {
   rt::Task<Result<>> keep(rt::Cx& cx);
   // Waits until there is a lease.
   rt::Task<Result<kv::LeaseId>> get(rt::Cx& cx);
+  // Whether that lease has certainly not expired.
+  bool holds(kv::LeaseId id, TimeNs now) const { return id == id_ && now < valid_until_; }
   // Lets other hosts take the daemons at once.
   rt::Task<Result<>> revoke(rt::Cx& cx);
 
@@ -24,6 +26,7 @@ class Lease {
 
   module::SystemStore& store_;
   kv::LeaseId id_ = 0;
+  TimeNs valid_until_ = 0;
   rt::Notify granted_;
 };
 

@@ -9,10 +9,34 @@ namespace aspen::daemon {
 
 // Exceeding these is LIMIT_EXCEEDED.
 inline constexpr size_t kEventBytesMax = 4U << 20;  // also of a reply
-inline constexpr size_t kStateBytesMax = 256U << 20;
+inline constexpr size_t kStateBytesMax = 1U << 30;
 inline constexpr size_t kSubscriptionsMax = 64;  // of one daemon
 inline constexpr size_t kKindsMax = 256;         // of one host
 inline constexpr size_t kInstancesMax = 10'000;  // of one host: the keys that one lease can hold
+
+// What one event can ask for, and the timers of one daemon. Exceeding these fails the event.
+inline constexpr size_t kEffectsMax = 1024;
+inline constexpr size_t kEffectsBytesMax = 8U << 20;
+inline constexpr size_t kTimersMax = 1024;
+inline constexpr size_t kTimerBytesMax = 16U << 10;
+inline constexpr DurationNs kTimerPeriodMin = 10 * kMillisecond;
+inline constexpr DurationNs kTimerDelayMax = kSecond * 86'400 * 3650;
+inline constexpr DurationNs kTimerRecheckPeriod = 60 * kSecond;  // in case the wall clock jumps
+
+// Undelivered outputs at which a daemon takes events only from daemons; at twice this, from nobody.
+inline constexpr size_t kOutputBytesMax = 32U << 20;
+inline constexpr size_t kChainsMax = 1024;  // of one daemon; the least recently used one starts again
+inline constexpr size_t kCauseBytesMax = 1024;
+inline constexpr DurationNs kDeliveredDelay = kSecond;     // until a delivery is recorded
+inline constexpr DurationNs kExitFlushTime = 5 * kSecond;  // that an exit waits for outputs
+
+// Events that crash their daemon.
+inline constexpr uint32_t kAttemptsMax = 100;
+inline constexpr uint32_t kHostDeathsDefault = 4;
+inline constexpr size_t kQuarantineEventsMax = 256;        // of one daemon; the oldest is deleted
+inline constexpr DurationNs kProbeTimeMax = 10 * kSecond;  // that one suspect event has the host to itself
+inline constexpr DurationNs kProbationTime =
+    10 * kSecond;  // that a restarted volatile daemon logs its events
 
 // From one node to one daemon. Events beyond the window wait in the outbox; a full outbox is OVERLOADED.
 inline constexpr size_t kWindowEvents = 1024;
@@ -35,12 +59,20 @@ inline constexpr size_t kItemOverheadBytes = 256;  // counted for each event or 
 // Storage. A batch ends with the event that reaches kBatchBytes.
 inline constexpr size_t kBatchBytes = 1U << 20;
 inline constexpr size_t kChunkBytes = 1U << 20;
+inline constexpr size_t kStateChunkBytes = 256U << 10;  // small, so that other writes wait little behind one
+inline constexpr size_t kSnapshotBufferBytes = 128U
+                                               << 20;  // that a streamed snapshot runs ahead of the store
 inline constexpr size_t kPageRows = 256;
 
 // A checkpoint is due when the log since the last one reaches any of these.
 inline constexpr size_t kCheckpointEvents = 1000;
 inline constexpr size_t kCheckpointBytes = 8U << 20;
 inline constexpr DurationNs kCheckpointWorkTime = kSecond;
+inline constexpr DurationNs kVolatileCheckpointInterval = 5 * kSecond;
+
+// The log since the last checkpoint at which a daemon takes no events; the second while snapshots fail.
+inline constexpr size_t kLogBytesMax = 1U << 30;
+inline constexpr size_t kFailingLogBytesMax = 32U << 20;
 
 // A new leader of the store restarts every lease, so failover can take an election plus kLeaseTtl.
 inline constexpr DurationNs kLeaseTtl = 4 * kSecond;
@@ -49,6 +81,7 @@ inline constexpr DurationNs kControlTimeMax = 600 * kSecond;  // for a spawn or 
 inline constexpr DurationNs kRestartDelayMin = 2 * kSecond;   // after a failed start on this host; doubles
 inline constexpr DurationNs kRestartDelayMax = 30 * kSecond;
 inline constexpr DurationNs kRecheckPeriod = 500 * kMillisecond;  // of a record, while a peer is silent
+inline constexpr DurationNs kFollowPeriod = 50 * kMillisecond;    // of a follower with unconfirmed inputs
 inline constexpr DurationNs kRetryDelayMin = 2 * kMillisecond;
 inline constexpr DurationNs kRetryDelayMax = 200 * kMillisecond;
 

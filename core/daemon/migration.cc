@@ -5,6 +5,10 @@ namespace {
 
 constexpr DurationNs kCaughtUpTime = 20 * kMillisecond;
 
+std::unexpected<Error> aborted_error() {
+  return fail(Code::UNAVAILABLE, "an operator aborted it");
+}
+
 }  // namespace
 
 Migration::Migration(Services& services, Instance& source, const Migrate& request)
@@ -15,23 +19,47 @@ Migration::Migration(Services& services, Instance& source, const Migrate& reques
       id_(services.node.executor.env().random_u64() | 1U) {}
 
 rt::Task<Result<Answer>> Migration::run(rt::Cx& cx) {
+  if (request_.target == services_.id()) co_return Moved{source_.owner().epoch, 0};
+  Result<> outcome = co_await within(cx, request_.timeout, [this](rt::Cx& task) {
+    return first_of(task, std::bind_front(&Migration::run_phases, this),
+                    std::bind_front(&Migration::watch_record, this));
+  });
+  services_.totals.migrating.erase(source_.name());
+  Result<Answer> answer = co_await conclude(cx, std::move(outcome));
+  ++(answer && std::holds_alternative<Moved>(*answer) ? services_.totals.migrations
+                                                      : services_.totals.migration_failures);
+  co_return answer;
+}
+
+// Fails once an operator has aborted the migration, even if its phase hangs.
+rt::Task<Result<>> Migration::watch_record(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMax));
+    if (!recorded_) continue;
+    const auto stored = co_await storage_.read(cx);
+    if (stored && stored->owner == source_.owner() && stored->record.migration != id_)
+      co_return aborted_error();
+  }
+}
+
+rt::Task<Result<Answer>> Migration::conclude(rt::Cx& cx, Result<> outcome) {
   const uint64_t epoch = source_.owner().epoch;
-  if (request_.target == services_.id()) co_return Moved{epoch, 0};
-  const Result<> outcome =
-      co_await within(cx, request_.timeout, [this](rt::Cx& task) { return run_phases(task); });
   if (outcome) {
     source_.end({kFenced, "it has migrated"});
     co_return moved_;
   }
-  const Result<> abandoned = co_await storage_.update(cx, source_.owner(), [](Record& record) {
+  std::optional<bool> aborted;
+  const Result<> abandoned = co_await storage_.update(cx, source_.owner(), [&](Record& record) {
+    if (!aborted) aborted = recorded_ && record.migration != id_;
     record.phase = Phase::running;
     record.migration = 0;
   });
+  if (aborted == true) outcome = aborted_error();
   if (abandoned) co_return std::unexpected(explain(outcome.error()));
 
   source_.end(abandoned.error());
   const auto stored = co_await storage_.read(cx);
-  if (stored && stored->record.epoch == epoch + 1 && stored->record.restart_epoch <= epoch) {
+  if (stored && stored->record.epoch == epoch + 1 && stored->record.host == request_.target) {
     co_return Moved{epoch + 1, cx.now() - phase_began_};
   }
   co_return Retry{abandoned.error().message, true};
@@ -55,10 +83,17 @@ rt::Task<Result<>> Migration::run_phases(rt::Cx& cx) {
 rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
   phase_ = phase;
   phase_began_ = cx.now();
-  return storage_.update(cx, source_.owner(), [this](Record& record) {
+  services_.totals.migrating[source_.name()] = phase;
+  bool aborted = false;
+  ASPEN_CO_CHECK(co_await storage_.update(cx, source_.owner(), [&](Record& record) {
+    aborted = recorded_ && record.migration != id_;
+    if (aborted) return;
     record.phase = phase_;
-    record.migration = id_;
-  });
+    record.target = request_.target;
+    if (std::exchange(record.migration, id_) != id_) record.forced = false;
+  }));
+  recorded_ = true;
+  co_return aborted ? aborted_error() : Result<>();
 }
 
 // Steps may be repeated, so a lost connection is retried while the target seems alive.

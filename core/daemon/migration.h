@@ -26,6 +26,8 @@ class Migration {
   rt::Task<Result<Answer>> run(rt::Cx& cx);
 
  private:
+  rt::Task<Result<Answer>> conclude(rt::Cx& cx, Result<> outcome);
+  rt::Task<Result<>> watch_record(rt::Cx& cx);
   rt::Task<Result<>> run_phases(rt::Cx& cx);
   rt::Task<Result<>> enter(rt::Cx& cx, Phase phase);
   rt::Task<Result<>> step_target(rt::Cx& cx);
@@ -39,6 +41,7 @@ class Migration {
   uint64_t id_;
   Phase phase_ = Phase::snapshot;
   TimeNs phase_began_ = 0;
+  bool recorded_ = false;
   Moved moved_;
 };
 

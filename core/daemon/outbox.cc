@@ -4,13 +4,13 @@
 
 namespace aspen::daemon {
 
-Result<uint64_t> Outbox::add(Bytes data, bool wants_reply, Done done) {
+Result<uint64_t> Outbox::add(Bytes data, bool wants_reply, Done done, std::optional<Source> source) {
   if (bytes_ + data.size() > kOutboxBytesMax) {
     return fail(Code::OVERLOADED, "{} bytes of events are waiting for {}; at most {}", bytes_, label_,
                 kOutboxBytesMax);
   }
   bytes_ += data.size();
-  events_.emplace(++last_added_, Pending{std::move(data), wants_reply, std::move(done)});
+  events_.emplace(++last_added_, Pending{std::move(data), wants_reply, std::move(done), std::move(source)});
   return last_added_;
 }
 
@@ -37,7 +37,8 @@ std::optional<Event> Outbox::next() {
                .previous = it == events_.begin() ? 0 : std::prev(it)->first,
                .floor = events_.begin()->first,
                .wants_reply = it->second.wants_reply,
-               .data = it->second.data};
+               .data = it->second.data,
+               .source = it->second.source};
 }
 
 void Outbox::answered(uint64_t sequence, Answer answer) {

@@ -23,7 +23,7 @@ class Outbox {
   Outbox(std::string label, uint64_t session) : label_(std::move(label)), session_(session) {}
 
   // Returns the sequence number. Errors: OVERLOADED.
-  Result<uint64_t> add(Bytes data, bool wants_reply, Done done);
+  Result<uint64_t> add(Bytes data, bool wants_reply, Done done, std::optional<Source> source = {});
   // Fails the unfinished events from `first` to `last`, each saying whether it may have been applied.
   void reject(uint64_t first, uint64_t last, const Error& why);
 
@@ -45,6 +45,7 @@ class Outbox {
     Bytes data;
     bool wants_reply;
     Done done;
+    std::optional<Source> source;
     bool flying = false;
     bool maybe_applied = false;  // by an earlier transmission
   };

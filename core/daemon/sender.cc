@@ -1,11 +1,25 @@
 #include "core/daemon/sender.h"
 
+#include "core/base/codes.h"
 #include "core/base/utf8.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::daemon {
 
+std::string exit_text(const Exit& exit) {
+  return to_string(exit.kind) + (exit.message.empty() ? "" : ": " + exit.message);
+}
+
+Result<> check_not_exited(const std::string& name, const Record& record) {
+  if (record.phase != Phase::exited || !record.policy.group.empty()) return {};
+  return std::unexpected(
+      Error(code::REMOTE_ERROR, Applied::NO,
+            fmt::format("{} has exited ({}); restart or stop it", label(name), exit_text(record.exit))));
+}
+
 std::string why_unhosted(const Stored& stored) {
+  if (stored.record.phase == Phase::exited)
+    return fmt::format("it has exited ({})", exit_text(stored.record.exit));
   if (stored.record.failure) return stored.record.failure->message;
   return fmt::format("it has no host; a node has to register the kind {}",
                      aspen::quoted(stored.record.kind, module::kNameBytesMax));
@@ -40,7 +54,7 @@ Sender::Sender(Services& services, const std::string& name)
       storage_(services.storage(name)),
       outbox_(label(name), services.node.executor.env().random_u64()) {}
 
-module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply) {
+module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply, std::optional<Source> source) {
   if (outbox_.empty()) {
     // An event sent to a dead host is in doubt, and would fail if the name has been spawned again since.
     if (services_.node.executor.now() - active_at_ > kRecheckPeriod) stall();
@@ -50,9 +64,10 @@ module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply) {
     changed_.notify_all();
   }
   auto submission = std::make_unique<Submission>(shared_from_this());
-  auto added =
-      outbox_.add(std::move(data), wants_reply,
-                  [&outcome = submission->outcome](Result<Bytes> result) { outcome.set(std::move(result)); });
+  auto added = outbox_.add(
+      std::move(data), wants_reply,
+      [&outcome = submission->outcome](Result<Bytes> result) { outcome.set(std::move(result)); },
+      std::move(source));
   if (!added) return module::ready<Bytes>(forward_error(std::move(added)));
   submission->sequence = *added;
   transmit();
@@ -84,6 +99,8 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
   if (!stored && !stored.error().retryable()) outbox_.reject(0, last, stored.error());
   ASPEN_CO_CHECK(stored);
   if (!stored->hosted()) {
+    if (const Result<> alive = check_not_exited(name_, stored->record); !alive)
+      outbox_.reject(0, last, alive.error());
     if (std::exchange(failure_revision_, stored->revision) != stored->revision) failure_seen_at_ = cx.now();
     // Any host that has not failed would have claimed the daemon by now.
     const std::optional<Error>& failure = stored->record.failure;
@@ -149,6 +166,30 @@ void Sender::stall() {
   for (const auto& [sequence, request] : std::exchange(requests_, {})) services_.links.forget(request);
   outbox_.stall();
   changed_.notify_all();
+}
+
+module::Ordered<Bytes> Senders::submit(const std::string& name, Bytes data, bool wants_reply,
+                                       std::optional<Source> source) {
+  Result<> valid = check_daemon(services_.node.identity.membership, name);
+  if (valid && data.size() > kEventBytesMax) {
+    valid = fail(Code::LIMIT_EXCEEDED, "the event for {} is {} bytes; at most {}", label(name), data.size(),
+                 kEventBytesMax);
+  }
+  if (!valid) return module::ready<Bytes>(forward_error(std::move(valid)));
+  std::shared_ptr<Sender>& sender = senders_[name];
+  if (!sender) {
+    sender = std::make_shared<Sender>(services_, name);
+    services_.tasks.spawn("daemon sender", [this, name, sender](rt::Cx& cx) -> rt::Task<Result<>> {
+      co_await sender->run(cx);
+      senders_.erase(name);
+      co_return Result<>();
+    });
+  }
+  return sender->submit(std::move(data), wants_reply, std::move(source));
+}
+
+void Senders::stall(const std::string& name) {
+  if (senders_.contains(name)) senders_.at(name)->stall();
 }
 
 }  // namespace aspen::daemon

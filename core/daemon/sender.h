@@ -10,12 +10,16 @@ namespace aspen::daemon {
 
 // Why a daemon takes no requests, for messages. Requires: !stored.hosted().
 std::string why_unhosted(const Stored& stored);
+// Fails if the daemon has exited and no supervisor will restart it.
+Result<> check_not_exited(const std::string& name, const Record& record);
+// "KIND" or "KIND: message".
+std::string exit_text(const Exit& exit);
 
 class Sender : public std::enable_shared_from_this<Sender> {
  public:
   Sender(Services& services, const std::string& name);
 
-  module::Ordered<Bytes> submit(Bytes data, bool wants_reply);
+  module::Ordered<Bytes> submit(Bytes data, bool wants_reply, std::optional<Source> source);
   // Returns once the sender is no longer needed.
   rt::Task<void> run(rt::Cx& cx);
   // Sends nothing more until the host has been looked up again.

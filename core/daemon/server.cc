@@ -4,22 +4,45 @@
 #include "core/daemon/row_access.h"
 
 namespace aspen::daemon {
+namespace {
+
+Result<> authorize_request(const crypto::Membership& who, const Request& request) {
+  ASPEN_CHECK(check_daemon(who, request.name));
+  if (const auto* subscribe = std::get_if<Subscribe>(&request.command))
+    return authorize_subscriptions(who, {subscribe->pattern});
+  if (const auto* spawn = std::get_if<Spawn>(&request.command))
+    return authorize_subscriptions(who, spawn->record.subscriptions);
+  // Only a node that could host a daemon may speak for it.
+  const auto* event = std::get_if<Event>(&request.command);
+  return event != nullptr && event->source ? check_daemon(who, event->source->daemon) : Result<>();
+}
+
+Answer answer_of(const Result<>& done) {
+  if (done) return Reply{};
+  return done.error().code == kFenced ? Answer(Retry{done.error().message, true})
+                                      : Reply{.error = done.error()};
+}
+
+}  // namespace
 
 Retry Server::not_here() const {
   return {fmt::format("node {} no longer hosts it", services_.id().short_string())};
 }
 
 void Server::handle(const net::Connection& from, Request request, Respond respond) {
-  Result<> allowed = check_daemon(from.membership(), request.name);
-  if (const auto* subscribe = std::get_if<Subscribe>(&request.command); allowed && subscribe != nullptr) {
-    allowed = authorize_subscriptions(from.membership(), {subscribe->pattern});
-  }
+  const Result<> allowed = authorize_request(from.membership(), request);
   if (!allowed) return respond(Reply{.error = allowed.error()});
 
   if (auto* event = std::get_if<Event>(&request.command)) {
     const std::shared_ptr<Instance> instance = host_.find(request.name);
     if (!instance) return respond(not_here());
     return instance->offer(from.peer(), std::move(*event), std::move(respond));
+  }
+  if (const auto* inspect = std::get_if<Inspect>(&request.command)) {
+    const std::shared_ptr<Instance> instance = host_.find(request.name);
+    if (!instance || (inspect->epoch != 0 && inspect->epoch != instance->owner().epoch))
+      return respond(not_here());
+    return respond(instance->statistics());
   }
   if (services_.tasks.cancelled()) return respond(not_here());
   if (running_ >= kControlRequestsMax) return respond(Retry{"its host has too many requests"});
@@ -45,29 +68,45 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
 
   const std::shared_ptr<Instance> instance = host_.find(request.name);
   if (!instance) co_return not_here();
-  if (!instance->reserve()) co_return Retry{"it is restarting, migrating or subscribing"};
+  if (!instance->reserve()) co_return Retry{"it is restarting, migrating, saving or subscribing"};
   Result<Answer> answer = Reply{};
   if (const auto* migrate = std::get_if<Migrate>(&request.command)) {
     answer = co_await Migration(services_, *instance, *migrate).run(cx);
-  } else if (auto done = co_await instance->subscribe(cx, std::get<Subscribe>(request.command).pattern);
-             !done) {
-    answer = done.error().code == kFenced ? Answer(Retry{done.error().message, true})
-                                          : Reply{.error = done.error()};
+  } else if (const auto* subscribe = std::get_if<Subscribe>(&request.command)) {
+    answer = answer_of(co_await instance->subscribe(cx, subscribe->pattern));
+  } else if (const auto* save = std::get_if<Save>(&request.command)) {
+    answer =
+        answer_of(co_await within(cx, save->timeout, [&](rt::Cx& task) { return instance->save(task); }));
   }
   instance->unreserve();
   co_return answer;
 }
 
 rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn request) {
+  const Record& asked = request.record;
+  Stored from;
+  if (asked.checkpoint.bytes != 0) {
+    ASPEN_CO_TRY(from, co_await services_.storage(name).read(cx));
+    if (from.exists()) co_return Retry{"it exists", true};
+    if (!from.owner || from.record.nonce != asked.nonce)
+      co_return fail(Code::UNAVAILABLE, "the upload of the snapshot for {} was interrupted; spawn it again",
+                     label(name));
+  }
+  from.record = {.kind = asked.kind,
+                 .nonce = asked.nonce,
+                 .checkpoint = asked.checkpoint,
+                 .subscriptions = asked.subscriptions,
+                 .settings = asked.settings,
+                 .policy = asked.policy};
   if (host_.find(name)) co_return Retry{"another daemon of that name is starting or stopping"};
-  ASPEN_CO_TRY(const auto instance,
-               host_.start(Instance::Start::spawn, name, {{.kind = request.kind, .nonce = request.nonce}}));
+  ASPEN_CO_TRY(const auto instance, host_.start(Instance::Start::spawn, name, std::move(from)));
   rt::Timer timeout(cx.executor(), [&] {
     if (instance->stage() >= Instance::Stage::acquired) return;
     const bool writing = instance->stage() == Instance::Stage::acquiring;
     instance->end({Code::DEADLINE_EXCEEDED, writing ? Applied::MAYBE : Applied::NO,
                    fmt::format("{} did not start before the deadline: {}", label(name),
-                               writing ? "the store has not answered" : "its constructor has not returned")});
+                               writing ? "the store has not answered"
+                                       : "its constructor or restore has not returned")});
   });
   timeout.arm(cx.after(request.timeout));
   const Result<> running = co_await instance->wait_running(cx);

@@ -5,8 +5,49 @@
 #include "core/daemon/links.h"
 #include "core/daemon/storage.h"
 #include "core/daemon/tasks.h"
+#include "core/module/series.h"
 
 namespace aspen::daemon {
+
+class Sender;
+struct Services;
+
+// This node's Sender for each daemon that it has used lately.
+class Senders {
+ public:
+  explicit Senders(Services& services) : services_(services) {}
+
+  module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply,
+                                std::optional<Source> source = {});
+  // The daemon's host is known to have changed.
+  void stall(const std::string& name);
+  size_t size() const { return senders_.size(); }
+
+ private:
+  Services& services_;
+  std::map<std::string, std::shared_ptr<Sender>> senders_;
+};
+
+// A host replays one suspect input at a time, so that its death can be blamed on that input.
+struct ProbeLock {
+  uint64_t instance = 0;
+  TimeNs until = 0;
+  rt::Notify released;
+};
+
+struct Totals {
+  module::CounterByName events;  // by kind
+  std::map<std::string, Phase> migrating;
+  uint64_t event_failures = 0;
+  uint64_t events_refused = 0;
+  uint64_t outputs = 0;
+  uint64_t outputs_dropped = 0;
+  uint64_t quarantined = 0;
+  uint64_t checkpoints = 0;
+  uint64_t snapshot_failures = 0;
+  uint64_t migrations = 0;
+  uint64_t migration_failures = 0;
+};
 
 struct Services {
   module::Context node;
@@ -14,6 +55,9 @@ struct Services {
   channel::Channels& channels;
   Links links;
   TaskSet tasks;  // cancelled when the module stops
+  Senders senders{*this};
+  ProbeLock probe = {};
+  Totals totals = {};
 
   const NodeId& id() const { return node.identity.id(); }
   Storage storage(std::string name) const { return {*node.store, std::move(name)}; }

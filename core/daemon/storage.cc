@@ -13,6 +13,8 @@ namespace {
 constexpr char kMoreChunks = 0;
 constexpr char kLastChunk = 1;
 
+constexpr uint32_t kChunksPerRequest = 8;
+
 template <typename T>
 Result<T> decode_row(BytesView value, std::string_view name) {
   Result<T> row = codec::decode<T>(value, "stored row");
@@ -21,9 +23,9 @@ Result<T> decode_row(BytesView value, std::string_view name) {
               row.error().message);
 }
 
-Result<Stored> stored_from(const kv::Record& row, std::string_view name) {
+Result<Stored> stored_from(const kv::Record& row, std::string_view name, uint64_t read_revision) {
   ASPEN_TRY(Record record, decode_row<Record>(row.value, name));
-  return Stored{std::move(record), row.create_revision, row.mod_revision};
+  return Stored{std::move(record), row.create_revision, row.mod_revision, {}, 0, read_revision};
 }
 
 Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
@@ -60,7 +62,8 @@ rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, By
     ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, records));
     // An unreadable row must not hide the other daemons; using it by name reports the error.
     for (const auto& [key, row] : page.entries) {
-      if (auto stored = stored_from(row, key)) listing.emplace(key.substr(1), std::move(*stored));
+      if (auto stored = stored_from(row, key, page.revision))
+        listing.emplace(key.substr(1), std::move(*stored));
     }
   }
   if (listing.empty()) co_return listing;
@@ -113,12 +116,12 @@ kv::Transaction Storage::replace_record(const Stored& from) const {
 
 rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
   ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_record)}));
-  co_return got.record ? stored_from(*got.record, name_) : Stored{};
+  co_return got.record ? stored_from(*got.record, name_, got.revision) : Stored{};
 }
 
 rt::Task<Result<Stored>> Storage::read(rt::Cx& cx) {
   ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
-  if (!stored.exists()) co_return stored;
+  if (stored.life == 0) co_return stored;
   ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_owner)}));
   if (got.record) ASPEN_CO_CHECK(add_owner(stored, *got.record, name_));
   co_return stored;
@@ -130,9 +133,10 @@ rt::Task<Result<Stored>> Storage::find(rt::Cx& cx) {
   co_return fail(Code::NOT_FOUND, "{} does not exist; check the name or spawn it", label(name_));
 }
 
-rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t first) {
+rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t first, uint64_t revision) {
   kv::RangeRequest range{key(Area::daemon_input, {first}), prefix_end(key(Area::daemon_input, {})),
                          kPageRows};
+  range.revision = revision;
   std::vector<Batch> batches;
   Bytes encoded;
   while (batches.empty() && range.start < range.end) {
@@ -146,13 +150,54 @@ rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t firs
   co_return batches;
 }
 
-rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId id) {
-  const Bytes prefix = key(Area::daemon_checkpoint, {id.epoch, id.number});
-  kv::RangeRequest range{prefix, prefix_end(prefix)};
+rt::Task<Result<std::unique_ptr<module::SystemWatch>>> Storage::watch_log(rt::Cx& cx,
+                                                                          uint64_t first_revision) {
+  const Bytes prefix = key(Area::daemon_input, {});
+  return store_.watch(cx, prefix, prefix_end(prefix), first_revision);
+}
+
+Result<std::optional<Batch>> Storage::appended(const kv::ChangeSet& changes) const {
   Bytes encoded;
-  while (range.start < range.end && encoded.size() <= kStateBytesMax + (2 * kRepliesBytesMax)) {
+  for (const kv::Event& event : changes.events) {
+    if (event.record) encoded += event.record->value;
+  }
+  if (encoded.empty()) return std::nullopt;
+  return decode_row<Batch>(encoded, name_);
+}
+
+// Reads the history only if the checkpoint has been replaced.
+rt::Task<Result<Bytes>> Storage::read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision,
+                                             uint64_t offset) {
+  const uint64_t skip = offset % kStateChunkBytes;
+  const auto chunk_key = [&](uint64_t at) { return key(Area::daemon_checkpoint, {id.epoch, id.number, at}); };
+  for (const uint64_t as_of : {uint64_t{0}, revision}) {
+    kv::RangeRequest range{.start = chunk_key(offset - skip),
+                           .end = chunk_key(id.bytes),
+                           .limit = kChunksPerRequest,
+                           .revision = as_of};
     ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
-    for (const kv::KeyRecord& chunk : page.entries) encoded += chunk.record.value;
+    Bytes part;
+    for (const auto& [found, chunk] : page.entries) {
+      if (found != chunk_key(offset - skip + part.size()) || chunk.create_revision > revision) break;
+      part += chunk.value;
+    }
+    if (part.size() > skip) co_return std::move(part.erase(0, skip));
+  }
+  co_return fail(Code::CORRUPT, "the checkpoint of {} is incomplete at byte {}", label(name_), offset);
+}
+
+rt::Task<Result<Bytes>> Storage::read_state(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset) {
+  if (offset >= id.state_bytes) co_return Bytes();
+  ASPEN_CO_TRY(Bytes part, co_await read_chunks(cx, id, revision, offset));
+  part.resize(std::min<uint64_t>(part.size(), id.state_bytes - offset));
+  co_return part;
+}
+
+rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId id, uint64_t revision) {
+  Bytes encoded;
+  while (id.state_bytes + encoded.size() < id.bytes) {
+    ASPEN_CO_TRY(const Bytes part, co_await read_chunks(cx, id, revision, id.state_bytes + encoded.size()));
+    encoded += part;
   }
   co_return decode_row<Checkpoint>(encoded, name_);
 }
@@ -208,55 +253,68 @@ rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(R
   }
 }
 
-// A batch can exceed the store's value limit, so it is several rows of one transaction.
 rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch) {
   kv::Transaction transaction;
   if (!ASPEN_MUTANT("daemon-appends-unfenced")) transaction.compares = {owned_by(owner)};
+  put_batch(transaction, batch);
+  return commit(cx, std::move(transaction));
+}
+
+// A batch can exceed the store's value limit, so it is several rows of one transaction.
+void Storage::put_batch(kv::Transaction& transaction, const Batch& batch) const {
   const Bytes encoded = codec::encode(batch);
   for (size_t at = 0; at < encoded.size(); at += kChunkBytes) {
     const char flag = at + kChunkBytes < encoded.size() ? kMoreChunks : kLastChunk;
     transaction.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_input, {batch.first, at}) + flag,
                                         encoded.substr(at, kChunkBytes)));
   }
-  return commit(cx, std::move(transaction));
 }
 
-rt::Task<Result<>> Storage::write_checkpoint(rt::Cx& cx, Owner owner, CheckpointId id, Bytes encoded) {
-  for (size_t at = 0; at < encoded.size(); at += kChunkBytes) {
-    kv::Transaction chunk{.compares = {owned_by(owner)}};
-    chunk.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, at}),
-                                  encoded.substr(at, kChunkBytes)));
-    ASPEN_CO_CHECK(co_await commit(cx, std::move(chunk)));
-  }
-  co_return co_await update(cx, owner, [id](Record& record) { record.checkpoint = id; });
+rt::Task<Result<>> Storage::write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset,
+                                        Bytes chunk) {
+  kv::Transaction transaction{.compares = {owned_by(owner)}};
+  transaction.then.push_back(store_op(
+      kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, offset}), std::move(chunk)));
+  return commit(cx, std::move(transaction));
 }
 
 // Page by page, because a transaction may delete only so many keys and bytes.
 rt::Task<Result<>> Storage::erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end) {
-  kv::RangeRequest range{
-      .start = std::move(start), .end = std::move(end), .limit = 8 * kPageRows, .keys_only = true};
+  const uint32_t limit = start.starts_with(key(Area::daemon_checkpoint)) ? kChunksPerRequest : 8 * kPageRows;
+  kv::RangeRequest range{.start = std::move(start), .end = std::move(end), .limit = limit, .keys_only = true};
   for (;;) {
     ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
     if (page.entries.empty()) co_return Result<>();
     kv::Transaction transaction{.compares = {condition}, .then = {store_op(kv::Op::Kind::erase_range, {})}};
     transaction.then[0].range = {page.entries.front().key, page.entries.back().key + '\0'};
-    ASPEN_CO_CHECK(co_await commit(cx, std::move(transaction)));
+    const Result<> erased = co_await commit(cx, std::move(transaction));
+    if (erased) continue;
+    if (erased.error().code != Code::LIMIT_EXCEEDED || page.entries.size() == 1) co_return erased;
+    range.start = page.entries.front().key;
+    range.limit = static_cast<uint32_t>(page.entries.size() / 2);
   }
 }
 
-rt::Task<Result<>> Storage::truncate(rt::Cx& cx, Owner owner, CheckpointId current) {
+rt::Task<Result<>> Storage::erase_log(rt::Cx& cx, Owner owner, uint64_t first) {
+  return erase_range(cx, owned_by(owner), key(Area::daemon_input, {first}),
+                     prefix_end(key(Area::daemon_input, {})));
+}
+
+rt::Task<Result<>> Storage::truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number) {
   const kv::Compare owned = owned_by(owner);
   const Bytes kept = key(Area::daemon_checkpoint, {current.epoch, current.number});
   ASPEN_CO_CHECK(co_await erase_range(cx, owned, key(Area::daemon_checkpoint, {}), kept));
-  ASPEN_CO_CHECK(
-      co_await erase_range(cx, owned, prefix_end(kept), key(Area::daemon_checkpoint, {owner.epoch})));
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, prefix_end(kept),
+                                      key(Area::daemon_checkpoint, {owner.epoch, last_number + 1})));
   co_return co_await erase_range(cx, owned, key(Area::daemon_input, {}),
                                  key(Area::daemon_input, {current.position + 1}));
 }
 
 rt::Task<Result<>> Storage::erase(rt::Cx& cx, uint64_t record_revision) {
   const kv::Compare stopping = kv::mod_revision_is(key(Area::daemon_record), record_revision);
-  for (const Area area : {Area::daemon_input, Area::daemon_checkpoint}) {
+  ASPEN_CO_TRY(const kv::GetReply uploader, co_await store_.get(cx, {key(Area::daemon_owner)}));
+  if (uploader.record) co_return fenced_error();
+  for (const Area area : {Area::daemon_input, Area::daemon_checkpoint, Area::daemon_quarantine}) {
     ASPEN_CO_CHECK(co_await erase_range(cx, stopping, key(area, {}), prefix_end(key(area, {}))));
   }
   kv::Transaction last{.compares = {stopping},

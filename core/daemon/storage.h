@@ -24,6 +24,7 @@ struct Stored {
   uint64_t revision = 0;  // its mod revision
   std::optional<Owner> owner = {};
   uint64_t owner_revision = 0;
+  uint64_t read_revision = 0;  // of the store when the record was read
 
   bool exists() const { return life != 0 && record.phase != Phase::stopping; }
   // The two rows are read one after the other, so their epochs can differ.
@@ -39,34 +40,52 @@ rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, co
 class Storage {
  public:
   Storage(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
+  const std::string& name() const { return name_; }
 
   rt::Task<Result<Stored>> read(rt::Cx& cx);
   // The same. Errors: NOT_FOUND unless the daemon exists.
   rt::Task<Result<Stored>> find(rt::Cx& cx);
   // The next batches from position `first` on; empty at the end of the log.
-  rt::Task<Result<std::vector<Batch>>> read_log(rt::Cx& cx, uint64_t first);
-  rt::Task<Result<Checkpoint>> read_checkpoint(rt::Cx& cx, CheckpointId id);
+  rt::Task<Result<std::vector<Batch>>> read_log(rt::Cx& cx, uint64_t first, uint64_t revision = 0);
+  // A checkpoint that was current at `revision` stays readable until the store compacts that revision.
+  rt::Task<Result<Checkpoint>> read_checkpoint(rt::Cx& cx, CheckpointId id, uint64_t revision);
+  // The next part of the program's state; empty at its end.
+  rt::Task<Result<Bytes>> read_state(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
+  rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch_log(rt::Cx& cx, uint64_t first_revision);
+  // The batch that such a change wrote, if any.
+  Result<std::optional<Batch>> appended(const kv::ChangeSet& changes) const;
+  rt::Task<Result<std::vector<QuarantinedEvent>>> read_quarantine(rt::Cx& cx, uint64_t after);
+  // Errors: NOT_FOUND.
+  rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
 
   // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
   // was read. Returns the daemon's life.
   rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease);
   // Writes `from.record` and leaves the daemon without an owner, on the same condition.
   rt::Task<Result<>> release(rt::Cx& cx, Stored from);
-  // Deletes all rows of a daemon that is in phase `stopping`, the record last.
+  // Deletes all rows of a daemon that is in phase `stopping` and has no owner, the record last.
   rt::Task<Result<>> erase(rt::Cx& cx, uint64_t record_revision);
 
   // These succeed only while `owner` owns the daemon. `change` may be applied more than once.
   rt::Task<Result<>> update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change);
   rt::Task<Result<>> append(rt::Cx& cx, Owner owner, const Batch& batch);
-  rt::Task<Result<>> write_checkpoint(rt::Cx& cx, Owner owner, CheckpointId id, Bytes encoded);
-  // Deletes the inputs that `current` includes, older checkpoints, and unfinished ones of earlier epochs.
-  rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current);
+  // Requires: every chunk but a checkpoint's last has kStateChunkBytes.
+  rt::Task<Result<>> write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset, Bytes chunk);
+  // Deletes the inputs that `current` includes, and the other checkpoints up to the owner's `last_number`.
+  rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
+  rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
+  // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
+  // logged.
+  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error);
 
  private:
   Bytes key(module::Area area) const { return module::system_key(area, name_); }
   Bytes key(module::Area area, std::initializer_list<uint64_t> numbers) const;
   kv::Compare owned_by(const std::optional<Owner>& owner) const;
   kv::Transaction replace_record(const Stored& from) const;
+  void put_batch(kv::Transaction& transaction, const Batch& batch) const;
+  rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
+  rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
   rt::Task<Result<Stored>> read_record(rt::Cx& cx);
   rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction);
   rt::Task<Result<>> commit(rt::Cx& cx, kv::Transaction transaction);

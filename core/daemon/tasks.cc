@@ -27,4 +27,19 @@ rt::Task<Result<>> within(rt::Cx& cx, DurationNs duration, module::Ordered<> bod
   return rt::timeout(cx, duration, std::move(body));
 }
 
+rt::Task<Result<>> first_of(rt::Cx& cx, module::Ordered<> one, module::Ordered<> other) {
+  std::optional<Result<>> first;
+  rt::Region region(cx);
+  for (module::Ordered<>* body : {&one, &other}) {
+    region.spawn("daemon race", module::Ordered<>([&, body](rt::Cx& task) -> rt::Task<Result<>> {
+                   Result<> outcome = co_await (*body)(task);
+                   if (!first) first = std::move(outcome);
+                   region.cancel({rt::CancelKind::shutdown, "the other task has ended"});
+                   co_return Result<>();
+                 }));
+  }
+  co_await region.close();
+  co_return first.value_or(fail(Code::OVERLOADED, "the node runs too many tasks"));
+}
+
 }  // namespace aspen::daemon

@@ -31,6 +31,9 @@ rt::Task<Result<>> wait_until(rt::Cx& cx, rt::Notify& notify, TimeNs at);
 // rt::timeout, instantiated once.
 rt::Task<Result<>> within(rt::Cx& cx, DurationNs duration, module::Ordered<> body);
 
+// Runs both until one ends, cancels the other, and returns the first one's outcome.
+rt::Task<Result<>> first_of(rt::Cx& cx, module::Ordered<> one, module::Ordered<> other);
+
 // Delays between retries: none at first, then doubling up to kRetryDelayMax.
 class Backoff {
  public:

@@ -10,13 +10,17 @@
 namespace aspen::daemon {
 
 // Its state is its events, concatenated. The event "?" returns the state and "#" its hash; "!" raises after
-// it is appended, and "hang" never returns. Other events return their position.
+// it is appended, and "hang" never returns. "do" asks for `effects`. Other events return their position.
 struct TestProgram {
   static constexpr WorkKind kNothing = WorkKind::destroy;
   std::atomic<WorkKind> raises = kNothing;
   std::atomic<WorkKind> hangs = kNothing;
   std::atomic<size_t> objects = 0;
   std::atomic<size_t> events = 0;
+  std::atomic<size_t> restores = 0;
+  std::atomic<size_t> hung = 0;
+  std::atomic<EventKind> last_control = EventKind::message;
+  std::vector<Effect> effects;
   uint64_t registration = 0;
   std::map<uint64_t, Bytes> states;
 
@@ -27,6 +31,9 @@ struct TestProgram {
       for (const Work& work : batch) {
         Bytes answer = perform(work);
         objects = states.size();
+        hung += work.data == "hang" ? 1 : 0;
+        for (const Effect& one : work.data == "do" ? effects : std::vector<Effect>())
+          daemons.emit(registration, work.id, one.kind, one.name, one.data, one.delay, one.period);
         if (work.kind == hangs || work.data == "hang") continue;
         if (work.kind == raises || work.data == "!") {
           daemons.fail(registration, work.id, "boom");
@@ -45,6 +52,8 @@ struct TestProgram {
     if (work.missed > 0) state += fmt::format("(missed {})", work.missed);
     state += work.data;
     if (work.kind == WorkKind::process) ++events;
+    if (work.kind == WorkKind::restore) ++restores;
+    if (work.kind == WorkKind::control) last_control = work.event;
     if (work.kind == WorkKind::destroy) states.erase(work.instance);
     return std::to_string(work.position);
   }
@@ -79,6 +88,7 @@ struct DaemonNode : node::TestNode {
   void host(WorkKind raises = TestProgram::kNothing) {
     program = std::make_shared<TestProgram>();
     program->raises = raises;
+    program->effects = effects;
     program->registration = invoke(&Daemons::register_kind, kPatience, "log").value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
@@ -93,6 +103,13 @@ struct DaemonNode : node::TestNode {
 
   std::string spawn(const std::string& name = "d", const std::string& kind = "log") {
     return outcome(invoke(&Daemons::spawn, kPatience, kind, name, std::nullopt));
+  }
+  std::string spawn_with(const SpawnOptions& options, const std::string& name = "d") {
+    return outcome(invoke(&Daemons::spawn_with, kPatience, "log", name, options));
+  }
+  Statistics statistics() { return invoke(&Daemons::statistics, kPatience, "d").value(); }
+  std::vector<QuarantinedEvent> quarantined(const std::string& name = "d") {
+    return invoke(&Daemons::quarantined, kPatience, name, uint64_t{0}).value();
   }
   std::string migrate(const DaemonNode& to, DurationNs timeout = kPatience) {
     return outcome(invoke(&Daemons::migrate, timeout, "d", to.id()));
@@ -125,6 +142,7 @@ struct DaemonNode : node::TestNode {
   }
 
   std::shared_ptr<TestProgram> program;
+  std::vector<Effect> effects;  // of the next program
 };
 
 }  // namespace aspen::daemon

@@ -1,12 +1,40 @@
 #include "core/daemon/work_queue.h"
 
-#include "core/daemon/limits.h"
+#include "core/channel/limits.h"
+#include "core/channel/pattern.h"
 
 namespace aspen::daemon {
+namespace {
 
-void WorkQueue::submit(Work work, Done done) {
+// Depends on the effect alone, not on the host's permissions, so that a replay agrees.
+Result<> check_effect(const Effect& effect) {
+  size_t bytes_max = kEventBytesMax;
+  if (effect.kind == EffectKind::publish) {
+    ASPEN_CHECK(channel::check_channel(effect.name));
+    bytes_max = std::min<size_t>(bytes_max, channel::kMessageBytesMax);
+  } else if (effect.kind == EffectKind::send) {
+    ASPEN_CHECK(module::check_name("daemon name", effect.name));
+  } else if (effect.kind != EffectKind::exit) {
+    ASPEN_CHECK(module::check_name("timer name", effect.name));
+    bytes_max = kTimerBytesMax;
+  }
+  if (effect.data.size() > bytes_max)
+    return fail(Code::LIMIT_EXCEEDED, "the data for {:?} is {} bytes; at most {}", effect.name,
+                effect.data.size(), bytes_max);
+  if (effect.delay < 0 || std::max(effect.delay, effect.period) > kTimerDelayMax)
+    return fail(Code::INVALID_ARGUMENT, "timer {:?} must be due within 10 years", effect.name);
+  if (effect.period != 0 && effect.period < kTimerPeriodMin)
+    return fail(Code::INVALID_ARGUMENT, "the period of timer {:?} must be at least {} ms", effect.name,
+                kTimerPeriodMin / kMillisecond);
+  return {};
+}
+
+}  // namespace
+
+void WorkQueue::submit(Work work, Done done, Transfer transfer) {
   work.id = ++last_id_;
-  if (done) open_.emplace(std::pair(work.instance, work.id), Open{std::move(done)});
+  if (done)
+    open_.emplace(std::pair(work.instance, work.id), Open{work.kind, std::move(done), std::move(transfer)});
   ready_.push_back(std::move(work));
   changed_.notify_all();
 }
@@ -51,8 +79,37 @@ void WorkQueue::answer(uint64_t work, Result<Bytes> result) {
     if (first == open_.end() || first->first.first != instance) return;
     std::optional<Result<Bytes>> answer = std::move(first->second.result);
     if (!answer) return;
-    open_.extract(first).mapped().done(std::move(*answer));
+    Open open = std::move(open_.extract(first).mapped());
+    if (*answer && !open.effects_valid) answer = std::unexpected(open.effects_valid.error());
+    open.done(std::move(*answer), std::move(open.effects));
   }
+}
+
+WorkQueue::Open* WorkQueue::unanswered(uint64_t work, WorkKind kind) {
+  const auto taken = taken_.find(work);
+  if (taken == taken_.end()) return nullptr;
+  Open& open = open_.at({taken->second, work});
+  return open.kind == kind ? &open : nullptr;
+}
+
+void WorkQueue::emit(uint64_t work, Effect effect) {
+  Open* open = unanswered(work, WorkKind::process);
+  if (open == nullptr || !open->effects_valid) return;
+  open->effects_valid = check_effect(effect);
+  open->effect_bytes += effect.data.size();
+  if (open->effects.size() >= kEffectsMax || open->effect_bytes > kEffectsBytesMax) {
+    open->effects_valid =
+        fail(Code::LIMIT_EXCEEDED, "one event can have at most {} outputs and timers, of {} bytes in all",
+             kEffectsMax, kEffectsBytesMax);
+  }
+  if (open->effects_valid) open->effects.push_back(std::move(effect));
+}
+
+rt::Task<Result<Bytes>> WorkQueue::transfer(rt::Cx& cx, uint64_t work, WorkKind kind, Bytes part) {
+  const Open* open = unanswered(work, kind);
+  if (open == nullptr) co_return fail(Code::NOT_FOUND, "the snapshot or restore has ended");
+  const Transfer function = open->transfer;  // the item may end meanwhile
+  co_return co_await function(cx, std::move(part));
 }
 
 }  // namespace aspen::daemon

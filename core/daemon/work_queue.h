@@ -13,13 +13,19 @@ namespace aspen::daemon {
 
 class WorkQueue {
  public:
-  using Done = std::move_only_function<void(Result<Bytes>)>;
+  using Done = std::move_only_function<void(Result<Bytes>, std::vector<Effect>)>;
+  // Takes a part of a snapshot, or returns a part of a restore.
+  using Transfer = std::function<rt::Task<Result<Bytes>>(rt::Cx&, Bytes)>;
 
   explicit WorkQueue(std::string kind) : kind_(std::move(kind)) {}
   const std::string& kind() const { return kind_; }
+  bool streams_restore() const { return streams_restore_; }
+  void set_streams_restore(bool streams) { streams_restore_ = streams; }
+  // How many objects the program has.
+  size_t objects() const { return created_.size(); }
 
   // Assigns the work's id.
-  void submit(Work work, Done done);
+  void submit(Work work, Done done, Transfer transfer = nullptr);
   // Drops the instance's work and callbacks. If the program knows the instance, tells it to destroy it.
   void destroy(uint64_t instance, const std::string& name);
   void close();
@@ -28,14 +34,25 @@ class WorkQueue {
   rt::Task<Result<std::vector<Work>>> next(rt::Cx& cx);
   // Ignores unknown and repeated ids.
   void answer(uint64_t work, Result<Bytes> result);
+  void emit(uint64_t work, Effect effect);
+  // Errors: NOT_FOUND unless `work` is an unanswered item of that kind.
+  rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t work, WorkKind kind, Bytes part);
 
  private:
   struct Open {
+    WorkKind kind;
     Done done;
+    Transfer transfer;
+    std::vector<Effect> effects = {};
+    size_t effect_bytes = 0;
+    Result<> effects_valid = {};
     std::optional<Result<Bytes>> result = {};
   };
 
+  Open* unanswered(uint64_t work, WorkKind kind);
+
   std::string kind_;
+  bool streams_restore_ = false;
   std::deque<Work> ready_;
   std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id
   std::map<uint64_t, uint64_t> taken_;                  // the instance of each item that awaits an answer

@@ -97,6 +97,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_record, kDaemonRule, kDaemonRule},
     {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
     {module::Area::daemon_input, kDaemonRule, kDaemonRule},
+    {module::Area::daemon_quarantine, kDaemonRule, kDaemonRule},
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
     {module::Area::revocation, {Need::leader}, {Need::leader}},
 };

@@ -18,9 +18,13 @@ EVENT: Row = {
     "floor": 3,
     "wants_reply": True,
     "data": b"\0\xff",
+    "source": None,
 }
+SOURCE = Some({"daemon": "orders", "life": 5, "sequence": 9, "previous": 7, "cause": b"cause"})
+SUSPECT: Row = {"position": 301, "attempts": 3, "running": True}
+CHANNEL: Row = {"is_channel": True, "name": "totals"}
 RECORD: Row = {
-    "message": 1,
+    "message": 5,
     "daemon_kind": "counter",
     "nonce": 9,
     "host": NODE,
@@ -28,9 +32,33 @@ RECORD: Row = {
     "restart_epoch": 1,
     "phase": 0,
     "migration": 0,
-    "checkpoint": {"epoch": 1, "number": 4, "position": 300},
+    "checkpoint": {"epoch": 1, "number": 4, "position": 300, "state_bytes": 2, "bytes": 90},
     "subscriptions": ["pages/>"],
     "failure": None,
+    "settings": {
+        "volatile": False,
+        "mailbox": 100,
+        "reject_when_full": True,
+        "restart_on_error": False,
+        "attempts_max": 0,
+        "checkpoint_interval": 0,
+    },
+    "policy": {
+        "placement": {"tags": ["gpu"], "spread": "zone"},
+        "group": "",
+        "supervised": False,
+        "ancestry": [{"name": "seed", "life": 3, "position": 10}],
+        "relations": [],
+        "standbys": [],
+    },
+    "exit": {"count": 0, "exit_kind": 0, "reason": ""},
+    "exit_position": 0,
+    "target": NODE,
+    "forced": False,
+    "delivered": 8,
+    "recoveries": 1,
+    "suspect": SUSPECT,
+    "quarantined": 0,
 }
 INPUT: Row = {
     "origin": ORIGIN | {"subscription": 1},
@@ -40,14 +68,20 @@ INPUT: Row = {
     "channel": "pages/home",
     "missed": 2,
     "data": b"1",
+    "event_kind": 0,
+    "source": SOURCE,
+    "quarantined": False,
 }
 CHECKPOINT: Row = {
-    "message": 4,
+    "message": 7,
     "position": 300,
     "horizon": 1,
     "senders": [MARK],
     "replies": [{"input": MARK, "data": b"41", "error": None}],
-    "state": b"41",
+    "last_alarm": 6,
+    "alarms": [{"name": "tick", "id": 6, "due": 10**18, "period": 10**9, "data": b""}],
+    "chains": [{"to": CHANNEL, "sequence": 9, "hash": bytes(32)}],
+    "outputs": [{"to": CHANNEL, "sequence": 9, "cause": b"cause", "data": b"41"}],
 }
 
 
@@ -60,9 +94,13 @@ def response(answer: Row) -> Row:
 
 
 def daemon() -> Row:
+    inline_record = {name: value for name, value in RECORD.items() if name != "message"}
     frames = {
         "event": request(EVENT),
-        "spawn": request({"message": 2, "daemon_kind": "counter", "nonce": 9, "timeout": 10**9}),
+        "output": request(EVENT | {"wants_reply": False, "source": SOURCE}),
+        "inspect": request({"message": 6, "epoch": 2}),
+        "save": request({"message": 7, "timeout": 10**9}),
+        "spawn": request({"message": 2, "record": inline_record, "timeout": 10**9}),
         "subscribe": request({"message": 3, "pattern": "pages/>"}),
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
         "step": request(STEP),
@@ -76,17 +114,18 @@ def daemon() -> Row:
         "record": RECORD,
         "failed restart": RECORD | {"phase": 7, "failure": RAISED},
         "owner": {"message": 2, "host": NODE, "session": 5, "instance": 1, "epoch": 2},
-        "batch": {"message": 3, "epoch": 2, "first": 1, "inputs": [INPUT]},
+        "batch": {"message": 6, "epoch": 2, "first": 1, "inputs": [INPUT], "time": 10**18, "processed": 0},
+        "quarantined": {"message": 8, "id": 1, "suspect": SUSPECT, "reason": "boom", "time": 10**18, "input": INPUT},
         "checkpoint": CHECKPOINT,
     }
     return {
         "valid": [valid("frame", *one) for one in frames.items()] + [valid("row", *one) for one in rows.items()],
         "invalid": [
-            invalid("frame", "command 6", request({"message": 6}), "unknown kind"),
+            invalid("frame", "command 99", request({"message": 99}), "unknown kind"),
             invalid("frame", "sequence 0", request(EVENT | {"sequence": 0}), "out of range"),
             invalid("frame", "a phase of the source", request(STEP | {"phase": 2}), "out of range"),
             invalid("frame", "a long name", request(STEP, "n" * 256), "too long"),
-            invalid("row", "phase 9", RECORD | {"phase": 9}, "out of range"),
-            invalid("row", "a newer format", RECORD | {"message": 5}, "unknown kind"),
+            invalid("row", "phase 10", RECORD | {"phase": 10}, "out of range"),
+            invalid("row", "a newer format", RECORD | {"message": 99}, "unknown kind"),
         ],
     }

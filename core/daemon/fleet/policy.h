@@ -36,7 +36,7 @@ struct Exit {
   static void fields(auto& self, auto& field) {
     field("count", self.count);
     field("exit_kind", self.kind, {.max = std::to_underlying(ExitKind::stopped)});
-    field("message", self.message, {.max = kReasonBytesMax, .text = true});
+    field("reason", self.message, {.max = kReasonBytesMax, .text = true});
     field("cause", self.cause);
     field("is_final", self.is_final);
   }
