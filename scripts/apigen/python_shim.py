@@ -15,7 +15,7 @@ TYPES = {
     "bytes": ("const py::bytes&", "std::string_view({0})", "bytes"),
     "text_list": ("const std::vector<py::str>&", 'c_text_list("{0}", {0})', "list[str]"),
     "bytes_list": ("const std::vector<py::bytes>&", "c_bytes_list({0})", "list[bytes]"),
-    "header_list": ("const py::dict&", 'c_headers("{0}", {0})', "dict[str, str]"),
+    "header_list": ("const py::dict&", 'c_header_list("{0}", {0})', "dict[str, str]"),
     "bool": ("bool", "static_cast<uint8_t>({0})", "bool"),
     "u32": ("uint32_t", "{0}", "int"),
     "u64": ("uint64_t", "{0}", "int"),

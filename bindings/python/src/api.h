@@ -43,7 +43,7 @@ inline std::vector<aspen_bytes_t> c_bytes_list(const std::vector<py::bytes>& ite
   return list;
 }
 
-inline std::vector<aspen_header_t> c_headers(const char* name, const py::dict& headers) {
+inline std::vector<aspen_header_t> c_header_list(const char* name, const py::dict& headers) {
   std::vector<aspen_header_t> list;
   for (const auto& [key, value] : headers) {
     list.push_back({c_text(name, py::reinterpret_borrow<py::str>(key)),
