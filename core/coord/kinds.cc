@@ -2,6 +2,7 @@
 #include "core/coord/barrier_rules.h"
 #include "core/coord/lock_rules.h"
 #include "core/coord/number_rules.h"
+#include "core/coord/queue/rules.h"
 
 namespace aspen::coord {
 
@@ -11,6 +12,8 @@ const Rules* rules_of(Kind kind) {
     case Kind::semaphore:
     case Kind::election:
       return &kLockRules;
+    case Kind::queue:
+      return &kQueueRules;
     case Kind::barrier:
       return &kBarrierRules;
     case Kind::counter:

@@ -3,6 +3,7 @@
 #include "core/channel/channels.h"
 #include "core/coord/locks.h"
 #include "core/coord/numbers.h"
+#include "core/coord/queue/queues.h"
 #include "core/daemon/daemons.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
@@ -19,6 +20,7 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   channel::Channels& channels = modules.add(channel::Channels::make(context, mesh));
   modules.add(rpc::Rpc::make(context, mesh));
   coord::Client& steps = modules.add(coord::Client::make(context));
+  modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
   modules.add(coord::Locks::make(context, steps));
   modules.add(std::make_unique<coord::Numbers>(steps));
   modules.add(daemon::Daemons::make(context, mesh, channels));

@@ -1,0 +1,210 @@
+#include "core/coord/queue/pipeline.h"
+
+#include "core/base/codes.h"
+#include "core/base/mutant.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::coord::queue {
+namespace {
+
+constexpr DurationNs kIdleTime = 10 * kSecond;
+// A step of puts ends this long before its callers' deadline, so that they get the store's diagnosis.
+constexpr DurationNs kDiagnosisTime = 20 * kMillisecond;
+
+// Calls `function` when the result is destroyed.
+template <typename T, typename Function>
+auto guard(T& value, Function function) {
+  return std::unique_ptr<T, Function>(&value, std::move(function));
+}
+
+}  // namespace
+
+Pipeline::CallPtr Pipeline::enqueue(Operation operation, DurationNs visibility) {
+  CallPtr call = unsent_.emplace_back(std::make_shared<Call>());
+  call->operation = std::move(operation);
+  call->visibility = visibility;
+  work_.notify_all();
+  return call;
+}
+
+module::Ordered<Outcome> Pipeline::submit(Operation operation, DurationNs visibility) {
+  if (unsent_.size() >= kUnsentMax && !std::holds_alternative<Settle>(operation))
+    return module::ready<Outcome>(
+        fail(Code::OVERLOADED, "{} operations on queue {} wait for the cluster", kUnsentMax, name_));
+  const CallPtr call = enqueue(std::move(operation), visibility);
+  auto place = guard(*call, [self = shared_from_this(), call](Call*) { self->abandon(*call); });
+  return [this, call, place = std::move(place)](rt::Cx& cx) { return await(cx, call); };
+}
+
+rt::Task<Result<Outcome>> Pipeline::await(rt::Cx& cx, CallPtr call) {
+  call->deadline = cx.deadline();
+  work_.notify_all();
+  Result<> waited;
+  while (!call->outcome && waited) waited = co_await call->answered.wait(cx);
+  if (!call->outcome) {
+    abandon(*call);
+    Error error = waited.error();
+    error.applied =
+        call->sent || std::holds_alternative<Settle>(call->operation) ? Applied::MAYBE : Applied::NO;
+    if (error.code == Code::DEADLINE_EXCEEDED)
+      error.message = fmt::format(
+          "queue {}: the cluster did not answer before the deadline; check its quorum with `aspen status`",
+          name_);
+    co_return std::unexpected(std::move(error));
+  }
+  Outcome outcome = std::exchange(*call->outcome, {});
+  if (!outcome.refusal) co_return outcome;
+  if (outcome.refusal->code == Code::DEADLINE_EXCEEDED) std::ignore = co_await cx.sleep(kDiagnosisTime);
+  co_return std::unexpected(*outcome.refusal);
+}
+
+void Pipeline::abandon(Call& call) {
+  call.abandoned = true;
+  if (auto* put = std::get_if<Put>(&call.operation); put != nullptr && !call.sent) {
+    put->items.clear();
+    work_.notify_all();
+  }
+}
+
+rt::Task<Result<Outcome>> Pipeline::wait_and_take(rt::Cx& cx, Take take, DurationNs visibility) {
+  const auto counted = guard(++takes_, [](size_t* takes) { --*takes; });
+  for (bool empty = waiting_ > 0 && available_ == 0;; empty = true) {
+    std::unique_ptr<Hold> waiter;
+    if (empty) {
+      const auto in_line = guard(++waiting_, [](size_t* waiting) { --*waiting; });
+      ASPEN_CO_TRY(waiter, co_await client_.hold(cx, visibility));
+      const Result<Bytes> offered = co_await waiter->acquire(cx, {make_step(name_, Wait{take.count})});
+      if (!offered && offered.error().code == code::FENCED) continue;
+      if (!offered && offered.error().code == Code::DEADLINE_EXCEEDED)
+        co_return fail(Code::DEADLINE_EXCEEDED, "queue {} delivered no item before the deadline", name_);
+      ASPEN_CO_CHECK(offered);
+      take.offer = waiter->id();
+    }
+    ASPEN_CO_TRY(Outcome outcome, co_await submit(take, visibility)(cx));
+    if (waiter) waiter->forget();
+    if (!outcome.items.empty()) co_return outcome;
+  }
+}
+
+void Pipeline::release(const std::vector<Item>& items) {
+  Settle settle{.action = Action::release};
+  for (const Item& item : items) settle.receipts.push_back({item.id, item.token});
+  if (!items.empty()) enqueue(std::move(settle), 0);
+}
+
+void Pipeline::close_takers() {
+  for (const auto& [visibility, taker] : takers_) enqueue(Close{taker->id()}, visibility);
+}
+
+std::vector<Pipeline::CallPtr> Pipeline::next_calls() {
+  std::vector<CallPtr> calls;
+  for (Weight weight; !unsent_.empty(); unsent_.pop_front()) {
+    Call& call = *unsent_.front();
+    if (call.abandoned && !std::holds_alternative<Settle>(call.operation)) continue;
+    if ((std::holds_alternative<Put>(call.operation) && !call.deadline) || !weight.add(call.operation)) break;
+    call.sent = true;
+    calls.push_back(unsent_.front());
+  }
+  return calls;
+}
+
+rt::Task<Result<ClaimId>> Pipeline::open_taker(rt::Cx& cx, DurationNs visibility) {
+  if (const auto found = takers_.find(visibility); found != takers_.end()) co_return found->second->id();
+  ASPEN_CO_TRY(std::unique_ptr<Hold> taker, co_await client_.hold(cx, visibility));
+  ASPEN_CO_CHECK(co_await taker->acquire(cx, {make_step(name_, Open{})}));
+  co_return (takers_[visibility] = std::move(taker))->id();
+}
+
+rt::Task<Result<Reply>> Pipeline::exchange(rt::Cx& cx, const std::vector<CallPtr>& calls) {
+  Batch batch;
+  TimeNs deadline = 0;
+  for (const CallPtr& call : calls) {
+    const bool is_put = std::holds_alternative<Put>(call->operation);
+    deadline = std::max(deadline, is_put ? call->deadline.value_or(kNever) : kNever);
+    if (auto* take = std::get_if<Take>(&call->operation)) {
+      std::erase_if(takers_, [](const auto& taker) { return taker.second->lost(); });
+      const Result<ClaimId> taker = co_await open_taker(cx, call->visibility);
+      if (!taker && taker.error().code != code::FENCED) on_outcome(*call, {.refusal = taker.error()});
+      take->taker = taker.value_or(ClaimId{});  // without one it is refused, and the other operations go on
+    }
+    batch.operations.push_back(is_put ? std::move(call->operation) : Operation(call->operation));
+  }
+  const auto send = [&](rt::Cx& task) { return client_.run(task, make_step(name_, std::move(batch))); };
+  const DurationNs left = std::max<DurationNs>(deadline - cx.now(), 1);
+  auto sending =
+      deadline == kNever ? send(cx) : rt::timeout(cx, left - std::min(kDiagnosisTime, left / 10), send);
+  ASPEN_CO_TRY(const Bytes bytes, co_await std::move(sending));
+  ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(bytes, "queue reply"));
+  if (reply.outcomes.size() != calls.size())
+    co_return fail(Code::PROTOCOL, "the queue's reply does not match the request");
+  available_ = reply.available;
+  co_return reply;
+}
+
+bool Pipeline::on_outcome(Call& call, Outcome outcome) {
+  if (call.outcome) return false;
+  const auto forget_taker = [this](ClaimId id) {
+    std::erase_if(takers_, [id](const auto& taker) {
+      return taker.second->id() == id && (taker.second->forget(), true);
+    });
+  };
+  if (const auto* close = std::get_if<Close>(&call.operation); close != nullptr && outcome.count > 0)
+    forget_taker(close->taker);
+  if (const auto* take = std::get_if<Take>(&call.operation)) {
+    const bool lost = outcome.refusal && outcome.refusal->code == code::FENCED;
+    if (lost) forget_taker(take->taker);
+    if (lost || outcome.deferred) return true;
+    if (call.abandoned && !ASPEN_MUTANT("queue-cancelled-take-keeps-items")) release(outcome.items);
+    for (Item& item : outcome.items) item.receipt = receipt_of(item);
+  }
+  call.outcome = std::move(outcome);
+  call.answered.notify_all();
+  return false;
+}
+
+bool Pipeline::on_failure(Call& call, const Error& error) {
+  const bool transient = error.retryable() || error.code == Code::SESSION_EXPIRED;
+  const bool is_take = std::holds_alternative<Take>(call.operation);
+  // The taker may hold items that nobody has seen. Dropping it returns them.
+  if (is_take && error.applied == Applied::MAYBE) takers_.erase(call.visibility);
+  if (is_take && transient) return !call.outcome;
+  on_outcome(
+      call, {.refusal = Error(
+                 error.code,
+                 std::holds_alternative<Settle>(call.operation) && transient ? Applied::MAYBE : error.applied,
+                 error.message)});
+  return transient && std::holds_alternative<Settle>(call.operation);
+}
+
+rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
+  const auto ending = guard(takers_, [](auto* takers) { takers->clear(); });
+  rt::Timer idle(cx.executor(), [this] { work_.notify_all(); });
+  for (;;) {
+    const std::vector<CallPtr> calls = next_calls();
+    sending_ = !calls.empty();
+    if (!sending_) {
+      drained_.notify_all();
+      idle.arm(cx.after(kIdleTime));
+      ASPEN_CO_CHECK(co_await work_.wait(cx));
+      if (idle.armed() || !unsent_.empty() || takes_ > 0) continue;
+      if (takers_.empty()) co_return Result<>();
+      close_takers();
+      continue;
+    }
+    Result<Reply> reply = co_await exchange(cx, calls);
+    std::vector<CallPtr> again;
+    for (size_t i = 0; i < calls.size(); ++i) {
+      if (reply ? on_outcome(*calls[i], std::move(reply->outcomes[i])) : on_failure(*calls[i], reply.error()))
+        again.push_back(calls[i]);
+    }
+    unsent_.insert(unsent_.begin(), again.begin(), again.end());
+    if (!reply && !again.empty()) ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+  }
+}
+
+rt::Task<Result<>> Pipeline::drain(rt::Cx& cx) {
+  while (sending_ || !unsent_.empty()) ASPEN_CO_CHECK(co_await drained_.wait(cx));
+  co_return Result<>();
+}
+
+}  // namespace aspen::coord::queue

@@ -1,0 +1,71 @@
+// Sends one node's operations on one queue, one step at a time. That keeps their order, and those that arrive
+// meanwhile share the next step.
+//
+// The sending task outlives its callers. An ack is sent even if its caller gave up, and items that arrive for
+// a cancelled take are released; otherwise this node's lease would hold them for ever.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <deque>
+
+#include "core/coord/client.h"
+#include "core/coord/queue/protocol.h"
+#include "core/rt/notify.h"
+
+namespace aspen::coord::queue {
+
+inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
+
+class Pipeline : public std::enable_shared_from_this<Pipeline> {
+ public:
+  Pipeline(Client& client, std::string name) : client_(client), name_(std::move(name)) {}
+
+  // A Take needs `visibility`, which selects its taker. A refusal becomes an error.
+  module::Ordered<Outcome> submit(Operation operation, DurationNs visibility = 0);
+  // Takes items, waiting in line while there are none.
+  rt::Task<Result<Outcome>> wait_and_take(rt::Cx& cx, Take take, DurationNs visibility);
+  void release(const std::vector<Item>& items);
+  // Closes the takers that hold nothing.
+  void close_takers();
+
+  // Returns once the pipeline has been unused for a while and holds nothing.
+  rt::Task<Result<>> run(rt::Cx& cx);
+  // Waits until all that was submitted is answered.
+  rt::Task<Result<>> drain(rt::Cx& cx);
+
+ private:
+  struct Call {
+    Operation operation;
+    DurationNs visibility = 0;
+    std::optional<TimeNs> deadline;  // none until the caller's task starts
+    bool sent = false;
+    bool abandoned = false;
+    std::optional<Outcome> outcome;
+    rt::Notify answered;
+  };
+  using CallPtr = std::shared_ptr<Call>;
+
+  CallPtr enqueue(Operation operation, DurationNs visibility);
+  rt::Task<Result<Outcome>> await(rt::Cx& cx, CallPtr call);
+  void abandon(Call& call);
+  std::vector<CallPtr> next_calls();
+  rt::Task<Result<ClaimId>> open_taker(rt::Cx& cx, DurationNs visibility);
+  rt::Task<Result<Reply>> exchange(rt::Cx& cx, const std::vector<CallPtr>& calls);
+  // Both return whether the call is to be sent again.
+  bool on_outcome(Call& call, Outcome outcome);
+  bool on_failure(Call& call, const Error& error);
+
+  Client& client_;
+  const std::string name_;
+  std::deque<CallPtr> unsent_;
+  std::map<DurationNs, std::unique_ptr<Hold>> takers_;  // by visibility timeout
+  rt::Notify work_;
+  rt::Notify drained_;
+  bool sending_ = false;
+  size_t takes_ = 0;        // in wait_and_take
+  size_t waiting_ = 0;      // of those, in line
+  uint64_t available_ = 0;  // as of the last reply
+};
+
+}  // namespace aspen::coord::queue
