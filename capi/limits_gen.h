@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/channel/limits.h"
+#include "core/coord/queue/limits.h"
 #include "core/daemon/limits.h"
 #include "core/mesh/limits.h"
 #include "core/rpc/limits.h"
@@ -21,5 +22,7 @@
   X(DAEMON_EVENT_BYTES, aspen::daemon::kEventBytesMax) \
   X(DAEMON_STATE_BYTES, aspen::daemon::kStateBytesMax) \
   X(DAEMON_SUBSCRIPTIONS, aspen::daemon::kSubscriptionsMax) \
-  X(DAEMON_INSTANCES, aspen::daemon::kInstancesMax)
+  X(DAEMON_INSTANCES, aspen::daemon::kInstancesMax) \
+  X(QUEUE_ITEM_BYTES, aspen::coord::queue::kItemBytesMax) \
+  X(QUEUE_BATCH_ITEMS, aspen::coord::queue::kBatchItemsMax)
 // clang-format on

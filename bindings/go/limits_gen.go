@@ -17,6 +17,8 @@ type ModuleLimits struct {
 	MeshTags            uint64 // tags of one node
 	MeshPeers           uint64 // peers that one node knows
 	MeshWatches         uint64 // open watches on one node
+	QueueItemBytes      uint64 // size of one item, and of one batch
+	QueueBatchItems     uint64 // items in one put, take or ack, and a worker's concurrency
 	RPCBodyBytes        uint64 // size of a request, a reply or a part
 	RPCMethods          uint64 // methods of one service
 	RPCServices         uint64 // services that one node provides
@@ -34,6 +36,8 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.MeshTags = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_TAGS))
 	limits.MeshPeers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_PEERS))
 	limits.MeshWatches = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_WATCHES))
+	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
+	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
 	limits.RPCBodyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_BODY_BYTES))
 	limits.RPCMethods = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_METHODS))
 	limits.RPCServices = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICES))

@@ -1604,6 +1604,189 @@ ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_opt
 ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Queues ----------------------------------------------------------------------------------------- */
+
+/* Durable work queues with at-least-once delivery. The first put or take creates a queue. An option
+ * marked "setting" is stored with the queue and applies to all its users; 0 leaves it unchanged. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_QUEUE_ITEM_BYTES = 47, /* size of one item, and of one batch */
+  ASPEN_LIMIT_QUEUE_BATCH_ITEMS = 48 /* items in one put, take or ack, and a worker's concurrency */
+};
+
+/* What a nack does with an item. */
+enum {
+  ASPEN_NACK_ACTION_RETRY = 0,  /* deliver it again after a delay, unless this was its last attempt */
+  ASPEN_NACK_ACTION_REJECT = 1, /* make it a dead letter */
+  ASPEN_NACK_ACTION_RELEASE = 2 /* return it unprocessed; the attempt does not count */
+};
+
+/* A delivered item or a dead letter. */
+typedef struct aspen_queue_item {
+  uint64_t id; /* counts the queue's items, from 1 */
+  const void* data;
+  size_t data_size;
+  const char* key;
+  uint32_t attempt;    /* counts the item's deliveries, from 1 */
+  uint64_t token;      /* rises with every delivery of the queue */
+  const char* receipt; /* identifies this delivery in an ack or a nack */
+  const char* reason;  /* why the last attempt failed */
+} aspen_queue_item_t;
+ASPEN_API const aspen_queue_item_t* const* aspen_op_queue_item_list(const aspen_op_t* op, size_t* count);
+
+/* The result of a put or a redrive. */
+typedef struct aspen_queue_change {
+  uint64_t first_id; /* of a put, whose ids are consecutive; for a duplicate, the original's */
+  uint64_t items;    /* how many were added or moved; 0 for a duplicate */
+} aspen_queue_change_t;
+ASPEN_API const aspen_queue_change_t* aspen_op_queue_change(const aspen_op_t* op);
+
+/* A queue's counts and settings. */
+typedef struct aspen_queue_info {
+  const char* name;
+  uint64_t ready;
+  uint64_t delayed;
+  uint64_t blocked; /* behind an earlier item with the same key */
+  uint64_t in_flight;
+  uint64_t dead;
+  uint64_t bytes;
+  uint64_t takers; /* waiting takes */
+  uint64_t put;    /* since the queue was created */
+  uint64_t acked;
+  uint32_t attempts_max;
+  uint64_t items_max;
+} aspen_queue_info_t;
+ASPEN_API const aspen_queue_info_t* aspen_op_queue_info(const aspen_op_t* op);
+ASPEN_API const aspen_queue_info_t* const* aspen_op_queue_info_list(const aspen_op_t* op, size_t* count);
+
+/* Takes items with bounded concurrency. After it is closed, the items already received can still be
+ * answered. */
+typedef struct aspen_worker aspen_worker_t;
+ASPEN_API aspen_worker_t* aspen_op_take_worker(aspen_op_t* op);
+ASPEN_API void aspen_worker_close(aspen_worker_t* worker);
+ASPEN_API void aspen_worker_free(aspen_worker_t* worker);
+
+typedef struct aspen_queue_put_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  int64_t delay_ns;        /* before the first delivery */
+  const char* key;         /* items with the same key are delivered one at a time, in order */
+  const char* dedup_id;    /* a later put with the same id adds nothing */
+  uint32_t attempts_max;   /* setting: deliveries before an item is a dead letter */
+  uint64_t items_max;      /* setting: capacity, including dead letters */
+  int64_t backoff_ns;      /* setting: delay after the first nack; it doubles */
+  int64_t dedup_window_ns; /* setting: how long a deduplication id is kept */
+} aspen_queue_put_options_t;
+ASPEN_API void aspen_queue_put_options_init(aspen_queue_put_options_t* options, size_t struct_size);
+
+/* Appends items, all or none. Completes when they are durable. A node's puts keep their order.
+ * `payloads`: at most ASPEN_LIMIT_QUEUE_ITEM_BYTES each. Result: aspen_op_queue_change. Errors:
+ * LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_put(aspen_node_t* node, const char* name, const aspen_bytes_t* payloads,
+                                  size_t payloads_count, const aspen_queue_put_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_queue_take_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  uint32_t count_max;      /* the most items in the batch, or unanswered in a worker; 0: one */
+  int64_t visibility_ns;   /* how long a dead node keeps its items; 0: 30 s */
+  uint32_t attempts_max;   /* setting: deliveries before an item is a dead letter */
+  uint64_t items_max;      /* setting: capacity, including dead letters */
+  int64_t backoff_ns;      /* setting: delay after the first nack; it doubles */
+  int64_t dedup_window_ns; /* setting: how long a deduplication id is kept */
+} aspen_queue_take_options_t;
+ASPEN_API void aspen_queue_take_options_init(aspen_queue_take_options_t* options, size_t struct_size);
+
+/* Waits for at least one item. The node holds each until its ack or nack, or until the node ends. Result:
+ * aspen_op_queue_item_list. Errors: LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_take(aspen_node_t* node, const char* name,
+                                   const aspen_queue_take_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+/* Takes the items that are ready, which may be none. Result: aspen_op_queue_item_list. Errors:
+ * LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_try_take(aspen_node_t* node, const char* name,
+                                       const aspen_queue_take_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_queue_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_queue_options_t;
+ASPEN_API void aspen_queue_options_init(aspen_queue_options_t* options, size_t struct_size);
+
+/* Removes delivered items, all or none. After a timeout or a cancellation the node keeps trying. Errors:
+ * FENCED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_ack(aspen_node_t* node, const char* name, const char* const* receipts,
+                                  size_t receipts_count, const aspen_queue_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_queue_nack_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t delay_ns;   /* before a retry; 0: the queue's back-off */
+} aspen_queue_nack_options_t;
+ASPEN_API void aspen_queue_nack_options_init(aspen_queue_nack_options_t* options, size_t struct_size);
+
+/* Returns delivered items, all or none. After a timeout or a cancellation the node keeps trying.
+ * `action`: ASPEN_NACK_ACTION_*. Errors: FENCED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_nack(aspen_node_t* node, const char* name, const char* const* receipts,
+                                   size_t receipts_count, int32_t action, const char* reason,
+                                   const aspen_queue_nack_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+/* Lists dead letters by id. Pass 0 for the first page, then the last id received; an empty page is the
+ * end. Result: aspen_op_queue_item_list. */
+ASPEN_API int32_t aspen_queue_dead_letters(aspen_node_t* node, const char* name, uint64_t after,
+                                           const aspen_queue_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Appends the dead letter `id`, or with 0 all of them, to the queue again, with no attempts counted.
+ * Result: aspen_op_queue_change. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_redrive(aspen_node_t* node, const char* name, uint64_t id,
+                                      const aspen_queue_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Deletes the dead letter `id`, or with 0 all of them. Result: aspen_op_queue_change. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_discard(aspen_node_t* node, const char* name, uint64_t id,
+                                      const aspen_queue_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Deletes a queue with its items and settings. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_delete(aspen_node_t* node, const char* name,
+                                     const aspen_queue_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
+
+/* Reports a queue's counts, which are 0 if it does not exist. Result: aspen_op_queue_info. */
+ASPEN_API int32_t aspen_queue_get(aspen_node_t* node, const char* name, const aspen_queue_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists queues by name. Pass an empty `after` for the first page, then the last name received; an empty
+ * page is the end. Result: aspen_op_queue_info_list. */
+ASPEN_API int32_t aspen_queue_list(aspen_node_t* node, const char* after,
+                                   const aspen_queue_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+/* Starts a worker on a queue. Result: aspen_op_take_worker. Errors: LIMIT_EXCEEDED, WRONG_KIND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_queue_work(aspen_node_t* node, const char* name,
+                                   const aspen_queue_take_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+/* Waits for a free slot and for items, also through outages. Once closed, waits until all items are
+ * answered. An empty batch means that the handle is closed. Result: aspen_op_queue_item_list. */
+ASPEN_API int32_t aspen_worker_next(aspen_worker_t* worker, const aspen_queue_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Acknowledges an item and frees its slot. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_worker_finish(aspen_worker_t* worker, uint64_t token);
+
+/* Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_worker_fail(aspen_worker_t* worker, uint64_t token, const char* reason);
+
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 
 /* Ends the access of a ticket or a node for good. Every operation needs the admin permission. */

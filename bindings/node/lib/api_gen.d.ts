@@ -240,6 +240,141 @@ export function meshWatchNext(
   meshWatch: MeshWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Peer[]>;
 
+/** deliver it again after a delay, unless this was its last attempt */
+export const NACK_ACTION_RETRY: 0;
+
+/** make it a dead letter */
+export const NACK_ACTION_REJECT: 1;
+
+/** return it unprocessed; the attempt does not count */
+export const NACK_ACTION_RELEASE: 2;
+
+/** Takes items with bounded concurrency. After it is closed, the items already received can still be
+ * answered. */
+export interface WorkerHandle { readonly opaque: 'worker' }
+export function workerClose(handle: WorkerHandle): void;
+
+/** A delivered item or a dead letter. */
+export interface QueueItem {
+  /** counts the queue's items, from 1 */
+  id: bigint;
+  data: Buffer;
+  key: string;
+  /** counts the item's deliveries, from 1 */
+  attempt: number;
+  /** rises with every delivery of the queue */
+  token: bigint;
+  /** identifies this delivery in an ack or a nack */
+  receipt: string;
+  /** why the last attempt failed */
+  reason: string;
+}
+
+/** The result of a put or a redrive. */
+export interface QueueChange {
+  /** of a put, whose ids are consecutive; for a duplicate, the original's */
+  firstId: bigint;
+  /** how many were added or moved; 0 for a duplicate */
+  items: bigint;
+}
+
+/** A queue's counts and settings. */
+export interface QueueInfo {
+  name: string;
+  ready: bigint;
+  delayed: bigint;
+  /** behind an earlier item with the same key */
+  blocked: bigint;
+  inFlight: bigint;
+  dead: bigint;
+  bytes: bigint;
+  /** waiting takes */
+  takers: bigint;
+  /** since the queue was created */
+  put: bigint;
+  acked: bigint;
+  attemptsMax: number;
+  itemsMax: bigint;
+}
+
+/** Appends items, all or none. Completes when they are durable. A node's puts keep their order. */
+export function queuePut(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, payloads: readonly Uint8Array[], delayNs: number, key: string, dedupId: string, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number,
+): Promise<QueueChange>;
+
+/** Waits for at least one item. The node holds each until its ack or nack, or until the node ends. */
+export function queueTake(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, countMax: number, visibilityNs: number, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number,
+): Promise<QueueItem[]>;
+
+/** Takes the items that are ready, which may be none. */
+export function queueTryTake(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, countMax: number, visibilityNs: number, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number,
+): Promise<QueueItem[]>;
+
+/** Removes delivered items, all or none. After a timeout or a cancellation the node keeps trying. */
+export function queueAck(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, receipts: readonly string[],
+): Promise<void>;
+
+/** Returns delivered items, all or none. After a timeout or a cancellation the node keeps trying. */
+export function queueNack(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, receipts: readonly string[], action: number, reason: string, delayNs: number,
+): Promise<void>;
+
+/** Lists dead letters by id. Pass 0 for the first page, then the last id received; an empty page is the
+ * end. */
+export function queueDeadLetters(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, after: bigint,
+): Promise<QueueItem[]>;
+
+/** Appends the dead letter `id`, or with 0 all of them, to the queue again, with no attempts counted. */
+export function queueRedrive(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint,
+): Promise<QueueChange>;
+
+/** Deletes the dead letter `id`, or with 0 all of them. */
+export function queueDiscard(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint,
+): Promise<QueueChange>;
+
+/** Deletes a queue with its items and settings. */
+export function queueDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Reports a queue's counts, which are 0 if it does not exist. */
+export function queueGet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<QueueInfo>;
+
+/** Lists queues by name. Pass an empty `after` for the first page, then the last name received; an empty
+ * page is the end. */
+export function queueList(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string,
+): Promise<QueueInfo[]>;
+
+/** Starts a worker on a queue. */
+export function queueWork(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, countMax: number, visibilityNs: number, attemptsMax: number, itemsMax: bigint, backoffNs: number, dedupWindowNs: number,
+): Promise<WorkerHandle>;
+
+/** Waits for a free slot and for items, also through outages. Once closed, waits until all items are
+ * answered. An empty batch means that the handle is closed. */
+export function workerNext(
+  worker: WorkerHandle, tag: number, timeoutNs: number,
+): Promise<QueueItem[]>;
+
+/** Acknowledges an item and frees its slot. Does not wait, and ignores a request that has ended. */
+export function workerFinish(
+  worker: WorkerHandle, token: bigint,
+): number;
+
+/** Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has ended. */
+export function workerFail(
+  worker: WorkerHandle, token: bigint, reason: string,
+): number;
+
 /** A revoked ticket or node. */
 export interface Revocation {
   /** a ticket id (ticket-...) or a node id */

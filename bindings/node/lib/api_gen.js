@@ -161,6 +161,108 @@ exports.meshWatchOpen = native.meshWatchOpen;
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);
 
 /** @param {unknown[]} flat */
+function readQueueChange(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      firstId: flat[at + 0],
+      items: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readQueueItemList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 7) {
+    records.push({
+      id: flat[at + 0],
+      data: flat[at + 1],
+      key: flat[at + 2],
+      attempt: flat[at + 3],
+      token: flat[at + 4],
+      receipt: flat[at + 5],
+      reason: flat[at + 6],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readQueueInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 12) {
+    records.push({
+      name: flat[at + 0],
+      ready: flat[at + 1],
+      delayed: flat[at + 2],
+      blocked: flat[at + 3],
+      inFlight: flat[at + 4],
+      dead: flat[at + 5],
+      bytes: flat[at + 6],
+      takers: flat[at + 7],
+      put: flat[at + 8],
+      acked: flat[at + 9],
+      attemptsMax: flat[at + 10],
+      itemsMax: flat[at + 11],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readQueueInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 12) {
+    records.push({
+      name: flat[at + 0],
+      ready: flat[at + 1],
+      delayed: flat[at + 2],
+      blocked: flat[at + 3],
+      inFlight: flat[at + 4],
+      dead: flat[at + 5],
+      bytes: flat[at + 6],
+      takers: flat[at + 7],
+      put: flat[at + 8],
+      acked: flat[at + 9],
+      attemptsMax: flat[at + 10],
+      itemsMax: flat[at + 11],
+    });
+  }
+  return records;
+}
+
+exports.NACK_ACTION_RETRY = 0;
+exports.NACK_ACTION_REJECT = 1;
+exports.NACK_ACTION_RELEASE = 2;
+exports.workerClose = native.workerClose;
+/** @param {unknown[]} args */
+exports.queuePut = (...args) => native.queuePut(...args).then(readQueueChange);
+/** @param {unknown[]} args */
+exports.queueTake = (...args) => native.queueTake(...args).then(readQueueItemList);
+/** @param {unknown[]} args */
+exports.queueTryTake = (...args) => native.queueTryTake(...args).then(readQueueItemList);
+exports.queueAck = native.queueAck;
+exports.queueNack = native.queueNack;
+/** @param {unknown[]} args */
+exports.queueDeadLetters = (...args) => native.queueDeadLetters(...args).then(readQueueItemList);
+/** @param {unknown[]} args */
+exports.queueRedrive = (...args) => native.queueRedrive(...args).then(readQueueChange);
+/** @param {unknown[]} args */
+exports.queueDiscard = (...args) => native.queueDiscard(...args).then(readQueueChange);
+exports.queueDelete = native.queueDelete;
+/** @param {unknown[]} args */
+exports.queueGet = (...args) => native.queueGet(...args).then(readQueueInfo);
+/** @param {unknown[]} args */
+exports.queueList = (...args) => native.queueList(...args).then(readQueueInfoList);
+exports.queueWork = native.queueWork;
+/** @param {unknown[]} args */
+exports.workerNext = (...args) => native.workerNext(...args).then(readQueueItemList);
+exports.workerFinish = native.workerFinish;
+exports.workerFail = native.workerFail;
+
+/** @param {unknown[]} flat */
 function readRevocation(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 3) {

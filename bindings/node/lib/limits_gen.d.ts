@@ -21,6 +21,10 @@ export interface ModuleLimits {
   readonly meshPeers: number;
   /** open watches on one node */
   readonly meshWatches: number;
+  /** size of one item, and of one batch */
+  readonly queueItemBytes: number;
+  /** items in one put, take or ack, and a worker's concurrency */
+  readonly queueBatchItems: number;
   /** size of a request, a reply or a part */
   readonly rpcBodyBytes: number;
   /** methods of one service */

@@ -430,6 +430,331 @@ Napi::Value mesh_watch_next(Info info) {
   return Instance::of(info.Env()).promise(c_tag, convert_records<aspen_op_peer_list, flatten_peer>, start);
 }
 
+void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
+  to.add(from.id);
+  to.add(from.data, from.data_size);
+  to.add(from.key);
+  to.add(from.attempt);
+  to.add(from.token);
+  to.add(from.receipt);
+  to.add(from.reason);
+}
+
+void flatten_queue_change(FlatArray& to, const aspen_queue_change_t& from) {
+  to.add(from.first_id);
+  to.add(from.items);
+}
+
+void flatten_queue_info(FlatArray& to, const aspen_queue_info_t& from) {
+  to.add(from.name);
+  to.add(from.ready);
+  to.add(from.delayed);
+  to.add(from.blocked);
+  to.add(from.in_flight);
+  to.add(from.dead);
+  to.add(from.bytes);
+  to.add(from.takers);
+  to.add(from.put);
+  to.add(from.acked);
+  to.add(from.attempts_max);
+  to.add(from.items_max);
+}
+
+Napi::Value queue_put(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_payloads = in.bytes_list("payloads");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  const auto c_key = in.text("key");
+  const auto c_dedup_id = in.text("dedupId");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_put_options_t options;
+  aspen_queue_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  options.key = c_key;
+  options.dedup_id = c_dedup_id;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_put(node, c_name, c_payloads.data(), c_payloads.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_change, flatten_queue_change>, start);
+}
+
+Napi::Value queue_take(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_take(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value queue_try_take(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_try_take(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value queue_ack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_receipts = in.text_list("receipts");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_ack(node, c_name, c_receipts.data(), c_receipts.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value queue_nack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_receipts = in.text_list("receipts");
+  const auto c_action = in.number<int32_t>("action");
+  const auto c_reason = in.error_text("reason");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_nack_options_t options;
+  aspen_queue_nack_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_nack(node, c_name, c_receipts.data(), c_receipts.size(), c_action, c_reason, &options,
+                            queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value queue_dead_letters(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_after = in.bigint("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_dead_letters(node, c_name, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value queue_redrive(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_id = in.bigint("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_redrive(node, c_name, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_change, flatten_queue_change>, start);
+}
+
+Napi::Value queue_discard(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_id = in.bigint("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_discard(node, c_name, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_change, flatten_queue_change>, start);
+}
+
+Napi::Value queue_delete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_delete(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value queue_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_get(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_info, flatten_queue_info>, start);
+}
+
+Napi::Value queue_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_list(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_info_list, flatten_queue_info>, start);
+}
+
+Napi::Value queue_work(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_work(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_worker, aspen_worker_free>, start);
+}
+
+Napi::Value worker_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_worker_t>("worker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_worker_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value worker_finish(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_worker_t>("worker");
+  const auto c_token = in.bigint("token");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_worker_finish(handle, c_token));
+}
+
+Napi::Value worker_fail(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_worker_t>("worker");
+  const auto c_token = in.bigint("token");
+  const auto c_reason = in.error_text("reason");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_worker_fail(handle, c_token, c_reason));
+}
+
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
   to.add(from.id);
   to.add(from.by);
@@ -696,6 +1021,22 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "meshWatchOpen", mesh_watch_open);
   add_function(exports, "meshWatchNext", mesh_watch_next);
   add_function(exports, "meshWatchClose", close_handle<aspen_mesh_watch_t, aspen_mesh_watch_close>);
+  add_function(exports, "queuePut", queue_put);
+  add_function(exports, "queueTake", queue_take);
+  add_function(exports, "queueTryTake", queue_try_take);
+  add_function(exports, "queueAck", queue_ack);
+  add_function(exports, "queueNack", queue_nack);
+  add_function(exports, "queueDeadLetters", queue_dead_letters);
+  add_function(exports, "queueRedrive", queue_redrive);
+  add_function(exports, "queueDiscard", queue_discard);
+  add_function(exports, "queueDelete", queue_delete);
+  add_function(exports, "queueGet", queue_get);
+  add_function(exports, "queueList", queue_list);
+  add_function(exports, "queueWork", queue_work);
+  add_function(exports, "workerNext", worker_next);
+  add_function(exports, "workerFinish", worker_finish);
+  add_function(exports, "workerFail", worker_fail);
+  add_function(exports, "workerClose", close_handle<aspen_worker_t, aspen_worker_close>);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);

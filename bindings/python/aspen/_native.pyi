@@ -560,6 +560,114 @@ def mesh_watch_next(
     """Waits for peers that changed. A reader that is behind gets only the latest state of each. An empty
     batch is the end of the stream. Result: read_peer_list."""
 
+NACK_ACTION_RETRY: int
+NACK_ACTION_REJECT: int
+NACK_ACTION_RELEASE: int
+
+class Worker:
+    """Takes items with bounded concurrency. After it is closed, the items already received can still be
+    answered."""
+
+    def close(self) -> None: ...
+
+def take_worker(op: Op, /) -> Worker: ...
+
+def read_queue_change(op: Op, /) -> tuple[int, int]:
+    """(first_id, items)"""
+
+def read_queue_item_list(op: Op, /) -> list[tuple[int, bytes, str, int, int, str, str]]:
+    """(id, data, key, attempt, token, receipt, reason)"""
+
+def read_queue_info(op: Op, /) -> tuple[str, int, int, int, int, int, int, int, int, int, int, int]:
+    """(name, ready, delayed, blocked, in_flight, dead, bytes, takers, put, acked, attempts_max,
+    items_max)"""
+
+def read_queue_info_list(op: Op, /) -> list[tuple[str, int, int, int, int, int, int, int, int, int, int, int]]:
+    """(name, ready, delayed, blocked, in_flight, dead, bytes, takers, put, acked, attempts_max,
+    items_max)"""
+
+def queue_put(
+    node: Node, name: str, payloads: list[bytes], delay_ns: int, key: str, dedup_id: str, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Appends items, all or none. Completes when they are durable. A node's puts keep their order.
+    Result: read_queue_change."""
+
+def queue_take(
+    node: Node, name: str, count_max: int, visibility_ns: int, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for at least one item. The node holds each until its ack or nack, or until the node ends.
+    Result: read_queue_item_list."""
+
+def queue_try_take(
+    node: Node, name: str, count_max: int, visibility_ns: int, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Takes the items that are ready, which may be none. Result: read_queue_item_list."""
+
+def queue_ack(
+    node: Node, name: str, receipts: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes delivered items, all or none. After a timeout or a cancellation the node keeps trying."""
+
+def queue_nack(
+    node: Node, name: str, receipts: list[str], action: int, reason: str, delay_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns delivered items, all or none. After a timeout or a cancellation the node keeps trying."""
+
+def queue_dead_letters(
+    node: Node, name: str, after: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists dead letters by id. Pass 0 for the first page, then the last id received; an empty page is
+    the end. Result: read_queue_item_list."""
+
+def queue_redrive(
+    node: Node, name: str, id: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Appends the dead letter `id`, or with 0 all of them, to the queue again, with no attempts counted.
+    Result: read_queue_change."""
+
+def queue_discard(
+    node: Node, name: str, id: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes the dead letter `id`, or with 0 all of them. Result: read_queue_change."""
+
+def queue_delete(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a queue with its items and settings."""
+
+def queue_get(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reports a queue's counts, which are 0 if it does not exist. Result: read_queue_info."""
+
+def queue_list(
+    node: Node, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists queues by name. Pass an empty `after` for the first page, then the last name received; an
+    empty page is the end. Result: read_queue_info_list."""
+
+def queue_work(
+    node: Node, name: str, count_max: int, visibility_ns: int, attempts_max: int, items_max: int, backoff_ns: int, dedup_window_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a worker on a queue. Result: take_worker."""
+
+def worker_next(
+    worker: Worker, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for a free slot and for items, also through outages. Once closed, waits until all items are
+    answered. An empty batch means that the handle is closed. Result: read_queue_item_list."""
+
+def worker_finish(
+    worker: Worker, token: int, /
+) -> int:
+    """Acknowledges an item and frees its slot. Does not wait, and ignores a request that has ended."""
+
+def worker_fail(
+    worker: Worker, token: int, reason: str, /
+) -> int:
+    """Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has
+    ended."""
+
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""
 

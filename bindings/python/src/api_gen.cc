@@ -321,6 +321,259 @@ Op mesh_watch_next(MeshWatch& mesh_watch, int64_t timeout_ns, Queue* queue, uint
   return made(status, op, "aspen_mesh_watch_next");
 }
 
+using Worker = Handle<aspen_worker_t, aspen_worker_free>;
+
+py::tuple queue_item_tuple(const aspen_queue_item_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.data, from.data_size), to_python(from.key),
+                        to_python(from.attempt), to_python(from.token), to_python(from.receipt),
+                        to_python(from.reason));
+}
+
+py::tuple queue_change_tuple(const aspen_queue_change_t& from) {
+  return py::make_tuple(to_python(from.first_id), to_python(from.items));
+}
+
+py::tuple queue_info_tuple(const aspen_queue_info_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.ready), to_python(from.delayed),
+                        to_python(from.blocked), to_python(from.in_flight), to_python(from.dead),
+                        to_python(from.bytes), to_python(from.takers), to_python(from.put),
+                        to_python(from.acked), to_python(from.attempts_max), to_python(from.items_max));
+}
+
+Op queue_put(Node& node, const py::str& name, const std::vector<py::bytes>& payloads, int64_t delay_ns,
+             const py::str& key, const py::str& dedup_id, uint32_t attempts_max, uint64_t items_max,
+             int64_t backoff_ns, int64_t dedup_window_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_payloads = c_bytes_list(payloads);
+  const auto c_delay_ns = delay_ns;
+  const auto c_key = c_text("key", key);
+  const auto c_dedup_id = c_text("dedup_id", dedup_id);
+  const auto c_attempts_max = attempts_max;
+  const auto c_items_max = items_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_dedup_window_ns = dedup_window_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_put_options_t options;
+  aspen_queue_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  options.key = c_key;
+  options.dedup_id = c_dedup_id;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_put(node.handle(), c_name, c_payloads.data(), c_payloads.size(),
+                                         &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_put");
+}
+
+Op queue_take(Node& node, const py::str& name, uint32_t count_max, int64_t visibility_ns,
+              uint32_t attempts_max, uint64_t items_max, int64_t backoff_ns, int64_t dedup_window_ns,
+              int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count_max = count_max;
+  const auto c_visibility_ns = visibility_ns;
+  const auto c_attempts_max = attempts_max;
+  const auto c_items_max = items_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_dedup_window_ns = dedup_window_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_take(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_take");
+}
+
+Op queue_try_take(Node& node, const py::str& name, uint32_t count_max, int64_t visibility_ns,
+                  uint32_t attempts_max, uint64_t items_max, int64_t backoff_ns, int64_t dedup_window_ns,
+                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count_max = count_max;
+  const auto c_visibility_ns = visibility_ns;
+  const auto c_attempts_max = attempts_max;
+  const auto c_items_max = items_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_dedup_window_ns = dedup_window_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_queue_try_take(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_try_take");
+}
+
+Op queue_ack(Node& node, const py::str& name, const std::vector<py::str>& receipts, int64_t timeout_ns,
+             Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_receipts = c_text_list("receipts", receipts);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_ack(node.handle(), c_name, c_receipts.data(), c_receipts.size(),
+                                         &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_ack");
+}
+
+Op queue_nack(Node& node, const py::str& name, const std::vector<py::str>& receipts, int32_t action,
+              const py::str& reason, int64_t delay_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_receipts = c_text_list("receipts", receipts);
+  const auto c_action = action;
+  const auto c_reason = ErrorText(reason);
+  const auto c_delay_ns = delay_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_nack_options_t options;
+  aspen_queue_nack_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_nack(node.handle(), c_name, c_receipts.data(), c_receipts.size(),
+                                          c_action, c_reason, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_nack");
+}
+
+Op queue_dead_letters(Node& node, const py::str& name, uint64_t after, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_after = after;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_queue_dead_letters(node.handle(), c_name, c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_dead_letters");
+}
+
+Op queue_redrive(Node& node, const py::str& name, uint64_t id, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_id = id;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_queue_redrive(node.handle(), c_name, c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_redrive");
+}
+
+Op queue_discard(Node& node, const py::str& name, uint64_t id, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_id = id;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_queue_discard(node.handle(), c_name, c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_discard");
+}
+
+Op queue_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_queue_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_delete");
+}
+
+Op queue_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_get");
+}
+
+Op queue_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_list(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_list");
+}
+
+Op queue_work(Node& node, const py::str& name, uint32_t count_max, int64_t visibility_ns,
+              uint32_t attempts_max, uint64_t items_max, int64_t backoff_ns, int64_t dedup_window_ns,
+              int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count_max = count_max;
+  const auto c_visibility_ns = visibility_ns;
+  const auto c_attempts_max = attempts_max;
+  const auto c_items_max = items_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_dedup_window_ns = dedup_window_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_queue_work(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_queue_work");
+}
+
+Op worker_next(Worker& worker, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_worker_next(worker.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_worker_next");
+}
+
+int32_t worker_finish(Worker& worker, uint64_t token) {
+  const auto c_token = token;
+  return aspen_worker_finish(worker.get(), c_token);
+}
+
+int32_t worker_fail(Worker& worker, uint64_t token, const py::str& reason) {
+  const auto c_token = token;
+  const auto c_reason = ErrorText(reason);
+  return aspen_worker_fail(worker.get(), c_token, c_reason);
+}
+
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.by), to_python(from.time_unix_ms));
 }
@@ -542,6 +795,29 @@ void bind_api(py::module_& module) {
   module.def("mesh_find", &mesh_find);
   module.def("mesh_watch_open", &mesh_watch_open);
   module.def("mesh_watch_next", &mesh_watch_next);
+  module.attr("NACK_ACTION_RETRY") = 0;
+  module.attr("NACK_ACTION_REJECT") = 1;
+  module.attr("NACK_ACTION_RELEASE") = 2;
+  bind_handle<Worker, aspen_op_take_worker, aspen_worker_close>(module, "Worker", "take_worker");
+  module.def("read_queue_change", &read_record<aspen_op_queue_change, queue_change_tuple>);
+  module.def("read_queue_item_list", &read_records<aspen_op_queue_item_list, queue_item_tuple>);
+  module.def("read_queue_info", &read_record<aspen_op_queue_info, queue_info_tuple>);
+  module.def("read_queue_info_list", &read_records<aspen_op_queue_info_list, queue_info_tuple>);
+  module.def("queue_put", &queue_put);
+  module.def("queue_take", &queue_take);
+  module.def("queue_try_take", &queue_try_take);
+  module.def("queue_ack", &queue_ack);
+  module.def("queue_nack", &queue_nack);
+  module.def("queue_dead_letters", &queue_dead_letters);
+  module.def("queue_redrive", &queue_redrive);
+  module.def("queue_discard", &queue_discard);
+  module.def("queue_delete", &queue_delete);
+  module.def("queue_get", &queue_get);
+  module.def("queue_list", &queue_list);
+  module.def("queue_work", &queue_work);
+  module.def("worker_next", &worker_next);
+  module.def("worker_finish", &worker_finish);
+  module.def("worker_fail", &worker_fail);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
