@@ -25,6 +25,7 @@ import type { Branch, TransactOptions, Transaction } from './transaction.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type { Mesh } from './types/mesh.js';
+import type { QueueMethods } from './types/queue.js';
 import type { RevocationMethods } from './types/revocation.js';
 import type { RpcMethods } from './types/rpc.js';
 
@@ -45,6 +46,7 @@ export * from './types/channel.js';
 export * from './types/daemon.js';
 export * from './types/handle.js';
 export * from './types/mesh.js';
+export * from './types/queue.js';
 export * from './types/revocation.js';
 export * from './types/rpc.js';
 export * from './types/schema.js';
@@ -408,7 +410,7 @@ export class Node {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface Node extends ChannelMethods, RevocationMethods, RpcMethods {
+export interface Node extends ChannelMethods, QueueMethods, RevocationMethods, RpcMethods {
   readonly mesh: Mesh;
   readonly daemons: Daemons;
 }

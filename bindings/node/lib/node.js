@@ -13,6 +13,7 @@ const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
 const { serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
+const { Queue, listQueues } = require('./queue.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -132,6 +133,14 @@ class Node {
   async backup(target, options) {
     warnUnknown('node.backup', options, 'backup');
     return backup(this.#handle, target, options);
+  }
+
+  queue(name, settings) {
+    return new Queue(this.#owner, name, settings);
+  }
+
+  queues(options) {
+    return listQueues(this.#owner, options);
   }
 
   publish(channel, data, options) {

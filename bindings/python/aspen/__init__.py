@@ -43,6 +43,8 @@ from ._leases import LeaseInfo
 from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Service, Stream, Subscription
+from ._queue import Queue, QueueItem, Worker
+from ._queue_calls import DeadLetter, QueueInfo
 from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
 from ._rpc_server import CallContext, current_call
@@ -156,6 +158,11 @@ _MESSAGING: Sequence[type] = (
     MeshWatch,
     Message,
     Migration,
+    DeadLetter,
+    Queue,
+    QueueInfo,
+    QueueItem,
+    Worker,
     Registration,
     Service,
     ServiceInfo,
@@ -223,6 +230,7 @@ __all__ = [
     "DaemonHandle",
     "DaemonInfo",
     "Daemons",
+    "DeadLetter",
     "DeadlineExceeded",
     "DeleteRangeResult",
     "DeleteResult",
@@ -267,6 +275,9 @@ __all__ = [
     "Problem",
     "Protocol",
     "PutResult",
+    "Queue",
+    "QueueInfo",
+    "QueueItem",
     "Quota",
     "QuotaExceeded",
     "RangeResult",
@@ -292,6 +303,7 @@ __all__ = [
     "Verification",
     "Watch",
     "WatchBatch",
+    "Worker",
     "WrongKind",
     "WrongNode",
     "WrongPeer",

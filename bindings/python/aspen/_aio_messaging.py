@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import _channels, _daemon_host, _daemons, _mesh, _revocation, _rpc, _rpc_server
+from ._aio_queue import Queues
 from ._aio_run import Items, run
 from ._channels import Message
 from ._daemon_host import Factory
@@ -116,7 +117,7 @@ class Daemons:
         return [info async for info in Items(self._node, _daemons.Listing(self._node, timeout))]
 
 
-class Messaging(NodeBase):
+class Messaging(Queues):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property

@@ -13,6 +13,7 @@ from ._dispatcher import Serving
 from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
+from ._queue import Queues
 from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
@@ -132,7 +133,7 @@ class Daemons:
         return list(walk(_daemons.Listing(self._node, timeout)))
 
 
-class Messaging(NodeBase):
+class Messaging(Queues):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property

@@ -22,6 +22,7 @@ from . import _leases
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
 from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Service, Stream, Subscription
+from ._aio_queue import Queue, QueueItem, Worker
 from ._aio_run import Items, Range, run
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
@@ -439,6 +440,8 @@ __all__ = [
     "Mesh",
     "MeshWatch",
     "Node",
+    "Queue",
+    "QueueItem",
     "Range",
     "Registration",
     "Service",
@@ -446,6 +449,7 @@ __all__ = [
     "Subscription",
     "Transaction",
     "Watch",
+    "Worker",
     "connect",
     "found",
     "join",

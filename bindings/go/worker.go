@@ -1,0 +1,93 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"time"
+)
+
+// A QueueItem is one delivery. Its methods return ErrFenced after an earlier ack or nack, or once the visibility
+// timeout has expired.
+type QueueItem struct {
+	ID      uint64 // counts the queue's items, from 1
+	Data    []byte
+	Key     string
+	Attempt int    // counts the item's deliveries, from 1
+	Token   uint64 // rises with every delivery of the queue
+	Reason  string // why the last attempt failed
+
+	queue   *Queue
+	receipt string
+}
+
+func (q *Queue) toItem(i apiQueueItem) *QueueItem {
+	return &QueueItem{i.id, i.data, i.key, int(i.attempt), i.token, i.reason, q, i.receipt}
+}
+
+// Ack removes the item from the queue.
+func (i *QueueItem) Ack(ctx context.Context) error { return i.queue.AckMany(ctx, []*QueueItem{i}) }
+
+// Nack retries the item after the queue's back-off. After its last attempt it becomes a dead letter.
+func (i *QueueItem) Nack(ctx context.Context, reason string) error {
+	return i.nack(ctx, apiNackActionRetry, reason, 0)
+}
+
+// NackAfter is like Nack, with a delay instead of the back-off.
+func (i *QueueItem) NackAfter(ctx context.Context, delay time.Duration, reason string) error {
+	if delay == 0 {
+		delay = time.Nanosecond
+	}
+	return i.nack(ctx, apiNackActionRetry, reason, delay)
+}
+
+// Reject makes the item a dead letter without further attempts.
+func (i *QueueItem) Reject(ctx context.Context, reason string) error {
+	return i.nack(ctx, apiNackActionReject, reason, 0)
+}
+
+// Release returns the item to the front of the queue. The attempt does not count.
+func (i *QueueItem) Release(ctx context.Context) error { return i.nack(ctx, apiNackActionRelease, "", 0) }
+
+func (i *QueueItem) nack(ctx context.Context, action int32, reason string, delay time.Duration) error {
+	return apiQueueNack(ctx, i.queue.node, i.queue.name, []string{i.receipt}, action, reason, delay)
+}
+
+// A Worker takes items until it or its node is closed.
+type Worker struct {
+	handle *apiWorker
+	done   <-chan struct{}
+}
+
+// Work starts calling handler on up to concurrency goroutines. Returning nil acks the item; an error or a panic nacks
+// it. The worker outlives ctx. A handler's context ends when the node closes.
+func (q *Queue) Work(ctx context.Context, concurrency int,
+	handler func(context.Context, *QueueItem) error) (*Worker, error) {
+	if handler == nil {
+		return nil, localError(ErrInvalidArgument, "the handler is nil")
+	}
+	handle, err := takeWith(ctx, q, concurrency, apiQueueWork)
+	if err != nil {
+		return nil, err
+	}
+	running, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer cancel()
+		defer handle.close()
+		receive("the worker of queue "+q.name, handle, apiWorkerNext, func(item apiQueueItem) {
+			go contain(func() error {
+				if err := handler(running, q.toItem(item)); err != nil {
+					return err
+				}
+				return apiWorkerFinish(handle, item.token)
+			}, func(reason string) { _ = apiWorkerFail(handle, item.token, reason) })
+		})
+	}()
+	return &Worker{handle, running.Done()}, nil
+}
+
+// Close stops taking items. It does not wait for running handlers, whose results still count.
+func (w *Worker) Close() { w.handle.close() }
+
+// Done is closed when the worker is closed and its handlers have returned, or when the node closes.
+func (w *Worker) Done() <-chan struct{} { return w.done }
