@@ -94,6 +94,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_peers(*this);
   add_channel(*this);
   add_rpc(*this);
+  add_queue(*this);
   add_daemon(*this);
   add_kv(*this);
   add_index(*this);

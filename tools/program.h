@@ -76,6 +76,7 @@ void add_kv_txn(Program& program, CLI::App* kv);
 void add_kv_compact(Program& program, CLI::App* kv);
 void add_index(Program& program);
 void add_quota(Program& program);
+void add_queue(Program& program);
 void add_dir(Program& program);
 void add_watch(Program& program);
 void add_bench(Program& program);
