@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/channel/limits.h"
+#include "core/coord/collections/limits.h"
 #include "core/coord/queue/limits.h"
 #include "core/daemon/limits.h"
 #include "core/mesh/limits.h"
@@ -24,5 +25,9 @@
   X(DAEMON_SUBSCRIPTIONS, aspen::daemon::kSubscriptionsMax) \
   X(DAEMON_INSTANCES, aspen::daemon::kInstancesMax) \
   X(QUEUE_ITEM_BYTES, aspen::coord::queue::kItemBytesMax) \
-  X(QUEUE_BATCH_ITEMS, aspen::coord::queue::kBatchItemsMax)
+  X(QUEUE_BATCH_ITEMS, aspen::coord::queue::kBatchItemsMax) \
+  X(COLLECTION_KEY_BYTES, aspen::collections::kKeyBytesMax) \
+  X(COLLECTION_VALUE_BYTES, aspen::collections::kValueBytesMax) \
+  X(COLLECTION_BATCH_ITEMS, aspen::collections::kBatchItemsMax) \
+  X(REGISTRY_ENDPOINTS, aspen::collections::kEndpointsMax)
 // clang-format on

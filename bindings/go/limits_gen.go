@@ -7,28 +7,35 @@ import "C"
 
 // ModuleLimits is the part of LimitTable that is not about the store.
 type ModuleLimits struct {
-	ChannelMessageBytes uint64 // size of one message
-	ChannelPublishBytes uint64 // size of one batch, with a small overhead per message
-	ChannelWindowBytes  uint64 // unread bytes per subscription and publisher
-	DaemonEventBytes    uint64 // size of an event or a reply
-	DaemonStateBytes    uint64 // size of a snapshot
-	DaemonSubscriptions uint64 // subscriptions of one daemon
-	DaemonInstances     uint64 // daemons on one host
-	MeshTags            uint64 // tags of one node
-	MeshPeers           uint64 // peers that one node knows
-	MeshWatches         uint64 // open watches on one node
-	QueueItemBytes      uint64 // size of one item, and of one batch
-	QueueBatchItems     uint64 // items in one put, take or ack, and a worker's concurrency
-	RPCBodyBytes        uint64 // size of a request, a reply or a part
-	RPCMethods          uint64 // methods of one service
-	RPCServices         uint64 // services that one node provides
-	RPCServiceCalls     uint64 // queued and running calls per service and node
+	ChannelMessageBytes  uint64 // size of one message
+	ChannelPublishBytes  uint64 // size of one batch, with a small overhead per message
+	ChannelWindowBytes   uint64 // unread bytes per subscription and publisher
+	CollectionKeyBytes   uint64 // bytes of a key or set member
+	CollectionValueBytes uint64 // bytes of a collection's value
+	CollectionBatchItems uint64 // items that one write carries, or moves within a list
+	DaemonEventBytes     uint64 // size of an event or a reply
+	DaemonStateBytes     uint64 // size of a snapshot
+	DaemonSubscriptions  uint64 // subscriptions of one daemon
+	DaemonInstances      uint64 // daemons on one host
+	MeshTags             uint64 // tags of one node
+	MeshPeers            uint64 // peers that one node knows
+	MeshWatches          uint64 // open watches on one node
+	QueueItemBytes       uint64 // size of one item, and of one batch
+	QueueBatchItems      uint64 // items in one put, take or ack, and a worker's concurrency
+	RegistryEndpoints    uint64 // endpoints of one service, and registered by one node
+	RPCBodyBytes         uint64 // size of a request, a reply or a part
+	RPCMethods           uint64 // methods of one service
+	RPCServices          uint64 // services that one node provides
+	RPCServiceCalls      uint64 // queued and running calls per service and node
 }
 
 func moduleLimits() (limits ModuleLimits) {
 	limits.ChannelMessageBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES))
 	limits.ChannelPublishBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES))
 	limits.ChannelWindowBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_WINDOW_BYTES))
+	limits.CollectionKeyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_KEY_BYTES))
+	limits.CollectionValueBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_VALUE_BYTES))
+	limits.CollectionBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_BATCH_ITEMS))
 	limits.DaemonEventBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_EVENT_BYTES))
 	limits.DaemonStateBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_STATE_BYTES))
 	limits.DaemonSubscriptions = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS))
@@ -38,6 +45,7 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.MeshWatches = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_WATCHES))
 	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
 	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
+	limits.RegistryEndpoints = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_REGISTRY_ENDPOINTS))
 	limits.RPCBodyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_BODY_BYTES))
 	limits.RPCMethods = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_METHODS))
 	limits.RPCServices = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICES))

@@ -1330,6 +1330,146 @@ ASPEN_API int32_t aspen_subscription_next(aspen_subscription_t* subscription,
                                           const aspen_receive_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
+/* ---- Collections ------------------------------------------------------------------------------------ */
+
+/* Replicated maps, sets, lists, cells and priority queues. A collection exists while it has items. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_COLLECTION_KEY_BYTES = 49,   /* bytes of a key or set member */
+  ASPEN_LIMIT_COLLECTION_VALUE_BYTES = 50, /* bytes of a collection's value */
+  ASPEN_LIMIT_COLLECTION_BATCH_ITEMS = 51  /* items that one write carries, or moves within a list */
+};
+
+/* The kinds of collections. */
+enum {
+  ASPEN_COLLECTION_KIND_MAP = 0,           /* keys with values */
+  ASPEN_COLLECTION_KIND_SET = 1,           /* keys without values */
+  ASPEN_COLLECTION_KIND_LIST = 2,          /* values by index */
+  ASPEN_COLLECTION_KIND_CELL = 3,          /* at most one value */
+  ASPEN_COLLECTION_KIND_ONCE = 4,          /* a cell that ignores all puts but the first */
+  ASPEN_COLLECTION_KIND_PRIORITY_QUEUE = 5 /* keys with values, by priority and then by age */
+};
+
+/* What a write does. A negative index counts from the end. */
+enum {
+  ASPEN_COLLECTION_ACTION_PUT = 0,    /* stores the items; `number` is a list's index or the priority */
+  ASPEN_COLLECTION_ACTION_REMOVE = 1, /* removes the keys */
+  ASPEN_COLLECTION_ACTION_SWAP = 2,   /* map, cell: replaces `expected` by the value; none means absent */
+  ASPEN_COLLECTION_ACTION_APPEND = 3, /* list: adds the values at the end */
+  ASPEN_COLLECTION_ACTION_INSERT = 4, /* list: adds the values before index `number` */
+  ASPEN_COLLECTION_ACTION_POP = 5,    /* list, priority queue (0 or -1): takes the item at index `number` */
+  ASPEN_COLLECTION_ACTION_CLEAR = 6   /* removes all items, in several steps if there are many */
+};
+
+/* What a read returns. */
+enum {
+  ASPEN_COLLECTION_QUERY_SIZE = 0, /* the number of items */
+  ASPEN_COLLECTION_QUERY_KEY = 1,  /* the item with `key`, which is empty for a cell */
+  ASPEN_COLLECTION_QUERY_INDEX = 2 /* the item at `index`; only 0 and -1 unless it is a list */
+};
+
+/* What happened to an item. */
+enum {
+  ASPEN_COLLECTION_CHANGE_PUT = 0,    /* stored or replaced */
+  ASPEN_COLLECTION_CHANGE_INSERT = 1, /* inserted into a list */
+  ASPEN_COLLECTION_CHANGE_REMOVE = 2  /* removed; only its key or index is given */
+};
+
+/* The result of a write or read, with the item that was popped or found. */
+typedef struct aspen_collection_result {
+  uint64_t count; /* items added, removed, swapped or found */
+  uint64_t size;  /* of the collection, after a write or a size query */
+  const void* key;
+  size_t key_size;
+  const void* value;
+  size_t value_size;
+  int64_t priority;
+} aspen_collection_result_t;
+ASPEN_API const aspen_collection_result_t* aspen_op_collection_result(const aspen_op_t* op);
+
+/* An item, or a change of one. */
+typedef struct aspen_collection_item {
+  int32_t change; /* ASPEN_COLLECTION_CHANGE_* */
+  const void* key;
+  size_t key_size;
+  const void* value;
+  size_t value_size;
+  uint64_t index; /* in a list */
+  int64_t priority;
+  uint64_t revision;
+} aspen_collection_item_t;
+ASPEN_API const aspen_collection_item_t* const* aspen_op_collection_item_list(const aspen_op_t* op,
+                                                                              size_t* count);
+
+/* A stream of a collection's items and changes. */
+typedef struct aspen_collection_feed aspen_collection_feed_t;
+ASPEN_API aspen_collection_feed_t* aspen_op_take_collection_feed(aspen_op_t* op);
+ASPEN_API void aspen_collection_feed_close(aspen_collection_feed_t* collection_feed);
+ASPEN_API void aspen_collection_feed_free(aspen_collection_feed_t* collection_feed);
+
+typedef struct aspen_collection_write_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;            /* 0: the default */
+  int64_t number;                /* an index or a priority */
+  const aspen_bytes_t* expected; /* of a swap: one value, or none */
+  size_t expected_count;
+} aspen_collection_write_options_t;
+ASPEN_API void aspen_collection_write_options_init(aspen_collection_write_options_t* options,
+                                                   size_t struct_size);
+
+/* Changes a collection atomically. A set takes no values; lists and cells take no keys. `kind`:
+ * ASPEN_COLLECTION_KIND_*. `action`: ASPEN_COLLECTION_ACTION_*. `keys`: at most
+ * ASPEN_LIMIT_COLLECTION_KEY_BYTES each. `values`: at most ASPEN_LIMIT_COLLECTION_VALUE_BYTES each.
+ * Result: aspen_op_collection_result. Errors: WRONG_KIND, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_collection_write(aspen_node_t* node, int32_t kind, const char* name, int32_t action,
+                                         const aspen_bytes_t* keys, size_t keys_count,
+                                         const aspen_bytes_t* values, size_t values_count,
+                                         const aspen_collection_write_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_collection_read_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t local;      /* needs no quorum and may be stale */
+} aspen_collection_read_options_t;
+ASPEN_API void aspen_collection_read_options_init(aspen_collection_read_options_t* options,
+                                                  size_t struct_size);
+
+/* Reads one item or the size. `kind`: ASPEN_COLLECTION_KIND_*. `query`: ASPEN_COLLECTION_QUERY_*. `key`:
+ * at most ASPEN_LIMIT_COLLECTION_KEY_BYTES. Result: aspen_op_collection_result. Errors: WRONG_KIND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_collection_read(aspen_node_t* node, int32_t kind, const char* name, int32_t query,
+                                        const void* key, size_t key_size, int64_t index,
+                                        const aspen_collection_read_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_collection_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_collection_options_t;
+ASPEN_API void aspen_collection_options_init(aspen_collection_options_t* options, size_t struct_size);
+
+/* Waits, by default without a time limit, until there is an item, and returns the first value. `kind`:
+ * ASPEN_COLLECTION_KIND_*. Result: aspen_op_reply. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_collection_wait(aspen_node_t* node, int32_t kind, const char* name,
+                                        const aspen_collection_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Starts a stream: with `initial` the items of one revision, and with `follow` every later change.
+ * `kind`: ASPEN_COLLECTION_KIND_*. Result: aspen_op_take_collection_feed. Errors: WRONG_KIND,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, const char* name,
+                                             uint8_t initial, uint8_t follow,
+                                             const aspen_collection_read_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Waits for the next items or changes. An empty batch is the end of the stream. Result:
+ * aspen_op_collection_item_list. Errors: COMPACTED. */
+ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,
+                                             const aspen_collection_options_t* options, aspen_cq_t* queue,
+                                             uint64_t tag, aspen_op_t** op);
+
 /* ---- Daemons ---------------------------------------------------------------------------------------- */
 
 /* Named, stateful event processors that survive their host and migrate while they run. Events are
@@ -1786,6 +1926,86 @@ ASPEN_API int32_t aspen_worker_finish(aspen_worker_t* worker, uint64_t token);
 
 /* Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has ended. */
 ASPEN_API int32_t aspen_worker_fail(aspen_worker_t* worker, uint64_t token, const char* reason);
+
+/* ---- Service registry ------------------------------------------------------------------------------- */
+
+/* The addresses, metadata and health of endpoints outside the mesh, such as databases and HTTP servers. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_REGISTRY_ENDPOINTS = 52 /* endpoints of one service, and registered by one node */
+};
+
+/* One instance of a service. */
+typedef struct aspen_endpoint {
+  const char* address;
+  const aspen_header_t* metadata;
+  size_t metadata_count;
+  uint8_t healthy;
+  uint8_t removed; /* in a watch: deregistered or expired */
+} aspen_endpoint_t;
+ASPEN_API const aspen_endpoint_t* const* aspen_op_endpoint_list(const aspen_op_t* op, size_t* count);
+
+/* A stream of a service's endpoints. */
+typedef struct aspen_registry_watch aspen_registry_watch_t;
+ASPEN_API aspen_registry_watch_t* aspen_op_take_registry_watch(aspen_op_t* op);
+ASPEN_API void aspen_registry_watch_close(aspen_registry_watch_t* registry_watch);
+ASPEN_API void aspen_registry_watch_free(aspen_registry_watch_t* registry_watch);
+
+typedef struct aspen_registry_register_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;             /* 0: the default */
+  const aspen_header_t* metadata; /* names and values */
+  size_t metadata_count;
+  uint8_t unhealthy; /* lookups skip it */
+  int64_t ttl_ns;    /* how long it outlasts a dead node; 0: 10 s */
+} aspen_registry_register_options_t;
+ASPEN_API void aspen_registry_register_options_init(aspen_registry_register_options_t* options,
+                                                    size_t struct_size);
+
+/* Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes. Errors:
+ * WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_registry_register(aspen_node_t* node, const char* service, const char* address,
+                                          const aspen_registry_register_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_registry_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_registry_options_t;
+ASPEN_API void aspen_registry_options_init(aspen_registry_options_t* options, size_t struct_size);
+
+/* Removes an endpoint that this node registered. Errors: NOT_FOUND. */
+ASPEN_API int32_t aspen_registry_deregister(aspen_node_t* node, const char* service, const char* address,
+                                            const aspen_registry_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_registry_lookup_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;        /* 0: the default */
+  uint8_t include_unhealthy; /* lists all endpoints */
+  uint8_t local;             /* needs no quorum and may be stale */
+} aspen_registry_lookup_options_t;
+ASPEN_API void aspen_registry_lookup_options_init(aspen_registry_lookup_options_t* options,
+                                                  size_t struct_size);
+
+/* Lists a service's healthy endpoints by address. Result: aspen_op_endpoint_list. Errors: WRONG_KIND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_registry_lookup(aspen_node_t* node, const char* service,
+                                        const aspen_registry_lookup_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Starts a stream of a service's current endpoints, followed by every change. Result:
+ * aspen_op_take_registry_watch. Errors: WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_registry_watch_open(aspen_node_t* node, const char* service,
+                                            const aspen_registry_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
+
+/* Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
+ * Result: aspen_op_endpoint_list. Errors: COMPACTED. */
+ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_watch,
+                                            const aspen_registry_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
 
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 

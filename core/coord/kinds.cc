@@ -1,5 +1,6 @@
 // The rules of each kind of object.
 #include "core/coord/barrier_rules.h"
+#include "core/coord/collections/rules.h"
 #include "core/coord/lock_rules.h"
 #include "core/coord/number_rules.h"
 #include "core/coord/queue/rules.h"
@@ -14,6 +15,15 @@ const Rules* rules_of(Kind kind) {
       return &kLockRules;
     case Kind::queue:
       return &kQueueRules;
+    case Kind::map:
+    case Kind::set:
+    case Kind::list:
+    case Kind::cell:
+    case Kind::once:
+    case Kind::priority_queue:
+      return &collections::kCollectionRules;
+    case Kind::registry:
+      return &collections::kRegistryRules;
     case Kind::barrier:
       return &kBarrierRules;
     case Kind::counter:

@@ -24,7 +24,7 @@ class GroupReads final : public module::Module {
 
   const char* name() const override { return "group_reads"; }
   std::vector<net::Subprotocol> subprotocols() override { return {}; }
-  module::Counters status() const override { return {{"local_queries", local_queries_}}; }
+  module::Counters status() const override { return {{"local_queries_total", local_queries_}}; }
 
   // Asks this node's machine without contacting another member.
   rt::Task<Result<Bytes>> query_local(rt::Cx& cx, uint64_t id, Bytes question);

@@ -1,6 +1,8 @@
 #include "core/node/modules.h"
 
 #include "core/channel/channels.h"
+#include "core/coord/collections/collections.h"
+#include "core/coord/collections/registry.h"
 #include "core/coord/locks.h"
 #include "core/coord/numbers.h"
 #include "core/coord/queue/queues.h"
@@ -21,6 +23,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   modules.add(rpc::Rpc::make(context, mesh));
   coord::Client& steps = modules.add(coord::Client::make(context));
   modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
+  modules.add(std::make_unique<collections::Collections>(context, steps));
+  modules.add(std::make_unique<collections::Registry>(context, steps));
   modules.add(coord::Locks::make(context, steps));
   modules.add(std::make_unique<coord::Numbers>(steps));
   modules.add(daemon::Daemons::make(context, mesh, channels));

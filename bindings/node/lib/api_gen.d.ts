@@ -45,6 +45,114 @@ export function subscriptionNext(
   subscription: SubscriptionHandle, tag: number, timeoutNs: number, countMax: number,
 ): Promise<ChannelMessage[]>;
 
+/** keys with values */
+export const COLLECTION_KIND_MAP: 0;
+
+/** keys without values */
+export const COLLECTION_KIND_SET: 1;
+
+/** values by index */
+export const COLLECTION_KIND_LIST: 2;
+
+/** at most one value */
+export const COLLECTION_KIND_CELL: 3;
+
+/** a cell that ignores all puts but the first */
+export const COLLECTION_KIND_ONCE: 4;
+
+/** keys with values, by priority and then by age */
+export const COLLECTION_KIND_PRIORITY_QUEUE: 5;
+
+/** stores the items; `number` is a list's index or the priority */
+export const COLLECTION_ACTION_PUT: 0;
+
+/** removes the keys */
+export const COLLECTION_ACTION_REMOVE: 1;
+
+/** map, cell: replaces `expected` by the value; none means absent */
+export const COLLECTION_ACTION_SWAP: 2;
+
+/** list: adds the values at the end */
+export const COLLECTION_ACTION_APPEND: 3;
+
+/** list: adds the values before index `number` */
+export const COLLECTION_ACTION_INSERT: 4;
+
+/** list, priority queue (0 or -1): takes the item at index `number` */
+export const COLLECTION_ACTION_POP: 5;
+
+/** removes all items, in several steps if there are many */
+export const COLLECTION_ACTION_CLEAR: 6;
+
+/** the number of items */
+export const COLLECTION_QUERY_SIZE: 0;
+
+/** the item with `key`, which is empty for a cell */
+export const COLLECTION_QUERY_KEY: 1;
+
+/** the item at `index`; only 0 and -1 unless it is a list */
+export const COLLECTION_QUERY_INDEX: 2;
+
+/** stored or replaced */
+export const COLLECTION_CHANGE_PUT: 0;
+
+/** inserted into a list */
+export const COLLECTION_CHANGE_INSERT: 1;
+
+/** removed; only its key or index is given */
+export const COLLECTION_CHANGE_REMOVE: 2;
+
+/** A stream of a collection's items and changes. */
+export interface CollectionFeedHandle { readonly opaque: 'collection_feed' }
+export function collectionFeedClose(handle: CollectionFeedHandle): void;
+
+/** The result of a write or read, with the item that was popped or found. */
+export interface CollectionResult {
+  /** items added, removed, swapped or found */
+  count: bigint;
+  /** of the collection, after a write or a size query */
+  size: bigint;
+  key: Buffer;
+  value: Buffer;
+  priority: bigint;
+}
+
+/** An item, or a change of one. */
+export interface CollectionItem {
+  change: number;
+  key: Buffer;
+  value: Buffer;
+  /** in a list */
+  index: bigint;
+  priority: bigint;
+  revision: bigint;
+}
+
+/** Changes a collection atomically. A set takes no values; lists and cells take no keys. */
+export function collectionWrite(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, action: number, keys: readonly Uint8Array[], values: readonly Uint8Array[], number: bigint, expected: readonly Uint8Array[],
+): Promise<CollectionResult>;
+
+/** Reads one item or the size. */
+export function collectionRead(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, query: number, key: Uint8Array, index: bigint, local: boolean,
+): Promise<CollectionResult>;
+
+/** Waits, by default without a time limit, until there is an item, and returns the first value. */
+export function collectionWait(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string,
+): Promise<Buffer>;
+
+/** Starts a stream: with `initial` the items of one revision, and with `follow` every later change. */
+export function collectionFeedOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string, initial: boolean, follow: boolean, local: boolean,
+): Promise<CollectionFeedHandle>;
+
+/** Waits for the next items or changes. An empty batch is the end of the stream. */
+export function collectionFeedNext(
+  collectionFeed: CollectionFeedHandle, tag: number, timeoutNs: number,
+): Promise<CollectionItem[]>;
+
 /** make a new object for `instance`; the answer is empty */
 export const WORK_KIND_CREATE: 1;
 
@@ -374,6 +482,44 @@ export function workerFinish(
 export function workerFail(
   worker: WorkerHandle, token: bigint, reason: string,
 ): number;
+
+/** A stream of a service's endpoints. */
+export interface RegistryWatchHandle { readonly opaque: 'registry_watch' }
+export function registryWatchClose(handle: RegistryWatchHandle): void;
+
+/** One instance of a service. */
+export interface Endpoint {
+  address: string;
+  metadata: Readonly<Record<string, string>>;
+  healthy: boolean;
+  /** in a watch: deregistered or expired */
+  removed: boolean;
+}
+
+/** Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes. */
+export function registryRegister(
+  node: NodeHandle, tag: number, timeoutNs: number, service: string, address: string, metadata: readonly string[], unhealthy: boolean, ttlNs: number,
+): Promise<void>;
+
+/** Removes an endpoint that this node registered. */
+export function registryDeregister(
+  node: NodeHandle, tag: number, timeoutNs: number, service: string, address: string,
+): Promise<void>;
+
+/** Lists a service's healthy endpoints by address. */
+export function registryLookup(
+  node: NodeHandle, tag: number, timeoutNs: number, service: string, includeUnhealthy: boolean, local: boolean,
+): Promise<Endpoint[]>;
+
+/** Starts a stream of a service's current endpoints, followed by every change. */
+export function registryWatchOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, service: string,
+): Promise<RegistryWatchHandle>;
+
+/** Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream. */
+export function registryWatchNext(
+  registryWatch: RegistryWatchHandle, tag: number, timeoutNs: number,
+): Promise<Endpoint[]>;
 
 /** A revoked ticket or node. */
 export interface Revocation {

@@ -28,6 +28,66 @@ exports.channelSubscribe = native.channelSubscribe;
 exports.subscriptionNext = (...args) => native.subscriptionNext(...args).then(readChannelMessageList);
 
 /** @param {unknown[]} flat */
+function readCollectionResult(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      count: flat[at + 0],
+      size: flat[at + 1],
+      key: flat[at + 2],
+      value: flat[at + 3],
+      priority: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readCollectionItemList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      change: flat[at + 0],
+      key: flat[at + 1],
+      value: flat[at + 2],
+      index: flat[at + 3],
+      priority: flat[at + 4],
+      revision: flat[at + 5],
+    });
+  }
+  return records;
+}
+
+exports.COLLECTION_KIND_MAP = 0;
+exports.COLLECTION_KIND_SET = 1;
+exports.COLLECTION_KIND_LIST = 2;
+exports.COLLECTION_KIND_CELL = 3;
+exports.COLLECTION_KIND_ONCE = 4;
+exports.COLLECTION_KIND_PRIORITY_QUEUE = 5;
+exports.COLLECTION_ACTION_PUT = 0;
+exports.COLLECTION_ACTION_REMOVE = 1;
+exports.COLLECTION_ACTION_SWAP = 2;
+exports.COLLECTION_ACTION_APPEND = 3;
+exports.COLLECTION_ACTION_INSERT = 4;
+exports.COLLECTION_ACTION_POP = 5;
+exports.COLLECTION_ACTION_CLEAR = 6;
+exports.COLLECTION_QUERY_SIZE = 0;
+exports.COLLECTION_QUERY_KEY = 1;
+exports.COLLECTION_QUERY_INDEX = 2;
+exports.COLLECTION_CHANGE_PUT = 0;
+exports.COLLECTION_CHANGE_INSERT = 1;
+exports.COLLECTION_CHANGE_REMOVE = 2;
+exports.collectionFeedClose = native.collectionFeedClose;
+/** @param {unknown[]} args */
+exports.collectionWrite = (...args) => native.collectionWrite(...args).then(readCollectionResult);
+/** @param {unknown[]} args */
+exports.collectionRead = (...args) => native.collectionRead(...args).then(readCollectionResult);
+exports.collectionWait = native.collectionWait;
+exports.collectionFeedOpen = native.collectionFeedOpen;
+/** @param {unknown[]} args */
+exports.collectionFeedNext = (...args) => native.collectionFeedNext(...args).then(readCollectionItemList);
+
+/** @param {unknown[]} flat */
 function readDaemonWorkList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 8) {
@@ -261,6 +321,29 @@ exports.queueWork = native.queueWork;
 exports.workerNext = (...args) => native.workerNext(...args).then(readQueueItemList);
 exports.workerFinish = native.workerFinish;
 exports.workerFail = native.workerFail;
+
+/** @param {unknown[]} flat */
+function readEndpointList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      address: flat[at + 0],
+      metadata: flat[at + 1] ?? {},
+      healthy: flat[at + 2],
+      removed: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+exports.registryWatchClose = native.registryWatchClose;
+exports.registryRegister = native.registryRegister;
+exports.registryDeregister = native.registryDeregister;
+/** @param {unknown[]} args */
+exports.registryLookup = (...args) => native.registryLookup(...args).then(readEndpointList);
+exports.registryWatchOpen = native.registryWatchOpen;
+/** @param {unknown[]} args */
+exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
 
 /** @param {unknown[]} flat */
 function readRevocation(flat) {

@@ -7,6 +7,12 @@ export interface ModuleLimits {
   readonly channelPublishBytes: number;
   /** unread bytes per subscription and publisher */
   readonly channelWindowBytes: number;
+  /** bytes of a key or set member */
+  readonly collectionKeyBytes: number;
+  /** bytes of a collection's value */
+  readonly collectionValueBytes: number;
+  /** items that one write carries, or moves within a list */
+  readonly collectionBatchItems: number;
   /** size of an event or a reply */
   readonly daemonEventBytes: number;
   /** size of a snapshot */
@@ -25,6 +31,8 @@ export interface ModuleLimits {
   readonly queueItemBytes: number;
   /** items in one put, take or ack, and a worker's concurrency */
   readonly queueBatchItems: number;
+  /** endpoints of one service, and registered by one node */
+  readonly registryEndpoints: number;
   /** size of a request, a reply or a part */
   readonly rpcBodyBytes: number;
   /** methods of one service */

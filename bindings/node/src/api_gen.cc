@@ -98,6 +98,132 @@ Napi::Value subscription_next(Info info) {
       .promise(c_tag, convert_records<aspen_op_channel_message_list, flatten_channel_message>, start);
 }
 
+void flatten_collection_result(FlatArray& to, const aspen_collection_result_t& from) {
+  to.add(from.count);
+  to.add(from.size);
+  to.add(from.key, from.key_size);
+  to.add(from.value, from.value_size);
+  to.add_signed(from.priority);
+}
+
+void flatten_collection_item(FlatArray& to, const aspen_collection_item_t& from) {
+  to.add(from.change);
+  to.add(from.key, from.key_size);
+  to.add(from.value, from.value_size);
+  to.add(from.index);
+  to.add_signed(from.priority);
+  to.add(from.revision);
+}
+
+Napi::Value collection_write(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_action = in.number<int32_t>("action");
+  const auto c_keys = in.bytes_list("keys");
+  const auto c_values = in.bytes_list("values");
+  const auto c_number = in.signed_bigint("number");
+  const auto c_expected = in.bytes_list("expected");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_write_options_t options;
+  aspen_collection_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.number = c_number;
+  options.expected = c_expected.data();
+  options.expected_count = c_expected.size();
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_write(node, c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
+                                  c_values.data(), c_values.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
+                  start);
+}
+
+Napi::Value collection_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_query = in.number<int32_t>("query");
+  const auto c_key = in.bytes("key");
+  const auto c_index = in.signed_bigint("index");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_read(node, c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index, &options,
+                                 queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
+                  start);
+}
+
+Napi::Value collection_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_wait(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value collection_feed_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_initial = in.flag("initial");
+  const auto c_follow = in.flag("follow");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_feed_open(node, c_kind, c_name, c_initial, c_follow, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_collection_feed, aspen_collection_feed_free>,
+                  start);
+}
+
+Napi::Value collection_feed_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_collection_feed_t>("collectionFeed");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_feed_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_collection_item_list, flatten_collection_item>, start);
+}
+
 void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
   to.add(from.id);
   to.add(from.kind);
@@ -755,6 +881,109 @@ Napi::Value worker_fail(Info info) {
   return Napi::Number::New(info.Env(), aspen_worker_fail(handle, c_token, c_reason));
 }
 
+void flatten_endpoint(FlatArray& to, const aspen_endpoint_t& from) {
+  to.add(from.address);
+  to.add(from.metadata, from.metadata_count);
+  to.add(from.healthy);
+  to.add(from.removed);
+}
+
+Napi::Value registry_register(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_service = in.text("service");
+  const auto c_address = in.text("address");
+  const auto c_metadata = in.headers("metadata");
+  const auto c_unhealthy = in.flag("unhealthy");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_register_options_t options;
+  aspen_registry_register_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.metadata = c_metadata.data();
+  options.metadata_count = c_metadata.size();
+  options.unhealthy = c_unhealthy;
+  options.ttl_ns = c_ttl_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_register(node, c_service, c_address, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value registry_deregister(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_service = in.text("service");
+  const auto c_address = in.text("address");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_deregister(node, c_service, c_address, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value registry_lookup(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_service = in.text("service");
+  const auto c_include_unhealthy = in.flag("includeUnhealthy");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_lookup_options_t options;
+  aspen_registry_lookup_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.include_unhealthy = c_include_unhealthy;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_lookup(node, c_service, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
+}
+
+Napi::Value registry_watch_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_service = in.text("service");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_watch_open(node, c_service, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_registry_watch, aspen_registry_watch_free>,
+                  start);
+}
+
+Napi::Value registry_watch_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_registry_watch_t>("registryWatch");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_watch_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
+}
+
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
   to.add(from.id);
   to.add(from.by);
@@ -1001,6 +1230,13 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "channelSubscribe", channel_subscribe);
   add_function(exports, "subscriptionNext", subscription_next);
   add_function(exports, "subscriptionClose", close_handle<aspen_subscription_t, aspen_subscription_close>);
+  add_function(exports, "collectionWrite", collection_write);
+  add_function(exports, "collectionRead", collection_read);
+  add_function(exports, "collectionWait", collection_wait);
+  add_function(exports, "collectionFeedOpen", collection_feed_open);
+  add_function(exports, "collectionFeedNext", collection_feed_next);
+  add_function(exports, "collectionFeedClose",
+               close_handle<aspen_collection_feed_t, aspen_collection_feed_close>);
   add_function(exports, "daemonRegister", daemon_register);
   add_function(exports, "daemonHostNext", daemon_host_next);
   add_function(exports, "daemonHostAnswer", daemon_host_answer);
@@ -1037,6 +1273,13 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "workerFinish", worker_finish);
   add_function(exports, "workerFail", worker_fail);
   add_function(exports, "workerClose", close_handle<aspen_worker_t, aspen_worker_close>);
+  add_function(exports, "registryRegister", registry_register);
+  add_function(exports, "registryDeregister", registry_deregister);
+  add_function(exports, "registryLookup", registry_lookup);
+  add_function(exports, "registryWatchOpen", registry_watch_open);
+  add_function(exports, "registryWatchNext", registry_watch_next);
+  add_function(exports, "registryWatchClose",
+               close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);

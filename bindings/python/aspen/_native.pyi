@@ -415,6 +415,68 @@ def subscription_next(
 ) -> Op:
     """Waits for messages. An empty batch is the end of the stream. Result: read_channel_message_list."""
 
+COLLECTION_KIND_MAP: int
+COLLECTION_KIND_SET: int
+COLLECTION_KIND_LIST: int
+COLLECTION_KIND_CELL: int
+COLLECTION_KIND_ONCE: int
+COLLECTION_KIND_PRIORITY_QUEUE: int
+COLLECTION_ACTION_PUT: int
+COLLECTION_ACTION_REMOVE: int
+COLLECTION_ACTION_SWAP: int
+COLLECTION_ACTION_APPEND: int
+COLLECTION_ACTION_INSERT: int
+COLLECTION_ACTION_POP: int
+COLLECTION_ACTION_CLEAR: int
+COLLECTION_QUERY_SIZE: int
+COLLECTION_QUERY_KEY: int
+COLLECTION_QUERY_INDEX: int
+COLLECTION_CHANGE_PUT: int
+COLLECTION_CHANGE_INSERT: int
+COLLECTION_CHANGE_REMOVE: int
+
+class CollectionFeed:
+    """A stream of a collection's items and changes."""
+
+    def close(self) -> None: ...
+
+def take_collection_feed(op: Op, /) -> CollectionFeed: ...
+
+def read_collection_result(op: Op, /) -> tuple[int, int, bytes, bytes, int]:
+    """(count, size, key, value, priority)"""
+
+def read_collection_item_list(op: Op, /) -> list[tuple[int, bytes, bytes, int, int, int]]:
+    """(change, key, value, index, priority, revision)"""
+
+def collection_write(
+    node: Node, kind: int, name: str, action: int, keys: list[bytes], values: list[bytes], number: int, expected: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Changes a collection atomically. A set takes no values; lists and cells take no keys. Result:
+    read_collection_result."""
+
+def collection_read(
+    node: Node, kind: int, name: str, query: int, key: bytes, index: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads one item or the size. Result: read_collection_result."""
+
+def collection_wait(
+    node: Node, kind: int, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits, by default without a time limit, until there is an item, and returns the first value.
+    Result: Op.reply."""
+
+def collection_feed_open(
+    node: Node, kind: int, name: str, initial: bool, follow: bool, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a stream: with `initial` the items of one revision, and with `follow` every later change.
+    Result: take_collection_feed."""
+
+def collection_feed_next(
+    collection_feed: CollectionFeed, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for the next items or changes. An empty batch is the end of the stream. Result:
+    read_collection_item_list."""
+
 WORK_KIND_CREATE: int
 WORK_KIND_RESTORE: int
 WORK_KIND_PROCESS: int
@@ -667,6 +729,43 @@ def worker_fail(
 ) -> int:
     """Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has
     ended."""
+
+class RegistryWatch:
+    """A stream of a service's endpoints."""
+
+    def close(self) -> None: ...
+
+def take_registry_watch(op: Op, /) -> RegistryWatch: ...
+
+def read_endpoint_list(op: Op, /) -> list[tuple[str, dict[str, str], bool, bool]]:
+    """(address, metadata, healthy, removed)"""
+
+def registry_register(
+    node: Node, service: str, address: str, metadata: dict[str, str], unhealthy: bool, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes."""
+
+def registry_deregister(
+    node: Node, service: str, address: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes an endpoint that this node registered."""
+
+def registry_lookup(
+    node: Node, service: str, include_unhealthy: bool, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists a service's healthy endpoints by address. Result: read_endpoint_list."""
+
+def registry_watch_open(
+    node: Node, service: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a stream of a service's current endpoints, followed by every change. Result:
+    take_registry_watch."""
+
+def registry_watch_next(
+    registry_watch: RegistryWatch, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
+    Result: read_endpoint_list."""
 
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""

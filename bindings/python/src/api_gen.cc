@@ -77,6 +77,106 @@ Op subscription_next(Subscription& subscription, uint32_t count_max, int64_t tim
   return made(status, op, "aspen_subscription_next");
 }
 
+using CollectionFeed = Handle<aspen_collection_feed_t, aspen_collection_feed_free>;
+
+py::tuple collection_result_tuple(const aspen_collection_result_t& from) {
+  return py::make_tuple(to_python(from.count), to_python(from.size), to_python(from.key, from.key_size),
+                        to_python(from.value, from.value_size), to_python(from.priority));
+}
+
+py::tuple collection_item_tuple(const aspen_collection_item_t& from) {
+  return py::make_tuple(to_python(from.change), to_python(from.key, from.key_size),
+                        to_python(from.value, from.value_size), to_python(from.index),
+                        to_python(from.priority), to_python(from.revision));
+}
+
+Op collection_write(Node& node, int32_t kind, const py::str& name, int32_t action,
+                    const std::vector<py::bytes>& keys, const std::vector<py::bytes>& values, int64_t number,
+                    const std::vector<py::bytes>& expected, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_action = action;
+  const auto c_keys = c_bytes_list(keys);
+  const auto c_values = c_bytes_list(values);
+  const auto c_number = number;
+  const auto c_expected = c_bytes_list(expected);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_write_options_t options;
+  aspen_collection_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.number = c_number;
+  options.expected = c_expected.data();
+  options.expected_count = c_expected.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_write(node.handle(), c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
+                             c_values.data(), c_values.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_write");
+}
+
+Op collection_read(Node& node, int32_t kind, const py::str& name, int32_t query, const py::bytes& key,
+                   int64_t index, bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_query = query;
+  const auto c_key = std::string_view(key);
+  const auto c_index = index;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_read(node.handle(), c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index,
+                            &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_read");
+}
+
+Op collection_wait(Node& node, int32_t kind, const py::str& name, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_wait(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_wait");
+}
+
+Op collection_feed_open(Node& node, int32_t kind, const py::str& name, bool initial, bool follow, bool local,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_initial = static_cast<uint8_t>(initial);
+  const auto c_follow = static_cast<uint8_t>(follow);
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_collection_feed_open(node.handle(), c_kind, c_name, c_initial, c_follow,
+                                                    &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_feed_open");
+}
+
+Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_feed_next(collection_feed.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_feed_next");
+}
+
 using DaemonHost = Handle<aspen_daemon_host_t, aspen_daemon_host_free>;
 
 py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
@@ -574,6 +674,88 @@ int32_t worker_fail(Worker& worker, uint64_t token, const py::str& reason) {
   return aspen_worker_fail(worker.get(), c_token, c_reason);
 }
 
+using RegistryWatch = Handle<aspen_registry_watch_t, aspen_registry_watch_free>;
+
+py::tuple endpoint_tuple(const aspen_endpoint_t& from) {
+  return py::make_tuple(to_python(from.address), to_python(from.metadata, from.metadata_count),
+                        to_python(from.healthy), to_python(from.removed));
+}
+
+Op registry_register(Node& node, const py::str& service, const py::str& address, const py::dict& metadata,
+                     bool unhealthy, int64_t ttl_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_service = c_text("service", service);
+  const auto c_address = c_text("address", address);
+  const auto c_metadata = c_header_list("metadata", metadata);
+  const auto c_unhealthy = static_cast<uint8_t>(unhealthy);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_register_options_t options;
+  aspen_registry_register_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.metadata = c_metadata.data();
+  options.metadata_count = c_metadata.size();
+  options.unhealthy = c_unhealthy;
+  options.ttl_ns = c_ttl_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_registry_register(node.handle(), c_service, c_address, &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_register");
+}
+
+Op registry_deregister(Node& node, const py::str& service, const py::str& address, int64_t timeout_ns,
+                       Queue* queue, uint64_t tag) {
+  const auto c_service = c_text("service", service);
+  const auto c_address = c_text("address", address);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_registry_deregister(node.handle(), c_service, c_address, &options,
+                                                   queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_deregister");
+}
+
+Op registry_lookup(Node& node, const py::str& service, bool include_unhealthy, bool local, int64_t timeout_ns,
+                   Queue* queue, uint64_t tag) {
+  const auto c_service = c_text("service", service);
+  const auto c_include_unhealthy = static_cast<uint8_t>(include_unhealthy);
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_lookup_options_t options;
+  aspen_registry_lookup_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.include_unhealthy = c_include_unhealthy;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_registry_lookup(node.handle(), c_service, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_lookup");
+}
+
+Op registry_watch_open(Node& node, const py::str& service, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_service = c_text("service", service);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_registry_watch_open(node.handle(), c_service, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_watch_open");
+}
+
+Op registry_watch_next(RegistryWatch& registry_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_registry_watch_next(registry_watch.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_watch_next");
+}
+
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.by), to_python(from.time_unix_ms));
 }
@@ -755,6 +937,35 @@ void bind_api(py::module_& module) {
   module.def("channel_flush", &channel_flush);
   module.def("channel_subscribe", &channel_subscribe);
   module.def("subscription_next", &subscription_next);
+  module.attr("COLLECTION_KIND_MAP") = 0;
+  module.attr("COLLECTION_KIND_SET") = 1;
+  module.attr("COLLECTION_KIND_LIST") = 2;
+  module.attr("COLLECTION_KIND_CELL") = 3;
+  module.attr("COLLECTION_KIND_ONCE") = 4;
+  module.attr("COLLECTION_KIND_PRIORITY_QUEUE") = 5;
+  module.attr("COLLECTION_ACTION_PUT") = 0;
+  module.attr("COLLECTION_ACTION_REMOVE") = 1;
+  module.attr("COLLECTION_ACTION_SWAP") = 2;
+  module.attr("COLLECTION_ACTION_APPEND") = 3;
+  module.attr("COLLECTION_ACTION_INSERT") = 4;
+  module.attr("COLLECTION_ACTION_POP") = 5;
+  module.attr("COLLECTION_ACTION_CLEAR") = 6;
+  module.attr("COLLECTION_QUERY_SIZE") = 0;
+  module.attr("COLLECTION_QUERY_KEY") = 1;
+  module.attr("COLLECTION_QUERY_INDEX") = 2;
+  module.attr("COLLECTION_CHANGE_PUT") = 0;
+  module.attr("COLLECTION_CHANGE_INSERT") = 1;
+  module.attr("COLLECTION_CHANGE_REMOVE") = 2;
+  bind_handle<CollectionFeed, aspen_op_take_collection_feed, aspen_collection_feed_close>(
+      module, "CollectionFeed", "take_collection_feed");
+  module.def("read_collection_result", &read_record<aspen_op_collection_result, collection_result_tuple>);
+  module.def("read_collection_item_list",
+             &read_records<aspen_op_collection_item_list, collection_item_tuple>);
+  module.def("collection_write", &collection_write);
+  module.def("collection_read", &collection_read);
+  module.def("collection_wait", &collection_wait);
+  module.def("collection_feed_open", &collection_feed_open);
+  module.def("collection_feed_next", &collection_feed_next);
   module.attr("WORK_KIND_CREATE") = 1;
   module.attr("WORK_KIND_RESTORE") = 2;
   module.attr("WORK_KIND_PROCESS") = 3;
@@ -818,6 +1029,14 @@ void bind_api(py::module_& module) {
   module.def("worker_next", &worker_next);
   module.def("worker_finish", &worker_finish);
   module.def("worker_fail", &worker_fail);
+  bind_handle<RegistryWatch, aspen_op_take_registry_watch, aspen_registry_watch_close>(
+      module, "RegistryWatch", "take_registry_watch");
+  module.def("read_endpoint_list", &read_records<aspen_op_endpoint_list, endpoint_tuple>);
+  module.def("registry_register", &registry_register);
+  module.def("registry_deregister", &registry_deregister);
+  module.def("registry_lookup", &registry_lookup);
+  module.def("registry_watch_open", &registry_watch_open);
+  module.def("registry_watch_next", &registry_watch_next);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
