@@ -24,6 +24,8 @@ import type { Watch, WatchOptions } from './watch.js';
 import type { Branch, TransactOptions, Transaction } from './transaction.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
+import type * as collections from './types/collections.js';
+import type { Registry } from './types/registry.js';
 import type { Mesh } from './types/mesh.js';
 import type { QueueMethods } from './types/queue.js';
 import type { RevocationMethods } from './types/revocation.js';
@@ -45,6 +47,8 @@ export { Branch, type Draft, type TransactOptions, Transaction } from './transac
 export * from './types/channel.js';
 export * from './types/daemon.js';
 export * from './types/handle.js';
+export * from './types/collections.js';
+export * from './types/registry.js';
 export * from './types/mesh.js';
 export * from './types/queue.js';
 export * from './types/revocation.js';
@@ -412,6 +416,13 @@ export class Node {
 
 export interface Node extends ChannelMethods, QueueMethods, RevocationMethods, RpcMethods {
   readonly mesh: Mesh;
+  readonly registry: Registry;
+  map(name: string): collections.ReplicatedMap;
+  set(name: string): collections.ReplicatedSet;
+  list(name: string): collections.ReplicatedList;
+  cell(name: string): collections.Cell;
+  once(name: string): collections.OnceCell;
+  priorityQueue(name: string): collections.PriorityQueue;
   readonly daemons: Daemons;
 }
 

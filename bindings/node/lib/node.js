@@ -7,6 +7,8 @@ const { Daemons } = require('./daemon.js');
 const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
+const { collections } = require('./collections.js');
+const { Registry } = require('./registry.js');
 const { Mesh } = require('./mesh.js');
 const { knownOptions, tagList } = require('./operation.js');
 const revocation = require('./revocation.js');
@@ -46,11 +48,36 @@ class Node {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
       kv: { value: new KV(handle) },
+      registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       daemons: { value: new Daemons(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.
     if (mode === FOUND || mode === JOIN) this.ref();
+  }
+
+  map(name) {
+    return collections.map(this.#owner, name);
+  }
+
+  set(name) {
+    return collections.set(this.#owner, name);
+  }
+
+  list(name) {
+    return collections.list(this.#owner, name);
+  }
+
+  cell(name) {
+    return collections.cell(this.#owner, name);
+  }
+
+  once(name) {
+    return collections.once(this.#owner, name);
+  }
+
+  priorityQueue(name) {
+    return collections.priorityQueue(this.#owner, name);
   }
 
   async status(options) {

@@ -13,6 +13,7 @@ from . import _directory, _index
 from . import _leases
 from ._changes import watch_call
 from ._calls import NodeOptions
+from ._collections import Collections
 from ._directory import Directory, Path
 from ._draft import ATTEMPTS
 from ._group import Group, open_group
@@ -341,7 +342,7 @@ class KeyValue:
         return run(_directory.remove(self._node, path, timeout))
 
 
-class Node(Messaging):
+class Node(Collections, Messaging):
     """A node of this process: `aspen.open`, `found`, `join` or `connect`. Closed by `with` or `close`.
 
     Any thread may use it. It does not survive a fork: open or connect again in the child.

@@ -19,6 +19,18 @@ from typing import Any
 from . import _batch, _calls, _keeping, _lifetime, _native
 from . import _directory, _index
 from . import _leases
+from ._aio_collections import (
+    Cell,
+    Collections,
+    CollectionWatch,
+    OnceCell,
+    PriorityQueue,
+    Registry,
+    RegistryWatch,
+    ReplicatedList,
+    ReplicatedMap,
+    ReplicatedSet,
+)
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
 from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Service, Stream, Subscription
@@ -272,7 +284,7 @@ class KeyValue:
         return await run(_directory.remove(self._node, path, timeout))
 
 
-class Node(Messaging):
+class Node(Collections, Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
 
     @property
@@ -431,6 +443,8 @@ async def verify(dir: str | os.PathLike[str]) -> Verification:
 __all__ = [
     "Batch",
     "Branch",
+    "Cell",
+    "CollectionWatch",
     "DaemonHandle",
     "Daemons",
     "Group",
@@ -440,10 +454,17 @@ __all__ = [
     "Mesh",
     "MeshWatch",
     "Node",
+    "OnceCell",
+    "PriorityQueue",
     "Queue",
     "QueueItem",
     "Range",
     "Registration",
+    "Registry",
+    "RegistryWatch",
+    "ReplicatedList",
+    "ReplicatedMap",
+    "ReplicatedSet",
     "Service",
     "Stream",
     "Subscription",
@@ -460,6 +481,15 @@ __all__ = [
 for _class in (
     Branch,
     Group,
+    Cell,
+    CollectionWatch,
+    OnceCell,
+    PriorityQueue,
+    Registry,
+    RegistryWatch,
+    ReplicatedList,
+    ReplicatedMap,
+    ReplicatedSet,
     Items,
     Lease,
     Range,

@@ -1,0 +1,32 @@
+import type { CallOptions } from '../index.js';
+import type { LocalOptions } from './collections.js';
+import type { Reader } from './handle.js';
+
+/** One instance of a service. */
+export interface Endpoint {
+  readonly address: string;
+  readonly metadata: Readonly<Record<string, string>>;
+  readonly healthy: boolean;
+  /** In a watch: it was deregistered, or its lease expired. */
+  readonly removed: boolean;
+}
+
+export interface EndpointOptions extends CallOptions {
+  metadata?: Readonly<Record<string, string>> | undefined;
+  /** True by default. */
+  healthy?: boolean | undefined;
+  /** How long the endpoint outlasts a dead node; 10 s by default. */
+  ttlMs?: number | undefined;
+}
+
+/** The addresses of services outside the mesh. */
+export interface Registry {
+  /** Adds or replaces an endpoint, until it is deregistered or this node closes. */
+  register(service: string, address: string, options?: EndpointOptions): Promise<void>;
+  /** Fails with NOT_FOUND if this node did not register it. */
+  deregister(service: string, address: string, options?: CallOptions): Promise<void>;
+  /** The healthy endpoints, sorted by address. */
+  lookup(service: string, options?: LocalOptions & { includeUnhealthy?: boolean | undefined }): Promise<Endpoint[]>;
+  /** Delivers the current endpoints, and then each one that is added, changed or removed. */
+  watch(service: string, options?: CallOptions): Promise<Reader<Endpoint>>;
+}
