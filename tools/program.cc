@@ -99,6 +99,8 @@ Program::Program(void (*add_sim_command)(Program&))
   add_kv(*this);
   add_index(*this);
   add_dir(*this);
+  add_collection(*this);
+  add_registry(*this);
   add_quota(*this);
   add_watch(*this);
   add_lease(*this);

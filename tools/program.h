@@ -78,6 +78,8 @@ void add_index(Program& program);
 void add_quota(Program& program);
 void add_queue(Program& program);
 void add_dir(Program& program);
+void add_collection(Program& program);
+void add_registry(Program& program);
 void add_watch(Program& program);
 void add_bench(Program& program);
 void add_bench_watch(Program& program, CLI::App* bench);
