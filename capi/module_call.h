@@ -112,6 +112,7 @@ class ModuleCall : public ModuleTarget {
     bool waits = false;      // for incoming items: no default timeout, one at a time per handle
     bool read_only = false;  // its errors say "not applied"
     bool blocks = false;     // until a condition holds: no default timeout
+    bool uncounted = false;  // against the limit of operations in flight
   };
 
   template <typename Target>
@@ -161,9 +162,9 @@ class ModuleCall : public ModuleTarget {
         completion.succeed(as, *std::move(result));
       }
     };
-    cancel_with(
-        *admitted->state, node_,
-        node_->node->call<T>(traits_.name, timeout_ns_, traits_.waits, std::move(begin), std::move(done)));
+    cancel_with(*admitted->state, node_,
+                node_->node->call<T>(traits_.name, timeout_ns_, traits_.waits || traits_.uncounted,
+                                     std::move(begin), std::move(done)));
     return ASPEN_OK;
   }
 

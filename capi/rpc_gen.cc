@@ -10,6 +10,11 @@ static_assert(ASPEN_ENCODING_JSON == static_cast<int>(aspen::rpc::Encoding::json
 static_assert(ASPEN_REQUEST_KIND_UNARY == static_cast<int>(aspen::rpc::RequestKind::unary));
 static_assert(ASPEN_REQUEST_KIND_STREAM == static_cast<int>(aspen::rpc::RequestKind::stream));
 static_assert(ASPEN_REQUEST_KIND_CANCEL == static_cast<int>(aspen::rpc::RequestKind::cancel));
+static_assert(ASPEN_REQUEST_KIND_CLIENT_STREAM == static_cast<int>(aspen::rpc::RequestKind::client_stream));
+static_assert(ASPEN_REQUEST_KIND_DUPLEX == static_cast<int>(aspen::rpc::RequestKind::duplex));
+static_assert(ASPEN_ROUTING_ROUND_ROBIN == static_cast<int>(aspen::rpc::Routing::round_robin));
+static_assert(ASPEN_ROUTING_LEAST_LOADED == static_cast<int>(aspen::rpc::Routing::least_loaded));
+static_assert(ASPEN_ROUTING_NEAREST == static_cast<int>(aspen::rpc::Routing::nearest));
 
 namespace {
 
@@ -32,6 +37,8 @@ void export_rpc_request(capi::RecordStore& store, const aspen::rpc::Request& fro
   store.set(from.encoding, to.encoding);
   store.set(from.caller, to.caller);
   store.set(from.timeout, to.timeout_ns);
+  store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.idempotency_key, to.idempotency_key);
 }
 
 void export_service_info(capi::RecordStore& store, const aspen::rpc::ServiceInfo& from,
@@ -99,10 +106,6 @@ void aspen_rpc_call_options_init(aspen_rpc_call_options_t* options, size_t struc
   capi::init_options(options, struct_size);
 }
 
-void aspen_rpc_stream_options_init(aspen_rpc_stream_options_t* options, size_t struct_size) {
-  capi::init_options(options, struct_size);
-}
-
 void aspen_serve_options_init(aspen_serve_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -111,19 +114,33 @@ int32_t aspen_rpc_call(aspen_node_t* node, const char* target, const void* reque
                        int32_t encoding, const aspen_rpc_call_options_t* options, aspen_cq_t* queue,
                        uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "rpc_call"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(
       &aspen::rpc::Rpc::call,
       std::tuple{in.text("target", target),
                  in.bytes("request", request, request_size, aspen::rpc::kBodyBytesMax),
-                 in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json)},
+                 in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json),
+                 aspen::rpc::CallOptions{
+                     .duration_max = in.duration("duration_max_ns", given.duration_max_ns),
+                     .headers = in.headers("headers", given.headers, given.headers_count),
+                     .routing = in.enumerator("routing", given.routing, aspen::rpc::Routing::round_robin,
+                                              aspen::rpc::Routing::nearest),
+                     .key = in.optional_text("key", given.key),
+                     .provider = in.node("provider", given.provider),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .idempotency_key = in.optional_text("idempotency_key", given.idempotency_key),
+                     .attempts_max = given.attempts_max,
+                     .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
+                     .breaker_failures = given.breaker_failures,
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
       &export_rpc_body);
 }
 
 int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void* request,
-                              size_t request_size, int32_t encoding,
-                              const aspen_rpc_stream_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                              aspen_op_t** op) {
+                              size_t request_size, int32_t encoding, const aspen_rpc_call_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "rpc_call_stream"}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(
@@ -131,8 +148,69 @@ int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void
       std::tuple{in.text("target", target),
                  in.bytes("request", request, request_size, aspen::rpc::kBodyBytesMax),
                  in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json),
-                 in.duration("duration_max_ns", given.duration_max_ns)},
+                 aspen::rpc::CallOptions{
+                     .duration_max = in.duration("duration_max_ns", given.duration_max_ns),
+                     .headers = in.headers("headers", given.headers, given.headers_count),
+                     .routing = in.enumerator("routing", given.routing, aspen::rpc::Routing::round_robin,
+                                              aspen::rpc::Routing::nearest),
+                     .key = in.optional_text("key", given.key),
+                     .provider = in.node("provider", given.provider),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .idempotency_key = in.optional_text("idempotency_key", given.idempotency_key),
+                     .attempts_max = given.attempts_max,
+                     .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
+                     .breaker_failures = given.breaker_failures,
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
       &kRpcStreamKind);
+}
+
+int32_t aspen_rpc_open(aspen_node_t* node, const char* target, uint8_t duplex,
+                       const aspen_rpc_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                       aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_open"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::rpc::Rpc::open_call,
+      std::tuple{in.text("target", target), duplex != 0,
+                 aspen::rpc::CallOptions{
+                     .duration_max = in.duration("duration_max_ns", given.duration_max_ns),
+                     .headers = in.headers("headers", given.headers, given.headers_count),
+                     .routing = in.enumerator("routing", given.routing, aspen::rpc::Routing::round_robin,
+                                              aspen::rpc::Routing::nearest),
+                     .key = in.optional_text("key", given.key),
+                     .provider = in.node("provider", given.provider),
+                     .tags = in.text_list("tags", given.tags, given.tags_count),
+                     .idempotency_key = in.optional_text("idempotency_key", given.idempotency_key),
+                     .attempts_max = given.attempts_max,
+                     .attempt_timeout = in.duration("attempt_timeout_ns", given.attempt_timeout_ns),
+                     .backoff = in.duration("backoff_ns", given.backoff_ns),
+                     .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
+                     .breaker_failures = given.breaker_failures,
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
+      &kRpcStreamKind);
+}
+
+int32_t aspen_rpc_stream_send(aspen_rpc_stream_t* rpc_stream, const void* part, size_t part_size,
+                              int32_t encoding, const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                              uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_stream_send", .blocks = true, .uncounted = true}, rpc_stream, queue, tag,
+                      op);
+  in.options(options);
+  return in.submit(
+      &aspen::rpc::Rpc::send_part,
+      std::tuple{in.handle_id(), in.bytes("part", part, part_size),
+                 in.enumerator("encoding", encoding, aspen::rpc::Encoding::raw, aspen::rpc::Encoding::json)},
+      capi::Plain{});
+}
+
+int32_t aspen_rpc_stream_finish(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_options_t* options,
+                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_stream_finish", .blocks = true, .uncounted = true}, rpc_stream, queue,
+                      tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::finish_parts, std::tuple{in.handle_id()}, capi::Plain{});
 }
 
 int32_t aspen_rpc_stream_next(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_options_t* options,
@@ -153,9 +231,12 @@ int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const*
                         size_t methods_count, const aspen_serve_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "rpc_serve"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::rpc::Rpc::serve,
-                   std::tuple{in.text("name", name), in.text_list("methods", methods, methods_count)},
+                   std::tuple{in.text("name", name), in.text_list("methods", methods, methods_count),
+                              aspen::rpc::ServeOptions{.concurrency_max = given.concurrency_max,
+                                                       .queue_max = given.queue_max,
+                                                       .grace = in.duration("grace_ns", given.grace_ns)}},
                    &kServiceKind);
 }
 
@@ -166,10 +247,18 @@ int32_t aspen_service_next(aspen_service_t* service, const aspen_rpc_options_t* 
   return in.submit(&aspen::rpc::Rpc::next_requests, std::tuple{in.handle_id()}, &export_rpc_request);
 }
 
+int32_t aspen_service_receive(aspen_service_t* service, uint64_t call, const aspen_rpc_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "service_receive", .read_only = true, .blocks = true, .uncounted = true},
+                      service, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::receive, std::tuple{in.handle_id(), call}, &export_rpc_body);
+}
+
 int32_t aspen_service_send(aspen_service_t* service, uint64_t call, const void* part, size_t part_size,
                            int32_t encoding, const aspen_rpc_options_t* options, aspen_cq_t* queue,
                            uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "service_send"}, service, queue, tag, op);
+  capi::ModuleCall in({.name = "service_send", .blocks = true, .uncounted = true}, service, queue, tag, op);
   in.options(options);
   return in.submit(
       &aspen::rpc::Rpc::send,
@@ -195,4 +284,31 @@ int32_t aspen_service_finish(aspen_service_t* service, uint64_t call) {
 int32_t aspen_service_fail(aspen_service_t* service, uint64_t call, const char* message) {
   capi::ModuleAnswer in(service);
   return in.post(&aspen::rpc::Rpc::fail, std::tuple{in.handle_id(), call, in.error_text("message", message)});
+}
+
+int32_t aspen_service_fail_with_status(aspen_service_t* service, uint64_t call, uint32_t application_status,
+                                       const char* message) {
+  capi::ModuleAnswer in(service);
+  return in.post(&aspen::rpc::Rpc::fail_with_status,
+                 std::tuple{in.handle_id(), call, application_status, in.error_text("message", message)});
+}
+
+int32_t aspen_service_reject(aspen_service_t* service, uint64_t call, const char* message, uint8_t started) {
+  capi::ModuleAnswer in(service);
+  return in.post(&aspen::rpc::Rpc::reject,
+                 std::tuple{in.handle_id(), call, in.error_text("message", message), started != 0});
+}
+
+int32_t aspen_service_drain(aspen_service_t* service, const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                            uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "service_drain", .blocks = true, .uncounted = true}, service, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::drain_service, std::tuple{in.handle_id()}, capi::Plain{});
+}
+
+int32_t aspen_rpc_drain(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                        uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "rpc_drain", .blocks = true, .uncounted = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::drain, std::tuple{}, capi::Plain{});
 }

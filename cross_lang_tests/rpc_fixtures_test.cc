@@ -17,6 +17,9 @@ TEST(RpcFixture, NamesAndBodies) {
   for (const Json& row : all.at("json")) {
     EXPECT_EQ(error_of(check_body("body", {str(row["text"]), Encoding::json})), row["error"]) << row;
   }
+  for (const Json& row : all.at("traceparents")) {
+    EXPECT_EQ(error_of(check_call_headers({{"traceparent", str(row["text"])}})), row["error"]) << row;
+  }
   for (const Json& row : all.at("targets")) {
     const std::string text = str(row["target"]);
     const Result<Target> target = parse_target(text);

@@ -20,9 +20,19 @@ const apiRequestKindUnary = 1 // answer with reply or fail
 
 const apiRequestKindStream = 2 // answer with any number of sends, then finish or fail
 
-const apiRequestKindCancel = 3 // the caller no longer waits for `call`; needs no answer
+const apiRequestKindCancel = 3 // the caller no longer waits for `call`
 
-// A reply, or one part of a streamed reply.
+const apiRequestKindClientStream = 4 // read with receive; answer as for UNARY
+
+const apiRequestKindDuplex = 5 // read with receive; answer as for STREAM
+
+const apiRoutingRoundRobin = 0 // each in turn
+
+const apiRoutingLeastLoaded = 1 // the one with the fewest open calls from this node
+
+const apiRoutingNearest = 2 // the one with the shortest round-trip time
+
+// A reply, or one part of a stream.
 type apiRpcBody struct {
 	data     []byte
 	encoding int32
@@ -37,13 +47,15 @@ func apiCopyRpcBody(from *C.aspen_rpc_body_t) apiRpcBody {
 
 // A call that a service received, or its cancellation.
 type apiRpcRequest struct {
-	call     uint64
-	kind     int32
-	method   string
-	data     []byte
-	encoding int32
-	caller   string
-	timeout  time.Duration
+	call           uint64
+	kind           int32
+	method         string
+	data           []byte
+	encoding       int32
+	caller         string
+	timeout        time.Duration
+	headers        map[string]string
+	idempotencyKey string
 }
 
 func apiCopyRpcRequest(from *C.aspen_rpc_request_t) apiRpcRequest {
@@ -55,6 +67,8 @@ func apiCopyRpcRequest(from *C.aspen_rpc_request_t) apiRpcRequest {
 		int32(from.encoding),
 		C.GoString(from.caller),
 		time.Duration(from.timeout_ns),
+		apiHeaders(from.headers, from.headers_count),
+		C.GoString(from.idempotency_key),
 	}
 }
 
@@ -87,8 +101,8 @@ func (h *apiRpcStream) close() {
 
 func (h *apiRpcStream) free() { C.aspen_rpc_stream_free(h.pointer) }
 
-// A service that this node provides. After it is closed, calls already received can be answered for 5 s.
-// Only its finalizer frees it, so close may race with any call.
+// A service that this node provides. After it is closed, running calls have a grace period to end. Only
+// its finalizer frees it, so close may race with any call.
 type apiService struct {
 	node    *Node
 	pointer *C.aspen_service_t
@@ -102,13 +116,39 @@ func (h *apiService) close() {
 func (h *apiService) free() { C.aspen_service_free(h.pointer) }
 
 // apiRpcCall calls a method and waits for its reply. The timeout and a cancellation reach the handler.
-func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32) (result apiRpcBody, err error) {
+func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result apiRpcBody, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
 	cRequest := lend(request)
 	cEncoding := C.int32_t(encoding)
+	cDurationMaxNs := C.int64_t(durationMax)
+	cHeaders := in.headers("headers", headers)
+	cRouting := C.int32_t(routing)
+	cKey := in.optionalText("key", key)
+	cProvider := in.optionalText("provider", provider)
+	cTags := in.textList("tags", tags)
+	cIdempotencyKey := in.optionalText("idempotencyKey", idempotencyKey)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cBackoffNs := C.int64_t(backoff)
+	cHedgeAfterNs := C.int64_t(hedgeAfter)
+	cBreakerFailures := C.uint32_t(breakerFailures)
+	cBreakerCooldownNs := C.int64_t(breakerCooldown)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
+	options.duration_max_ns = cDurationMaxNs
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.routing = cRouting
+	options.key = cKey
+	options.provider = cProvider
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.idempotency_key = cIdempotencyKey
+	options.attempts_max = cAttemptsMax
+	options.attempt_timeout_ns = cAttemptTimeoutNs
+	options.backoff_ns = cBackoffNs
+	options.hedge_after_ns = cHedgeAfterNs
+	options.breaker_failures = cBreakerFailures
+	options.breaker_cooldown_ns = cBreakerCooldownNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -120,15 +160,39 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 }
 
 // apiRpcCallStream calls a method that replies in parts. Completes when a provider has accepted the call.
-func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration) (result *apiRpcStream, err error) {
+func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result *apiRpcStream, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
 	cRequest := lend(request)
 	cEncoding := C.int32_t(encoding)
 	cDurationMaxNs := C.int64_t(durationMax)
-	options := C.aspen_rpc_stream_options_t{struct_size: C.sizeof_aspen_rpc_stream_options_t, timeout_ns: timeout(ctx)}
+	cHeaders := in.headers("headers", headers)
+	cRouting := C.int32_t(routing)
+	cKey := in.optionalText("key", key)
+	cProvider := in.optionalText("provider", provider)
+	cTags := in.textList("tags", tags)
+	cIdempotencyKey := in.optionalText("idempotencyKey", idempotencyKey)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cBackoffNs := C.int64_t(backoff)
+	cHedgeAfterNs := C.int64_t(hedgeAfter)
+	cBreakerFailures := C.uint32_t(breakerFailures)
+	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.routing = cRouting
+	options.key = cKey
+	options.provider = cProvider
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.idempotency_key = cIdempotencyKey
+	options.attempts_max = cAttemptsMax
+	options.attempt_timeout_ns = cAttemptTimeoutNs
+	options.backoff_ns = cBackoffNs
+	options.hedge_after_ns = cHedgeAfterNs
+	options.breaker_failures = cBreakerFailures
+	options.breaker_cooldown_ns = cBreakerCooldownNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call_stream(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -139,6 +203,86 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	result = &apiRpcStream{node, C.aspen_op_take_rpc_stream(op.result.op)}
 	runtime.SetFinalizer(result, (*apiRpcStream).free)
 	return result, nil
+}
+
+// apiRpcOpen starts a call whose request follows in parts. Completes when a provider has accepted the
+// call. Read the reply with `aspen_rpc_stream_next`.
+func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result *apiRpcStream, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cTarget := in.text("target", target)
+	cDuplex := apiFlag(duplex)
+	cDurationMaxNs := C.int64_t(durationMax)
+	cHeaders := in.headers("headers", headers)
+	cRouting := C.int32_t(routing)
+	cKey := in.optionalText("key", key)
+	cProvider := in.optionalText("provider", provider)
+	cTags := in.textList("tags", tags)
+	cIdempotencyKey := in.optionalText("idempotencyKey", idempotencyKey)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cAttemptTimeoutNs := C.int64_t(attemptTimeout)
+	cBackoffNs := C.int64_t(backoff)
+	cHedgeAfterNs := C.int64_t(hedgeAfter)
+	cBreakerFailures := C.uint32_t(breakerFailures)
+	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
+	options.duration_max_ns = cDurationMaxNs
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.routing = cRouting
+	options.key = cKey
+	options.provider = cProvider
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.idempotency_key = cIdempotencyKey
+	options.attempts_max = cAttemptsMax
+	options.attempt_timeout_ns = cAttemptTimeoutNs
+	options.backoff_ns = cBackoffNs
+	options.hedge_after_ns = cHedgeAfterNs
+	options.breaker_failures = cBreakerFailures
+	options.breaker_cooldown_ns = cBreakerCooldownNs
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_open(node.pointer, cTarget, cDuplex, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	result = &apiRpcStream{node, C.aspen_op_take_rpc_stream(op.result.op)}
+	runtime.SetFinalizer(result, (*apiRpcStream).free)
+	return result, nil
+}
+
+// apiRpcStreamSend sends one part of the request, and waits while the handler is behind. After a timeout
+// the part stays queued. An invalid part fails the call. Once the call has ended the result is its error,
+// or CANCELLED if it was answered.
+func apiRpcStreamSend(ctx context.Context, handle *apiRpcStream, part []byte, encoding int32) error {
+	var in apiInputs
+	defer in.release(handle)
+	cPart := lend(part)
+	cEncoding := C.int32_t(encoding)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_stream_send(handle.pointer, unsafe.Pointer(&cPart[0]), C.size_t(len(part)), cEncoding, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiRpcStreamFinish ends the request after the parts sent so far.
+func apiRpcStreamFinish(ctx context.Context, handle *apiRpcStream) error {
+	var in apiInputs
+	defer in.release(handle)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_stream_finish(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
 }
 
 // apiRpcStreamNext waits for parts of the reply. A failure of the call is reported after the parts sent
@@ -177,12 +321,18 @@ func apiRpcServices(ctx context.Context, node *Node) (result []apiServiceInfo, e
 }
 
 // apiRpcServe makes this node a provider of the service `name`.
-func apiRpcServe(ctx context.Context, node *Node, name string, methods []string) (result *apiService, err error) {
+func apiRpcServe(ctx context.Context, node *Node, name string, methods []string, concurrencyMax uint32, queueMax uint32, grace time.Duration) (result *apiService, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cMethods := in.textList("methods", methods)
+	cConcurrencyMax := C.uint32_t(concurrencyMax)
+	cQueueMax := C.uint32_t(queueMax)
+	cGraceNs := C.int64_t(grace)
 	options := C.aspen_serve_options_t{struct_size: C.sizeof_aspen_serve_options_t, timeout_ns: timeout(ctx)}
+	options.concurrency_max = cConcurrencyMax
+	options.queue_max = cQueueMax
+	options.grace_ns = cGraceNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_serve(node.pointer, cName, cMethods, C.size_t(len(methods)), &options, queue, tag, op)
 	})
@@ -195,8 +345,8 @@ func apiRpcServe(ctx context.Context, node *Node, name string, methods []string)
 	return result, nil
 }
 
-// apiServiceNext waits for requests. They may be answered in any order, from any thread. An empty batch
-// means that the handle is closed.
+// apiServiceNext waits for requests. They may be answered in any order, from any thread. A closed service
+// reports cancellations until its calls have ended. An empty batch means that the handle is closed.
 func apiServiceNext(ctx context.Context, handle *apiService) (result []apiRpcRequest, err error) {
 	var in apiInputs
 	defer in.release(handle)
@@ -211,6 +361,25 @@ func apiServiceNext(ctx context.Context, handle *apiService) (result []apiRpcReq
 	var count C.size_t
 	items := C.aspen_op_rpc_request_list(op.result.op, &count)
 	return apiList(items, count, apiCopyRpcRequest), nil
+}
+
+// apiServiceReceive waits for parts of a streamed request; an empty batch is its end. Completes with
+// CANCELLED once the call has ended, so a request that was cut short never looks complete.
+func apiServiceReceive(ctx context.Context, handle *apiService, call uint64) (result []apiRpcBody, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_service_receive(handle.pointer, cCall, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_rpc_body_list(op.result.op, &count)
+	return apiList(items, count, apiCopyRpcBody), nil
 }
 
 // apiServiceSend sends one part of a streamed reply. Completes when the caller has credit for more, or
@@ -232,8 +401,8 @@ func apiServiceSend(ctx context.Context, handle *apiService, call uint64, part [
 	return nil
 }
 
-// apiServiceReply answers a unary call. An oversized reply fails the call. Does not wait, and ignores a
-// request that has ended.
+// apiServiceReply answers a call with one reply. An oversized reply fails the call. Does not wait, and
+// ignores a request that has ended.
 func apiServiceReply(handle *apiService, call uint64, reply []byte, encoding int32) error {
 	var in apiInputs
 	defer in.release(handle)
@@ -265,4 +434,62 @@ func apiServiceFail(handle *apiService, call uint64, message string) error {
 	return in.answer(func() C.int32_t {
 		return C.aspen_service_fail(handle.pointer, cCall, cMessage)
 	})
+}
+
+// apiServiceFailWithStatus fails a call with REMOTE_ERROR and a number that the caller reads with
+// `aspen_op_application_status`. Does not wait, and ignores a request that has ended.
+func apiServiceFailWithStatus(handle *apiService, call uint64, applicationStatus uint32, message string) error {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cApplicationStatus := C.uint32_t(applicationStatus)
+	cMessage := apiErrorText(message)
+	return in.answer(func() C.int32_t {
+		return C.aspen_service_fail_with_status(handle.pointer, cCall, cApplicationStatus, cMessage)
+	})
+}
+
+// apiServiceReject fails a call with BAD_REQUEST. `message` should name the field. Does not wait, and
+// ignores a request that has ended.
+func apiServiceReject(handle *apiService, call uint64, message string, started bool) error {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cMessage := apiErrorText(message)
+	cStarted := apiFlag(started)
+	return in.answer(func() C.int32_t {
+		return C.aspen_service_reject(handle.pointer, cCall, cMessage, cStarted)
+	})
+}
+
+// apiServiceDrain closes the service, and waits until its running calls have ended or its grace period is
+// over.
+func apiServiceDrain(ctx context.Context, handle *apiService) error {
+	var in apiInputs
+	defer in.release(handle)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_service_drain(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiRpcDrain closes all services of this node and waits for the running calls of other nodes, with a
+// default grace period of 2 s. Call it before `aspen_node_close`.
+func apiRpcDrain(ctx context.Context, node *Node) error {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_rpc_drain(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
 }

@@ -2074,12 +2074,21 @@ enum {
 
 /* What a request asks of a service. */
 enum {
-  ASPEN_REQUEST_KIND_UNARY = 1,  /* answer with reply or fail */
-  ASPEN_REQUEST_KIND_STREAM = 2, /* answer with any number of sends, then finish or fail */
-  ASPEN_REQUEST_KIND_CANCEL = 3  /* the caller no longer waits for `call`; needs no answer */
+  ASPEN_REQUEST_KIND_UNARY = 1,         /* answer with reply or fail */
+  ASPEN_REQUEST_KIND_STREAM = 2,        /* answer with any number of sends, then finish or fail */
+  ASPEN_REQUEST_KIND_CANCEL = 3,        /* the caller no longer waits for `call` */
+  ASPEN_REQUEST_KIND_CLIENT_STREAM = 4, /* read with receive; answer as for UNARY */
+  ASPEN_REQUEST_KIND_DUPLEX = 5         /* read with receive; answer as for STREAM */
 };
 
-/* A reply, or one part of a streamed reply. */
+/* How a call chooses among providers. */
+enum {
+  ASPEN_ROUTING_ROUND_ROBIN = 0,  /* each in turn */
+  ASPEN_ROUTING_LEAST_LOADED = 1, /* the one with the fewest open calls from this node */
+  ASPEN_ROUTING_NEAREST = 2       /* the one with the shortest round-trip time */
+};
+
+/* A reply, or one part of a stream. */
 typedef struct aspen_rpc_body {
   const void* data;
   size_t data_size;
@@ -2098,6 +2107,9 @@ typedef struct aspen_rpc_request {
   int32_t encoding;   /* ASPEN_ENCODING_* */
   const char* caller; /* a node id */
   int64_t timeout_ns; /* time left; 0: no deadline */
+  const aspen_header_t* headers;
+  size_t headers_count;
+  const char* idempotency_key; /* empty: none */
 } aspen_rpc_request_t;
 ASPEN_API const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count);
 
@@ -2117,7 +2129,7 @@ ASPEN_API aspen_rpc_stream_t* aspen_op_take_rpc_stream(aspen_op_t* op);
 ASPEN_API void aspen_rpc_stream_close(aspen_rpc_stream_t* rpc_stream);
 ASPEN_API void aspen_rpc_stream_free(aspen_rpc_stream_t* rpc_stream);
 
-/* A service that this node provides. After it is closed, calls already received can be answered for 5 s. */
+/* A service that this node provides. After it is closed, running calls have a grace period to end. */
 typedef struct aspen_service aspen_service_t;
 ASPEN_API aspen_service_t* aspen_op_take_service(aspen_op_t* op);
 ASPEN_API void aspen_service_close(aspen_service_t* service);
@@ -2125,38 +2137,65 @@ ASPEN_API void aspen_service_free(aspen_service_t* service);
 
 typedef struct aspen_rpc_call_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;            /* 0: the default */
+  int64_t duration_max_ns;       /* deadline of a whole streaming call; 0: none */
+  const aspen_header_t* headers; /* passed to the handler */
+  size_t headers_count;
+  int32_t routing;         /* ASPEN_ROUTING_*; how the provider is chosen */
+  const char* key;         /* calls with the same key go to the same provider */
+  const char* provider;    /* a node id; only this node */
+  const char* const* tags; /* only nodes that have all of them */
+  size_t tags_count;
+  const char* idempotency_key; /* allows repeating a call that may have run */
+  uint32_t attempts_max;       /* attempts, including the first; 0: one */
+  int64_t attempt_timeout_ns;  /* limit of each attempt; 0: none */
+  int64_t backoff_ns;          /* longest wait before the first retry; 0: 50 ms */
+  int64_t hedge_after_ns;      /* when a second provider is asked; 0: never */
+  uint32_t breaker_failures;   /* failures in a row that open the breaker; 0: no breaker */
+  int64_t breaker_cooldown_ns; /* how long it stays open; 0: 5 s */
 } aspen_rpc_call_options_t;
 ASPEN_API void aspen_rpc_call_options_init(aspen_rpc_call_options_t* options, size_t struct_size);
 
 /* Calls a method and waits for its reply. The timeout and a cancellation reach the handler. `request`: at
  * most ASPEN_LIMIT_RPC_BODY_BYTES. `encoding`: ASPEN_ENCODING_*. Result: aspen_op_rpc_body. Errors:
- * REMOTE_ERROR, NOT_FOUND, CONNECTION_LOST, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * REMOTE_ERROR, BAD_REQUEST, NOT_FOUND, OVERLOADED, UNAVAILABLE, CONNECTION_LOST, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rpc_call(aspen_node_t* node, const char* target, const void* request,
                                  size_t request_size, int32_t encoding,
                                  const aspen_rpc_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                  aspen_op_t** op);
-
-typedef struct aspen_rpc_stream_options {
-  uint32_t struct_size;
-  int64_t timeout_ns;      /* 0: the default */
-  int64_t duration_max_ns; /* deadline of the whole stream; 0: none */
-} aspen_rpc_stream_options_t;
-ASPEN_API void aspen_rpc_stream_options_init(aspen_rpc_stream_options_t* options, size_t struct_size);
 
 /* Calls a method that replies in parts. Completes when a provider has accepted the call. `request`: at
  * most ASPEN_LIMIT_RPC_BODY_BYTES. `encoding`: ASPEN_ENCODING_*. Result: aspen_op_take_rpc_stream.
  * Errors: NOT_FOUND, CONNECTION_LOST, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void* request,
                                         size_t request_size, int32_t encoding,
-                                        const aspen_rpc_stream_options_t* options, aspen_cq_t* queue,
+                                        const aspen_rpc_call_options_t* options, aspen_cq_t* queue,
                                         uint64_t tag, aspen_op_t** op);
+
+/* Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read the
+ * reply with `aspen_rpc_stream_next`. `duplex`: 1: the reply is a stream too; 0: it is one part. Result:
+ * aspen_op_take_rpc_stream. Errors: NOT_FOUND, OVERLOADED, CONNECTION_LOST, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_rpc_open(aspen_node_t* node, const char* target, uint8_t duplex,
+                                 const aspen_rpc_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
 
 typedef struct aspen_rpc_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
 } aspen_rpc_options_t;
 ASPEN_API void aspen_rpc_options_init(aspen_rpc_options_t* options, size_t struct_size);
+
+/* Sends one part of the request, and waits while the handler is behind. After a timeout the part stays
+ * queued. An invalid part fails the call. Once the call has ended the result is its error, or CANCELLED
+ * if it was answered. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_rpc_stream_send(aspen_rpc_stream_t* rpc_stream, const void* part, size_t part_size,
+                                        int32_t encoding, const aspen_rpc_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Ends the request after the parts sent so far. */
+ASPEN_API int32_t aspen_rpc_stream_finish(aspen_rpc_stream_t* rpc_stream, const aspen_rpc_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Waits for parts of the reply. A failure of the call is reported after the parts sent before it. An
  * empty batch is the end of the stream. Result: aspen_op_rpc_body_list. Errors: REMOTE_ERROR,
@@ -2170,7 +2209,10 @@ ASPEN_API int32_t aspen_rpc_services(aspen_node_t* node, const aspen_rpc_options
 
 typedef struct aspen_serve_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;       /* 0: the default */
+  uint32_t concurrency_max; /* limit of unanswered requests, cancelled ones too; 0: none */
+  uint32_t queue_max;       /* calls that may wait at that limit; further ones are shed */
+  int64_t grace_ns;         /* time for running calls after a close; 0: 5 s */
 } aspen_serve_options_t;
 ASPEN_API void aspen_serve_options_init(aspen_serve_options_t* options, size_t struct_size);
 
@@ -2180,10 +2222,17 @@ ASPEN_API int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const ch
                                   size_t methods_count, const aspen_serve_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Waits for requests. They may be answered in any order, from any thread. An empty batch means that the
- * handle is closed. Result: aspen_op_rpc_request_list. */
+/* Waits for requests. They may be answered in any order, from any thread. A closed service reports
+ * cancellations until its calls have ended. An empty batch means that the handle is closed. Result:
+ * aspen_op_rpc_request_list. */
 ASPEN_API int32_t aspen_service_next(aspen_service_t* service, const aspen_rpc_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Waits for parts of a streamed request; an empty batch is its end. Completes with CANCELLED once the
+ * call has ended, so a request that was cut short never looks complete. Result: aspen_op_rpc_body_list. */
+ASPEN_API int32_t aspen_service_receive(aspen_service_t* service, uint64_t call,
+                                        const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                        aspen_op_t** op);
 
 /* Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */
@@ -2191,8 +2240,8 @@ ASPEN_API int32_t aspen_service_send(aspen_service_t* service, uint64_t call, co
                                      size_t part_size, int32_t encoding, const aspen_rpc_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Answers a unary call. An oversized reply fails the call. Does not wait, and ignores a request that has
- * ended. `encoding`: ASPEN_ENCODING_*. */
+/* Answers a call with one reply. An oversized reply fails the call. Does not wait, and ignores a request
+ * that has ended. `encoding`: ASPEN_ENCODING_*. */
 ASPEN_API int32_t aspen_service_reply(aspen_service_t* service, uint64_t call, const void* reply,
                                       size_t reply_size, int32_t encoding);
 
@@ -2202,6 +2251,25 @@ ASPEN_API int32_t aspen_service_finish(aspen_service_t* service, uint64_t call);
 /* Fails a call. The caller gets REMOTE_ERROR with `message`. Does not wait, and ignores a request that
  * has ended. */
 ASPEN_API int32_t aspen_service_fail(aspen_service_t* service, uint64_t call, const char* message);
+
+/* Fails a call with REMOTE_ERROR and a number that the caller reads with `aspen_op_application_status`.
+ * Does not wait, and ignores a request that has ended. `application_status`: 1 to 65535. */
+ASPEN_API int32_t aspen_service_fail_with_status(aspen_service_t* service, uint64_t call,
+                                                 uint32_t application_status, const char* message);
+
+/* Fails a call with BAD_REQUEST. `message` should name the field. Does not wait, and ignores a request
+ * that has ended. `started`: 0: the call has had no effect. */
+ASPEN_API int32_t aspen_service_reject(aspen_service_t* service, uint64_t call, const char* message,
+                                       uint8_t started);
+
+/* Closes the service, and waits until its running calls have ended or its grace period is over. */
+ASPEN_API int32_t aspen_service_drain(aspen_service_t* service, const aspen_rpc_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Closes all services of this node and waits for the running calls of other nodes, with a default grace
+ * period of 2 s. Call it before `aspen_node_close`. */
+ASPEN_API int32_t aspen_rpc_drain(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op);
 
 /* END generated by scripts/gen_api */
 

@@ -317,7 +317,7 @@ const std::vector<Scenario>& table() {
                        Fault::partition, Fault::one_way, Fault::crash, Fault::pause, Fault::buggify}),
        .cluster = {.transport = Machine::Transport::quic},
        .script = mixed},
-      {.info = {"rpc", "providers come, go and crash; each call ends once and runs at most once"},
+      {.info = {"rpc", "providers crash under streamed, retried and hedged calls; each ends once"},
        .clients = 1,
        .duration = 15 * kSecond,
        .cluster = {.client_machines = 3, .clients_fail = true},

@@ -65,7 +65,7 @@ class PermissionsTest : public ClusterTest {
   }
   static Result<uint64_t> serve(Holder& h, const std::string& name) {
     return h.with<rpc::Rpc, uint64_t>(
-        [&](rpc::Rpc& calls, rt::Cx& cx) { return calls.serve(cx, name, {"m"}); });
+        [&](rpc::Rpc& calls, rt::Cx& cx) { return calls.serve(cx, name, {"m"}, {}); });
   }
   static std::string revoke_ticket(Holder& h, const std::string& ticket) {
     return outcome(h.with<revocation::Revocations, revocation::Entry>(
@@ -155,14 +155,14 @@ class PermissionsTest : public ClusterTest {
          {"call:app/"},
          [](Holder& h) {
            return outcome(h.with<rpc::Rpc, rpc::Body>([](rpc::Rpc& calls, rt::Cx& cx) {
-             return calls.call(cx, "app/s.m", "", rpc::Encoding::raw);
+             return calls.call(cx, "app/s.m", "", rpc::Encoding::raw, {});
            }));
          }},
         {"streaming call",
          {"call:app/"},
          [](Holder& h) {
            return outcome(h.with<rpc::Rpc, uint64_t>([](rpc::Rpc& calls, rt::Cx& cx) {
-             return calls.call_stream(cx, "app/s.m", "", rpc::Encoding::raw, kCallTimeout);
+             return calls.call_stream(cx, "app/s.m", "", rpc::Encoding::raw, {.duration_max = kCallTimeout});
            }));
          }},
         {"spawn", use, [](Holder& h) { return h.spawn(); }},

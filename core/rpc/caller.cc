@@ -3,19 +3,6 @@
 #include "core/base/mutant.h"
 
 namespace aspen::rpc {
-namespace {
-
-// 0 for a frame that is not about one call.
-uint64_t call_id(const Frame& frame) {
-  return std::visit(
-      [](const auto& one) -> uint64_t {
-        if constexpr (requires { one.id; }) return one.id;
-        return 0;
-      },
-      frame);
-}
-
-}  // namespace
 
 Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail) {
   const char* what = why.code == Code::DEADLINE_EXCEEDED ? "timed out"
@@ -37,8 +24,13 @@ void Caller::start(OutgoingCall& call) {
 }
 
 void Caller::route(OutgoingCall& call) {
+  detach(call);
   Directory::Route* route = directory_.find(call.target);
   Link* link = route != nullptr ? choose(call, *route) : nullptr;
+  if (link == nullptr && call.shed_) {
+    return end(call, fail(Code::OVERLOADED, "the call to {}.{} was shed: {}; retry later or add providers",
+                          call.target.service, call.target.method, call.obstacle_));
+  }
   if (link == nullptr) {
     parked_.push_back(call);
     if (!call.refused_by_.empty() && call.retry_at_ == kNever) {
@@ -47,7 +39,9 @@ void Caller::route(OutgoingCall& call) {
     }
     return io_.wake_at(call.retry_at_);
   }
-  call.provider_ = link->node;
+  call.link_ = link;
+  ++link->calls;
+  if (call.tried != nullptr) call.tried->insert(link->node);
   link->held.push_back(call);
   // The extra round trip pays only if the call could go elsewhere.
   if (link->phase == Phase::ready && route->providers.size() > 1 &&
@@ -61,19 +55,6 @@ void Caller::reroute(Calls& calls) {
   Calls moving;
   moving.append(calls);
   while (OutgoingCall* call = moving.pop_front()) route(*call);
-}
-
-Caller::Link* Caller::choose(OutgoingCall& call, Directory::Route& route) {
-  for (const bool suspect : {false, true}) {
-    for (size_t left = route.providers.size(); left > 0; --left) {
-      const NodeId& node = route.providers[route.next++ % route.providers.size()];
-      if (directory_.suspect(node) != suspect || std::ranges::count(call.refused_by_, node) > 0) continue;
-      Link& link = link_to(node);
-      if (link.phase <= Phase::probing) return &link;
-      call.obstacle_ = link.fault;
-    }
-  }
-  return nullptr;
 }
 
 Caller::Link& Caller::link_to(const NodeId& node) {
@@ -129,9 +110,11 @@ void Caller::flush(Link& link) {
     const frame::Call frame{.id = last_id_ + 1,
                             .service = call.target.service,
                             .method = call.target.method,
-                            .streaming = call.streaming,
+                            .shape = call.shape,
                             .timeout = call.deadline == kNever ? 0 : call.deadline - io_.now(),
-                            .body = {call.request.data, call.request.encoding}};
+                            .body = call.request,
+                            .headers = call.options->headers,
+                            .idempotency_key = call.options->idempotency_key};
     if (!io_.try_send(link.node, frame)) return;
     call.unlink();
     call.id_ = ++last_id_;
@@ -140,7 +123,12 @@ void Caller::flush(Link& link) {
 }
 
 void Caller::writable(const NodeId& node) {
-  if (const auto link = links_.find(node); link != links_.end()) flush(link->second);
+  const auto link = links_.find(node);
+  if (link == links_.end()) return;
+  flush(link->second);
+  while (OutgoingCall* call = link->second.blocked.pop_front()) {
+    if (!flush_parts(*call)) break;
+  }
 }
 
 Result<> Caller::receive(const NodeId& node, const Frame& frame) {
@@ -162,26 +150,32 @@ Result<> Caller::receive(const NodeId& node, const Frame& frame) {
 }
 
 Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
-  if (const auto* reply = std::get_if<frame::Reply>(&frame); reply != nullptr && !call.streaming) {
+  if (const auto* reply = std::get_if<frame::Reply>(&frame); reply != nullptr && call.shape == Shape::unary) {
     end(call, Body{Bytes(reply->body.data), reply->body.encoding});
   } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
-    call.uncredited_ += part_cost(part->body.data);
-    if (call.uncredited_ > kUnreadBytesMax) return fail(Code::PROTOCOL, "the provider exceeded its credit");
-    call.parts.push_back({Bytes(part->body.data), part->body.encoding});
+    ASPEN_CHECK(call.parts.push(part->body));
     io_.changed(call);
-  } else if (std::holds_alternative<frame::Accepted>(frame) && call.streaming) {
+  } else if (const auto* credit = std::get_if<frame::Credit>(&frame);
+             credit != nullptr && credit->bytes <= call.uncredited_) {
+    call.uncredited_ -= credit->bytes;
+    flush_parts(call);
+  } else if (std::holds_alternative<frame::Accepted>(frame) && call.shape != Shape::unary) {
     call.accepted = true;
-    Bytes().swap(call.request.data);
     io_.changed(call);
   } else if (std::holds_alternative<frame::Finished>(frame) && call.accepted) {
     end(call, Body{});
   } else if (const auto* failed = std::get_if<frame::Failed>(&frame)) {
-    Error error = failed->error;
-    error.message = fmt::format("{}.{} failed: {}", call.target.service, call.target.method, error.message);
+    Error error = module::with_status(failed->error, failed->status);
+    error.message =
+        fmt::format("{}.{} failed{}: {}", call.target.service, call.target.method,
+                    failed->status != 0 ? fmt::format(" with status {}", failed->status) : "", error.message);
     end(call, std::unexpected(std::move(error)));
   } else if (const auto* refusal = std::get_if<frame::Refused>(&frame);
              refusal != nullptr && !call.accepted) {
     refused(call, refusal->error);
+  } else if (const auto* shed = std::get_if<frame::Shed>(&frame); shed != nullptr && !call.accepted) {
+    call.shed_ = true;
+    refused(call, shed->error);
   } else {
     return fail(Code::PROTOCOL, "the provider sent a frame that does not fit call {}", call.id_);
   }
@@ -199,9 +193,9 @@ void Caller::goodbye(Link& link, const Error& why) {
 
 void Caller::refused(OutgoingCall& call, const Error& why) {
   ++refusals_;
-  detach(call);
-  call.refused_by_.push_back(call.provider_);
-  call.obstacle_ = fmt::format("provider {} refused it ({})", call.provider_.short_string(), why.to_string());
+  call.refused_by_.push_back(call.link_->node);
+  call.obstacle_ =
+      fmt::format("provider {} refused it ({})", call.link_->node.short_string(), why.to_string());
   route(call);
 }
 
@@ -252,19 +246,12 @@ void Caller::tick() {
   reroute(moving);
 }
 
-std::vector<Body> Caller::take_parts(OutgoingCall& call) {
-  if (call.id_ != 0 && call.uncredited_ >= kWindowBytes / 4) {
-    io_.send(call.provider_, frame::Credit{call.id_, std::exchange(call.uncredited_, 0)});
-  }
-  return std::exchange(call.parts, {});
-}
-
 void Caller::abandon(OutgoingCall& call, const Error& why) {
   if (call.outcome) return;
   if (call.id_ != 0) {
-    io_.send(call.provider_, frame::Cancel{call.id_});
+    io_.send(call.link_->node, frame::Cancel{call.id_});
     const std::string detail =
-        fmt::format("provider {} did not complete it; it may have run", call.provider_.short_string());
+        fmt::format("provider {} did not complete it; it may have run", call.link_->node.short_string());
     end(call, std::unexpected(interrupted(call.target, why, Applied::MAYBE, detail)));
   } else if (!directory_.has(call.target.service)) {
     end(call, std::unexpected(no_provider(call.target, why)));
@@ -278,12 +265,16 @@ void Caller::abandon(OutgoingCall& call, const Error& why) {
 
 void Caller::detach(OutgoingCall& call) {
   call.unlink();
-  if (call.id_ != 0) links_.at(call.provider_).sent.erase(std::exchange(call.id_, 0));
+  Link* link = std::exchange(call.link_, nullptr);
+  if (link == nullptr) return;
+  --link->calls;
+  if (call.id_ != 0) link->sent.erase(std::exchange(call.id_, 0));
 }
 
 void Caller::end(OutgoingCall& call, Result<Body> outcome) {
   ASPEN_ASSERT(!call.outcome);
   detach(call);
+  call.unsent_.clear();
   ++ended_;
   if (!outcome) ++failed_;
   call.outcome = std::move(outcome);

@@ -8,31 +8,67 @@
 // Thread safety: none.
 #pragma once
 
+#include <list>
+
 #include "core/rpc/directory.h"
+#include "core/rpc/part_queue.h"
 #include "core/rt/list.h"
 
 namespace aspen::rpc {
 
-// Its owner keeps it, and the text of `target`, from Caller::start() until it has an outcome.
+struct ProviderLink;
+
+// Its owner keeps it and the text of `target` from Caller::start() until it has an outcome, and `request`,
+// `options` and `tried` until it has an outcome or is accepted.
 struct OutgoingCall : rt::ListNode<OutgoingCall> {
   Target target;
-  Body request;
-  bool streaming = false;
-  TimeNs deadline = kNever;  // for the handler; the owner enforces it with abandon()
+  Shape shape = Shape::unary;
+  BodyView request;
+  const CallOptions* options = nullptr;
+  std::set<NodeId>* tried = nullptr;  // shared by the attempts of a call; these providers are chosen last
+  TimeNs deadline = kNever;           // for the handler; the owner enforces it with abandon()
 
   bool accepted = false;
-  std::vector<Body> parts;
+  PartQueue parts;
   std::optional<Result<Body>> outcome;  // a stream ends with an empty body
+
+  // Stays true if the call ends first.
+  bool has_unsent_parts() const { return unsent_cost_ > 0; }
 
  private:
   friend class Caller;
-  uint64_t id_ = 0;  // while it is sent
-  NodeId provider_;
-  size_t uncredited_ = 0;  // cost of the parts received since the last credit
+  uint64_t id_ = 0;               // while it is sent
+  ProviderLink* link_ = nullptr;  // while it is held or sent
+  std::list<Body> unsent_;
+  size_t unsent_cost_ = 0;
+  size_t uncredited_ = 0;  // cost of the request parts that were sent and not yet read
+  bool finished_ = false;  // the request has no parts after unsent_
+  bool shed_ = false;
   std::vector<NodeId> refused_by_;
   TimeNs retry_at_ = kNever;  // when refusals are forgotten
   DurationNs retry_delay_ = kRetryDelayMin;
   std::string obstacle_;  // the last reason why it could not start
+};
+
+// What a Caller knows about one provider.
+struct ProviderLink {
+  using Calls = rt::List<OutgoingCall, OutgoingCall>;
+  enum class Phase : uint8_t {
+    ready,    // sends calls; pinged when `due`
+    probing,  // dialed or pinged; holds calls and is silent when `due`
+    silent,   // not chosen until a frame arrives
+    down,     // not chosen; forgotten when `due`
+  };
+
+  NodeId node;
+  Phase phase = Phase::probing;
+  TimeNs due = kNever;
+  TimeNs heard = 0;
+  std::string fault;  // why it is silent or down
+  Calls held;
+  std::map<uint64_t, OutgoingCall*> sent;
+  size_t calls = 0;  // held and sent
+  Calls blocked;     // sent calls whose parts wait for the send buffer
 };
 
 class Caller {
@@ -45,13 +81,14 @@ class Caller {
     virtual void wake_at(TimeNs at) = 0;
     // Opens a stream and pings the node. receive() or lost() follows.
     virtual Result<> open(const NodeId& node) = 0;
-    // The call was accepted, has parts or has ended.
+    // The call was accepted, has received parts, has sent all of its own or has ended.
     virtual void changed(OutgoingCall& call) = 0;
+    // kNever without an open stream.
+    virtual DurationNs round_trip(const NodeId& node) = 0;
 
     // Only for a node with an open stream. After try_send() returns false, writable() follows.
     virtual bool try_send(const NodeId& node, const Frame& frame) = 0;
     virtual void send(const NodeId& node, const Frame& frame) = 0;
-    virtual DurationNs round_trip(const NodeId& node) = 0;
     virtual const crypto::Membership& membership(const NodeId& node) = 0;
 
    protected:
@@ -65,6 +102,9 @@ class Caller {
   void abandon(OutgoingCall& call, const Error& why);
   // Returns the parts received and grants credit for them.
   std::vector<Body> take_parts(OutgoingCall& call);
+  // As in Rpc. Requires: the call was accepted.
+  Result<> send_part(OutgoingCall& call, Body part);
+  void finish_parts(OutgoingCall& call);
 
   // After an error the driver closes the stream and calls lost().
   Result<> receive(const NodeId& node, const Frame& frame);
@@ -79,36 +119,30 @@ class Caller {
   void report(module::Counters& counters) const;
 
  private:
-  using Calls = rt::List<OutgoingCall, OutgoingCall>;
-  enum class Phase : uint8_t {
-    ready,    // sends calls; pinged when `due`
-    probing,  // dialed or pinged; holds calls and is silent when `due`
-    silent,   // not chosen until a frame arrives
-    down,     // not chosen; forgotten when `due`
-  };
-  struct Link {
-    NodeId node;
-    Phase phase = Phase::probing;
-    TimeNs due = kNever;
-    TimeNs heard = 0;
-    std::string fault;  // why it is silent or down
-    Calls held;
-    std::map<uint64_t, OutgoingCall*> sent;
-  };
+  using Link = ProviderLink;
+  using Calls = Link::Calls;
+  using Phase = Link::Phase;
 
   void route(OutgoingCall& call);
   void reroute(Calls& calls);
   Link* choose(OutgoingCall& call, Directory::Route& route);
+  Link* choose_best(OutgoingCall& call, Directory::Route& route);
+  bool eligible(const OutgoingCall& call, const NodeId& node) const;
+  // Lower is better.
+  uint64_t score(const CallOptions& options, const NodeId& node);
+  Link* usable_link(OutgoingCall& call, const NodeId& node);
   Link& link_to(const NodeId& node);
   void enter(Link& link, Phase phase, DurationNs duration);
   void set_down(Link& link, const Error& why);
   DurationNs stretched(const Link& link, DurationNs duration);
   void ping(Link& link);
   void flush(Link& link);
+  // False when the send buffer is full.
+  bool flush_parts(OutgoingCall& call);
   Result<> answer(OutgoingCall& call, const Frame& frame);
   void goodbye(Link& link, const Error& why);
   void refused(OutgoingCall& call, const Error& why);
-  void detach(OutgoingCall& call);
+  static void detach(OutgoingCall& call);
   void end(OutgoingCall& call, Result<Body> outcome);
 
   Io& io_;
@@ -116,12 +150,15 @@ class Caller {
   std::map<NodeId, Link> links_;
   Calls parked_;
   uint64_t last_id_ = 0;
+  uint64_t choices_ = 0;
   uint64_t started_ = 0;
   uint64_t ended_ = 0;
   uint64_t failed_ = 0;
   uint64_t refusals_ = 0;
 };
 
+// The error of sending a part of a call that has ended.
+Error send_error(const OutgoingCall& call);
 // The error of a call that was cancelled for the reason `why`.
 Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail);
 // The same while its service had no provider.

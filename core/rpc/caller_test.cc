@@ -10,6 +10,7 @@ namespace {
 using testing::HasSubstr;
 
 // Providers are named by letters. `sent_` has the provider of each Call frame, so call id N is letter N.
+// A request part is "+" and the end of a request ".".
 class RpcCaller : public testing::Test, public Caller::Io {
  protected:
   TimeNs now() const override { return now_; }
@@ -19,14 +20,15 @@ class RpcCaller : public testing::Test, public Caller::Io {
     return {};
   }
   void changed(OutgoingCall& /*call*/) override {}
-  bool try_send(const NodeId& node, const Frame& /*frame*/) override {
-    if (!full_) sent_ += static_cast<char>(node.key[0]);
+  bool try_send(const NodeId& node, const Frame& frame) override {
+    if (!full_) sent_ += std::holds_alternative<frame::Part>(frame) ? '+' : static_cast<char>(node.key[0]);
     return !full_;
   }
   void send(const NodeId& node, const Frame& frame) override {
     if (std::holds_alternative<frame::Ping>(frame)) pinged_.insert(node);
+    if (std::holds_alternative<frame::Finished>(frame)) sent_ += '.';
   }
-  DurationNs round_trip(const NodeId& /*node*/) override { return 0; }
+  DurationNs round_trip(const NodeId& node) override { return round_trips_[node]; }
   const crypto::Membership& membership(const NodeId& /*node*/) override { return connection_; }
 
   static NodeId id(char name) {
@@ -36,7 +38,8 @@ class RpcCaller : public testing::Test, public Caller::Io {
   }
   void provide(std::string_view names, mesh::State state = mesh::State::alive, const Bytes& scope = "") {
     for (const char name : names) {
-      const mesh::Peer peer{{.node = id(name)}, {crypto::kRoleClient, scope}, state};
+      const mesh::Peer peer{
+          {.node = id(name), .tags = {name % 2 == 1 ? "odd" : "even"}}, {crypto::kRoleClient, scope}, state};
       directory_.apply({peer, {}, {*make_offer("math", {"add"})}});
     }
   }
@@ -47,10 +50,11 @@ class RpcCaller : public testing::Test, public Caller::Io {
       EXPECT_TRUE(caller_.receive(node, frame::Pong{}));
     }
   }
-  OutgoingCall& start(int count = 1, bool streaming = false) {
+  OutgoingCall& start(int count = 1, Shape shape = Shape::unary) {
     for (; count > 0; --count) {
       calls_.emplace_back().target = {"math", "add"};
-      calls_.back().streaming = streaming;
+      calls_.back().shape = shape;
+      calls_.back().options = &options_;
       caller_.start(calls_.back());
       answer_pings();
     }
@@ -76,6 +80,8 @@ class RpcCaller : public testing::Test, public Caller::Io {
   bool full_ = false;
   crypto::Membership connection_{.roles = crypto::kRoleClient};
   std::set<NodeId> pinged_;
+  std::map<NodeId, DurationNs> round_trips_;
+  CallOptions options_;
   std::string sent_;
   Directory directory_{0};
   Caller caller_{*this, directory_};
@@ -177,7 +183,7 @@ TEST_F(RpcCaller, AProviderIsLimitedByItsRecordAndItsConnection) {
 
 TEST_F(RpcCaller, RejectsPartsOutOfTurnOrBeyondTheCredit) {
   provide("a");
-  start(1, true);
+  start(1, Shape::stream);
   const Bytes data(kBodyBytesMax, 'x');
   const frame::Part part{1, {data}};
   EXPECT_FALSE(caller_.receive(id('a'), part));
@@ -185,6 +191,98 @@ TEST_F(RpcCaller, RejectsPartsOutOfTurnOrBeyondTheCredit) {
   EXPECT_FALSE(caller_.receive(id('a'), frame::Refused{.id = 1}));
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(caller_.receive(id('a'), part));
   EXPECT_FALSE(caller_.receive(id('a'), part));
+}
+
+TEST_F(RpcCaller, LeastLoadedAvoidsProvidersWithOpenCalls) {
+  provide("a");
+  start(2);
+  provide("b");
+  options_.routing = Routing::least_loaded;
+  start(2);
+  EXPECT_TRUE(caller_.receive(id('b'), frame::Reply{.id = 3}));
+  start(3);
+  EXPECT_EQ(sent_, "aabbbab");
+}
+
+TEST_F(RpcCaller, NearestFallsBackInOrderOfDistance) {
+  provide("abc");
+  round_trips_ = {{id('a'), 30}, {id('b'), 10}, {id('c'), 20}};
+  options_.routing = Routing::nearest;
+  start(2);
+  caller_.lost(id('b'), {Code::UNAVAILABLE, ""});
+  start();
+  EXPECT_EQ(sent_, "bbc");
+}
+
+TEST_F(RpcCaller, ANewProviderTakesOnlyItsShareOfTheKeys) {
+  const auto place_keys = [this] {
+    for (int key = 0; key < 200; ++key) {
+      options_.key = std::to_string(key);
+      start();
+    }
+    return std::exchange(sent_, "");
+  };
+  provide("abc");
+  const std::string before = place_keys();
+  provide("d");
+  const std::string after = place_keys();
+  for (size_t i = 0; i < 200; ++i) EXPECT_TRUE(after.at(i) == before.at(i) || after.at(i) == 'd');
+  for (const char name : {'a', 'b', 'c', 'd'}) EXPECT_GT(std::ranges::count(after, name), 30);
+}
+
+TEST_F(RpcCaller, TagsAndANodeRestrictTheChoice) {
+  provide("abcd");
+  for (const char* tag : {"odd", "even", "odd", "even"}) {
+    options_.tags = {tag};
+    start();
+  }
+  options_.provider = id('d');
+  start(2);
+  options_.provider = id('a');
+  EXPECT_THAT(expire(start()).message, HasSubstr("none has the requested id and tags"));
+  EXPECT_EQ(sent_, "abcddd");
+}
+
+TEST_F(RpcCaller, ACallThatAllProvidersShedFailsAtOnce) {
+  provide("ab");
+  OutgoingCall& call = start();
+  EXPECT_TRUE(caller_.receive(id('a'), frame::Shed{.id = 1}));
+  answer_pings();
+  EXPECT_FALSE(call.outcome);
+  EXPECT_TRUE(caller_.receive(id('b'), frame::Shed{.id = 2}));
+  EXPECT_EQ(expire(call).code, Code::OVERLOADED);
+  EXPECT_EQ(expire(call).applied, Applied::NO);
+}
+
+TEST_F(RpcCaller, RequestPartsWaitForCreditAndForTheSendBuffer) {
+  provide("a");
+  OutgoingCall& call = start(1, Shape::duplex);
+  EXPECT_TRUE(caller_.receive(id('a'), frame::Accepted{1}));
+  const Body part{Bytes(kWindowBytes, 'x')};
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(caller_.send_part(call, part));
+  caller_.finish_parts(call);
+  EXPECT_EQ(caller_.send_part(call, {}).error().code, Code::INVALID_ARGUMENT);
+  full_ = true;
+  EXPECT_TRUE(caller_.receive(id('a'), frame::Credit{1, part_cost(part.data)}));
+  EXPECT_FALSE(caller_.receive(id('a'), frame::Credit{1, 1}));
+  EXPECT_EQ(sent_, "a+");
+  full_ = false;
+  caller_.writable(id('a'));
+  EXPECT_EQ(sent_, "a++.");
+}
+
+TEST_F(RpcCaller, APartThatCannotBeQueuedEndsTheCall) {
+  provide("a");
+  OutgoingCall& call = start(1, Shape::client_stream);
+  EXPECT_TRUE(caller_.receive(id('a'), frame::Accepted{1}));
+  full_ = true;
+  for (int i = 0; i < 4; ++i)
+    EXPECT_EQ(caller_.send_part(call, {Bytes(kBodyBytesMax, 'x')}).has_value(), i < 3);
+  caller_.finish_parts(call);
+  full_ = false;
+  caller_.writable(id('a'));
+  EXPECT_EQ(sent_, "a");
+  EXPECT_EQ(expire(call).code, Code::OVERLOADED);
 }
 
 }  // namespace

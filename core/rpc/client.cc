@@ -12,13 +12,17 @@ Client::Client(const module::Context& context, mesh::Mesh& mesh)
       caller_(*this, directory_),
       alarm_(context.executor, [this] { caller_.tick(); }) {}
 
-Result<Target> Client::check(std::string_view target, const Body& request) const {
+Result<Client::Plan> Client::check(std::string_view target, Shape shape, const Body& request,
+                                   const CallOptions& options) const {
   ASPEN_TRY(const Target parts, parse_target(target));
   ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::call, parts.service));
-  if (const Result<> valid = check_body("request", {request.data, request.encoding}); !valid) {
+  const BodyView body{request.data, request.encoding};
+  Result<> valid = check_body("request", body);
+  if (valid) valid = check_options(options, shape);
+  if (!valid) {
     return fail(valid.error().code, "cannot call {}: {}", target, valid.error().message);
   }
-  return parts;
+  return Plan{parts, shape, body, &options};
 }
 
 rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
@@ -34,7 +38,12 @@ rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Client::run(rt::Cx& cx, AwaitedCall& call) {
+rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) {
+  call.target = plan.target;
+  call.shape = plan.shape;
+  call.request = plan.request;
+  call.options = plan.options;
+  call.tried = plan.tried;
   if (directory_.find(call.target) == nullptr) {
     ASPEN_CO_CHECK(co_await discover(cx, call.target));
   }
@@ -50,37 +59,83 @@ rt::Task<Result<>> Client::run(rt::Cx& cx, AwaitedCall& call) {
   co_return std::unexpected(call.outcome->error());
 }
 
-rt::Task<Result<Body>> Client::call(rt::Cx& cx, std::string target, Body request) {
+rt::Task<Result<Body>> Client::call(rt::Cx& cx, std::string target, Body request, CallOptions options) {
+  ASPEN_CO_TRY(const Plan plan, check(target, Shape::unary, request, options));
+  if (Attempts::needed(options)) co_return co_await call_with_attempts(cx, plan);
   AwaitedCall call;
-  ASPEN_CO_TRY(call.target, check(target, request));
-  call.request = std::move(request);
   call.deadline = cx.deadline();
-  ASPEN_CO_CHECK(co_await run(cx, call));
+  ASPEN_CO_CHECK(co_await run(cx, plan, call));
   co_return *std::move(call.outcome);
 }
 
-rt::Task<Result<uint64_t>> Client::call_stream(rt::Cx& cx, std::string target, Body request,
-                                               DurationNs duration_max) {
-  if (duration_max < 0)
-    co_return fail(Code::INVALID_ARGUMENT, "the duration is negative; use 0 for no limit");
+rt::Task<Result<Body>> Client::call_with_attempts(rt::Cx& cx, Plan plan) {
+  std::set<NodeId> tried;
+  plan.tried = &tried;
+  Body reply;
+  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    AwaitedCall call;
+    call.deadline = task.deadline();
+    ASPEN_CO_CHECK(co_await run(task, plan, call));
+    reply = **std::move(call.outcome);
+    co_return Result<>();
+  };
+  ASPEN_CO_CHECK(co_await attempts_.run(cx, plan.target, *plan.options, attempt));
+  co_return reply;
+}
+
+rt::Task<Result<uint64_t>> Client::open_stream(rt::Cx& cx, std::string target, Shape shape, Body request,
+                                               CallOptions options) {
   if (streams_.size() >= kOpenStreamsMax) {
     co_return fail(Code::OVERLOADED, "{} streaming calls are open, which is the limit; close some",
                    kOpenStreamsMax);
   }
+  ASPEN_CO_TRY(Plan plan, check(target, shape, request, options));
+  std::set<NodeId> tried;
+  if (Attempts::needed(options)) plan.tried = &tried;
+  const DurationNs duration = options.duration_max > 0 ? options.duration_max : kNever;
   // Until it is accepted the call is outside streams_, where close_stream() cannot destroy it.
-  auto call = std::make_unique<StreamCall>();
+  std::unique_ptr<StreamCall> call;
+  const auto attempt = [&, deadline = cx.after(duration)](rt::Cx& task) {
+    call = std::make_unique<StreamCall>();
+    call->deadline = deadline;
+    return run(task, plan, *call);
+  };
+  ASPEN_CO_CHECK(co_await rt::timeout(cx, duration, [&](rt::Cx& task) {
+    return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt) : attempt(task);
+  }));
   call->name = std::move(target);
-  ASPEN_CO_TRY(call->target, check(call->name, request));
-  call->request = std::move(request);
-  call->streaming = true;
-  const DurationNs duration = duration_max > 0 ? duration_max : kNever;
-  call->deadline = cx.after(duration);
-  ASPEN_CO_CHECK(co_await rt::timeout(cx, duration, [&](rt::Cx& task) { return run(task, *call); }));
+  call->target = *parse_target(call->name);
   call->expiry.emplace(context_.executor,
                        [this, &open = *call] { caller_.abandon(open, {Code::DEADLINE_EXCEEDED, ""}); });
   if (call->deadline != kNever) call->expiry->arm(call->deadline);
   streams_.emplace(++last_stream_, std::move(call));
   co_return last_stream_;
+}
+
+module::Ordered<> Client::send_part(uint64_t stream, Body part) {
+  if (const auto found = streams_.find(stream); found != streams_.end()) {
+    Result<> queued = caller_.send_part(*found->second, std::move(part));
+    if (!queued || !found->second->has_unsent_parts()) return module::ready(std::move(queued));
+  }
+  return [this, stream](rt::Cx& cx) { return wait_until_sent(cx, stream); };
+}
+
+rt::Task<Result<>> Client::wait_until_sent(rt::Cx& cx, uint64_t stream) {
+  for (auto found = streams_.find(stream); found != streams_.end(); found = streams_.find(stream)) {
+    StreamCall& call = *found->second;
+    if (!call.has_unsent_parts()) co_return Result<>();
+    if (call.outcome) co_return std::unexpected(send_error(call));
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && streams_.contains(stream)) {
+      co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE,
+                                            "the handler is not reading; the part stays queued"));
+    }
+  }
+  co_return fail(Code::CANCELLED, "the call is closed");
+}
+
+void Client::finish_parts(uint64_t stream) {
+  if (const auto found = streams_.find(stream); found != streams_.end()) caller_.finish_parts(*found->second);
 }
 
 rt::Task<Result<std::vector<Body>>> Client::next_parts(rt::Cx& cx, uint64_t stream) {
@@ -111,6 +166,11 @@ Result<> Client::open(const NodeId& node) {
   ASPEN_CHECK(context_.peers.dial(node));
   dialing_.insert(node);
   return {};
+}
+
+DurationNs Client::round_trip(const NodeId& node) {
+  const auto link = links_.find(node);
+  return link != links_.end() ? link->second.connection().round_trip() : kNever;
 }
 
 Result<> Client::attach(net::Connection& connection) {
@@ -157,6 +217,7 @@ void Client::stop() {
 
 void Client::report(module::Counters& counters) const {
   caller_.report(counters);
+  attempts_.report(counters);
   counters["streams_open"] = streams_.size();
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/rpc/alarm.h"
+#include "core/rpc/attempts.h"
 #include "core/rpc/caller.h"
 #include "core/rpc/frame_stream.h"
 #include "core/rt/notify.h"
@@ -15,9 +16,11 @@ class Client final : private Caller::Io {
   Client(const module::Context& context, mesh::Mesh& mesh);
 
   // As in Rpc.
-  rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Body request);
-  rt::Task<Result<uint64_t>> call_stream(rt::Cx& cx, std::string target, Body request,
-                                         DurationNs duration_max);
+  rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Body request, CallOptions options);
+  rt::Task<Result<uint64_t>> open_stream(rt::Cx& cx, std::string target, Shape shape, Body request,
+                                         CallOptions options);
+  module::Ordered<> send_part(uint64_t stream, Body part);
+  void finish_parts(uint64_t stream);
   rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream);
   void close_stream(uint64_t stream);
   rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx);
@@ -37,11 +40,24 @@ class Client final : private Caller::Io {
     std::optional<rt::Timer> expiry;
   };
 
-  Result<Target> check(std::string_view target, const Body& request) const;
+  // What all attempts of a call have in common.
+  struct Plan {
+    Target target;
+    Shape shape;
+    BodyView request;
+    const CallOptions* options;
+    std::set<NodeId>* tried = nullptr;
+  };
+
+  // The result borrows from the arguments.
+  Result<Plan> check(std::string_view target, Shape shape, const Body& request,
+                     const CallOptions& options) const;
+  rt::Task<Result<Body>> call_with_attempts(rt::Cx& cx, Plan plan);
+  rt::Task<Result<>> wait_until_sent(rt::Cx& cx, uint64_t stream);
   // Waits until the method has a provider.
   rt::Task<Result<>> discover(rt::Cx& cx, Target target);
   // Starts the call and waits for its reply or acceptance.
-  rt::Task<Result<>> run(rt::Cx& cx, AwaitedCall& call);
+  rt::Task<Result<>> run(rt::Cx& cx, const Plan& plan, AwaitedCall& call);
   Result<> attach(net::Connection& connection);
 
   TimeNs now() const override { return context_.executor.now(); }
@@ -50,7 +66,7 @@ class Client final : private Caller::Io {
   void changed(OutgoingCall& call) override { static_cast<AwaitedCall&>(call).changed.notify_all(); }
   bool try_send(const NodeId& node, const Frame& frame) override { return links_.at(node).try_send(frame); }
   void send(const NodeId& node, const Frame& frame) override { links_.at(node).send(frame); }
-  DurationNs round_trip(const NodeId& node) override { return links_.at(node).connection().round_trip(); }
+  DurationNs round_trip(const NodeId& node) override;
   const crypto::Membership& membership(const NodeId& node) override {
     return links_.at(node).connection().membership();
   }
@@ -60,6 +76,7 @@ class Client final : private Caller::Io {
   Directory directory_;
   rt::Notify provider_added_;
   Caller caller_;
+  Attempts attempts_;
   Alarm alarm_;
   std::set<NodeId> dialing_;
   std::map<NodeId, FrameStream> links_;

@@ -5,6 +5,8 @@ namespace aspen::rpc {
 bool Directory::apply(const mesh::Change& change) {
   suspects_.erase(change.peer.id());
   if (change.peer.state == mesh::State::suspect) suspects_.insert(change.peer.id());
+  tags_.erase(change.peer.id());
+  if (change.peer.live()) tags_.emplace(change.peer.id(), change.peer.record.tags);
   for (const mesh::Offer& offer : change.removed) {
     if (offer.kind == mesh::OfferKind::service) remove(change.peer.id(), offer.name);
   }
@@ -31,7 +33,10 @@ bool Directory::add(const mesh::Peer& peer, const mesh::Offer& offer) {
 void Directory::remove(const NodeId& node, const std::string& service) {
   const auto found = services_.find(service);
   if (found == services_.end()) return;
-  for (auto& [method, route] : found->second) std::erase(route.providers, node);
+  for (auto& [method, route] : found->second) {
+    std::erase(route.providers, node);
+    route.chosen_at.erase(node);
+  }
   std::erase_if(found->second, [](const auto& entry) { return entry.second.providers.empty(); });
   if (found->second.empty()) services_.erase(found);
 }
@@ -41,6 +46,14 @@ Directory::Route* Directory::find(Target target) {
   if (service == services_.end()) return nullptr;
   const auto method = service->second.find(target.method);
   return method == service->second.end() ? nullptr : &method->second;
+}
+
+bool Directory::matches(const NodeId& node, const CallOptions& options) const {
+  if (options.provider && *options.provider != node) return false;
+  return std::ranges::all_of(options.tags, [&](const std::string& tag) {
+    const auto tags = tags_.find(node);
+    return tags != tags_.end() && tags->second.contains(tag);
+  });
 }
 
 std::vector<ServiceInfo> Directory::list(const crypto::Membership& who) const {

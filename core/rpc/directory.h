@@ -11,8 +11,9 @@ namespace aspen::rpc {
 class Directory {
  public:
   struct Route {
-    std::vector<NodeId> providers;  // never empty
-    size_t next = 0;                // the round-robin position, modulo their number
+    std::vector<NodeId> providers;              // never empty
+    size_t next = 0;                            // the round-robin position, modulo their number
+    std::map<NodeId, uint64_t> chosen_at = {};  // for calls with options, which rotate separately
   };
 
   // Round-robin starts at `first`. A random value keeps short-lived callers from all choosing one provider.
@@ -24,6 +25,8 @@ class Directory {
   Route* find(Target target);
   bool has(std::string_view service) const { return services_.contains(service); }
   bool suspect(const NodeId& node) const { return suspects_.contains(node); }
+  // Whether the node has the id and the tags that a call asks for.
+  bool matches(const NodeId& node, const CallOptions& options) const;
   // The services that `who` may call, by name.
   std::vector<ServiceInfo> list(const crypto::Membership& who) const;
   // Requires: has(target.service).
@@ -38,6 +41,7 @@ class Directory {
   uint32_t first_;
   std::map<std::string, Routes, std::less<>> services_;
   std::set<NodeId> suspects_;
+  std::map<NodeId, std::set<std::string>> tags_;  // of live nodes
 };
 
 }  // namespace aspen::rpc

@@ -19,10 +19,20 @@ inline constexpr size_t kServiceCallsMax = 4096;
 inline constexpr size_t kServiceBytesMax = 64u << 20;
 inline constexpr size_t kRequestBatchMax = 64;
 
-// Flow control of a streaming call. A part costs its size plus kPartOverheadBytes until the caller reads it.
+// Flow control of a streaming call. A part costs its size plus kPartOverheadBytes until it is read.
 inline constexpr size_t kPartOverheadBytes = 1024;
-inline constexpr size_t kWindowBytes = 1u << 20;      // from here on send() waits
-inline constexpr size_t kUnreadBytesMax = 16u << 20;  // for a handler that does not wait for send()
+inline constexpr size_t kWindowBytes = 1u << 20;          // from here on send() waits
+inline constexpr size_t kUnreadBytesMax = 16u << 20;      // for a sender that does not wait for send()
+inline constexpr size_t kServicePartBytesMax = 1u << 30;  // unread request parts of one service
+
+inline constexpr size_t kCallKeyBytesMax = 1024;  // a sticky key or an idempotency key
+inline constexpr size_t kAttemptsMax = 100;
+inline constexpr DurationNs kBackoff = 50 * kMillisecond;  // bounds the first wait between attempts
+inline constexpr DurationNs kBackoffMax = 2 * kSecond;
+inline constexpr size_t kBreakersMax = 1024;  // the least recently used one is dropped
+inline constexpr DurationNs kBreakerCooldown = 5 * kSecond;
+inline constexpr size_t kReplyCacheBytesMax = 32u << 20;  // per node; a reply costs as much as a part
+inline constexpr DurationNs kReplyCacheTime = 60 * kSecond;
 
 // Frames for one peer that wait for space in the send buffer.
 inline constexpr size_t kBacklogPauseBytes = 32u << 20;  // the peer's frames are no longer read
@@ -41,6 +51,8 @@ inline constexpr DurationNs kChallengeTime = kSecond;  // for a peer that the me
 inline constexpr DurationNs kRetryDelayMin = 20 * kMillisecond;  // after every provider has refused
 inline constexpr DurationNs kRetryDelayMax = 640 * kMillisecond;
 inline constexpr DurationNs kCloseGraceTime = 5 * kSecond;  // for running calls of a closed service
-inline constexpr DurationNs kGoodbyeTime = kSecond;         // for callers to confirm a shutdown
+inline constexpr DurationNs kExitGraceTime = 2 * kSecond;   // the same when it closes with its node
+inline constexpr DurationNs kGraceTimeMax = 3600 * kSecond;
+inline constexpr DurationNs kGoodbyeTime = kSecond;  // for callers to confirm a shutdown
 
 }  // namespace aspen::rpc

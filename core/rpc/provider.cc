@@ -1,22 +1,11 @@
 #include "core/rpc/provider.h"
 
-#include "core/base/codes.h"
+#include "core/base/mutant.h"
 #include "core/rpc/validate.h"
 
 namespace aspen::rpc {
-namespace {
 
-Error not_a_stream() {
-  return {Code::INVALID_ARGUMENT, "the method answers with a stream; call it with call_stream"};
-}
-
-std::unexpected<Error> call_has_ended() {
-  return fail(Code::CANCELLED, "the call has ended; nobody reads further parts");
-}
-
-}  // namespace
-
-Result<uint64_t> Provider::add_service(const std::string& name, Methods methods) {
+Result<uint64_t> Provider::add_service(const std::string& name, Methods methods, ServeOptions options) {
   if (names_.contains(name)) {
     return aspen::fail(Code::ALREADY_EXISTS, "this node already serves {}; close that service first",
                        shown(name));
@@ -28,107 +17,75 @@ Result<uint64_t> Provider::add_service(const std::string& name, Methods methods)
   Service& service = services_[++last_id_];
   service.name = name;
   service.methods = std::move(methods);
+  service.options = options;
+  service.served = &served_[name];
+  service.failed = &failed_[name];
   names_.emplace(name, last_id_);
   return last_id_;
 }
 
-void Provider::close_service(uint64_t service) {
+void Provider::close_service(uint64_t service, DurationNs grace) {
   const auto found = services_.find(service);
-  if (found == services_.end()) return;
-  while (Call* call = found->second.queued.front()) {
-    ++refused_;
-    io_.send(call->session, frame::Refused{call->wire_id, {Code::UNAVAILABLE, "the service has closed"}});
-    forget(*call);
+  if (found == services_.end() || found->second.closed) return;
+  Service& closing = found->second;
+  const TimeNs end = io_.now() + (closing.options.grace > 0 ? closing.options.grace : grace);
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    Call& call = (next++)->second;
+    if (call.service != service) continue;
+    if (call.running) {
+      call.cut_short = end < call.deadline;
+      if (call.cut_short) set_deadline(call, end);
+    } else {
+      ++refused_;
+      io_.send(call.session, frame::Refused{call.wire_id, {Code::UNAVAILABLE, "the service has closed"}});
+      forget(call);
+    }
   }
-  for (auto& [id, call] : calls_) {
-    if (call.service == service) set_deadline(call, std::min(call.deadline, io_.now() + kCloseGraceTime));
-  }
-  names_.erase(found->second.name);
-  services_.erase(found);
+  closing.closed = true;
+  names_.erase(closing.name);
+  if (closing.calls.total() == 0) services_.erase(found);
+  io_.requests_ready(service);
+}
+
+bool Provider::has_calls_except_from(const NodeId& caller) const {
+  return std::ranges::any_of(sessions_, [&](const auto& entry) {
+    return entry.second.caller != caller && !entry.second.calls.empty();
+  });
 }
 
 std::vector<Request> Provider::take(uint64_t service) {
   Service& from = services_.at(service);
   std::vector<Request> requests = std::exchange(from.cancels, {});
-  for (size_t left = kRequestBatchMax; left > 0 && !from.queued.empty(); --left) {
+  const size_t size_max = requests.size() + kRequestBatchMax;
+  while (requests.size() < size_max && !from.queued.empty() && !from.saturated()) {
     Call& call = *from.queued.pop_front();
+    if (absorb_repeat(from, call)) continue;
+    call.running = true;
+    --from.waiting;
+    if (from.options.concurrency_max > 0) from.busy.insert(call.id);
     if (call.deadline != kNever) call.request.timeout = std::max<DurationNs>(call.deadline - io_.now(), 1);
-    if (call.streaming) io_.send(call.session, frame::Accepted{call.wire_id});
+    if (call.shape != Shape::unary) io_.send(call.session, frame::Accepted{call.wire_id});
     requests.push_back(std::move(call.request));
     ++taken_;
+    ++*from.served;
   }
   return requests;
 }
 
-Provider::Call* Provider::find_running(uint64_t service, uint64_t call) {
-  const auto found = calls_.find(call);
-  if (found == calls_.end() || found->second.service != service || !found->second.running()) return nullptr;
-  return &found->second;
-}
-
-Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {
-  ASPEN_CHECK(check_body(what, body));
-  if (io_.backlog(call.session) + body.data.size() <= kBacklogBytesMax) return {};
-  return aspen::fail(Code::OVERLOADED,
-                     "over {} bytes of replies wait for this caller; make fewer large calls at once",
-                     kBacklogBytesMax);
-}
-
-Result<> Provider::check_part(const Call& call, BodyView body) {
-  if (!call.streaming) return std::unexpected(not_a_stream());
-  ASPEN_CHECK(check_answer(call, "part", body));
-  if (call.unread + part_cost(body.data) <= kUnreadBytesMax) return {};
-  return aspen::fail(Code::OVERLOADED,
-                     "the handler is over {} bytes ahead of the caller; it must wait for each send",
-                     kUnreadBytesMax);
-}
-
-void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
-  Call* running = find_running(service, call);
-  if (running == nullptr) return;
-  if (running->streaming) {
-    if (send(service, call, body)) finish(service, call);
-    return;
+bool Provider::absorb_repeat(Service& service, Call& call) {
+  if (!call.fingerprint) return false;
+  const Body* reply = replies_.find(*call.fingerprint);
+  if (reply != nullptr && !ASPEN_MUTANT("rpc-ignores-cached-reply")) {
+    ++repeats_;
+    const BodyView body{reply->data, reply->encoding};
+    const Result<> fits = check_answer(call, "reply", body);
+    fits ? io_.send(call.session, frame::Reply{call.wire_id, body}) : send_error(call, fits.error());
+    forget(call);
+    return true;
   }
-  const Result<> valid = check_answer(*running, "reply", body);
-  valid ? io_.send(running->session, frame::Reply{running->wire_id, body})
-        : send_error(*running, valid.error());
-  forget(*running);
-}
-
-Result<> Provider::send(uint64_t service, uint64_t call, BodyView body) {
-  Call* running = find_running(service, call);
-  if (running == nullptr) return call_has_ended();
-  Result<> valid = check_part(*running, body);
-  if (valid) {
-    running->unread += part_cost(body.data);
-    io_.send(running->session, frame::Part{running->wire_id, body});
-  } else {
-    send_error(*running, valid.error());
-    forget(*running);
-  }
-  return valid;
-}
-
-void Provider::finish(uint64_t service, uint64_t call) {
-  Call* running = find_running(service, call);
-  if (running == nullptr) return;
-  running->streaming ? io_.send(running->session, frame::Finished{running->wire_id})
-                     : send_error(*running, not_a_stream());
-  forget(*running);
-}
-
-void Provider::fail(uint64_t service, uint64_t call, std::string message) {
-  Call* running = find_running(service, call);
-  if (running == nullptr) return;
-  send_error(*running, {code::REMOTE_ERROR, std::move(message)});
-  forget(*running);
-}
-
-Result<bool> Provider::has_credit(uint64_t service, uint64_t call) {
-  const Call* running = find_running(service, call);
-  if (running == nullptr) return call_has_ended();
-  return running->unread < kWindowBytes;
+  const auto [entry, first] = service.repeats.try_emplace(*call.fingerprint);
+  if (!first) entry->second.push_back(call);
+  return !first;
 }
 
 Result<uint64_t> Provider::open_session(const NodeId& caller, const crypto::Membership& membership) {
@@ -148,16 +105,42 @@ Result<> Provider::receive(uint64_t session, const Frame& frame) {
     if (call->id <= from.last_wire_id) return aspen::fail(Code::PROTOCOL, "call ids must ascend");
     from.last_wire_id = call->id;
     if (!shut_down_) admit(session, from, *call);
-  } else if (const auto* notice = std::get_if<frame::Cancel>(&frame)) {
-    if (const auto found = from.calls.find(notice->id); found != from.calls.end()) cancel(*found->second);
-  } else if (const auto* credit = std::get_if<frame::Credit>(&frame)) {
-    const auto found = from.calls.find(credit->id);
-    if (found == from.calls.end()) return {};
-    if (credit->bytes > found->second->unread) return aspen::fail(Code::PROTOCOL, "credit for unsent parts");
-    found->second->unread -= credit->bytes;
-    io_.unblocked(found->second->id);
+    return {};
+  }
+  const auto found = from.calls.find(call_id(frame));
+  Call* call = found != from.calls.end() ? found->second : nullptr;
+  if (std::holds_alternative<frame::Cancel>(frame)) {
+    if (call != nullptr) cancel(*call);
+    return {};
+  }
+  if (const auto* part = std::get_if<frame::Part>(&frame)) {
+    return call != nullptr ? receive_part(*call, part->body) : Result<>();
+  }
+  if (const auto* credit = std::get_if<frame::Credit>(&frame)) {
+    if (call == nullptr) return {};
+    if (credit->bytes > call->unread) return aspen::fail(Code::PROTOCOL, "credit for unsent parts");
+    call->unread -= credit->bytes;
+  } else if (std::holds_alternative<frame::Finished>(frame)) {
+    if (call != nullptr) call->request_complete = true;
   } else if (!std::holds_alternative<frame::Pong>(frame)) {
     return aspen::fail(Code::PROTOCOL, "the caller sent a provider's frame");
+  }
+  if (call != nullptr) io_.unblocked(call->id);
+  return {};
+}
+
+Result<> Provider::receive_part(Call& call, BodyView part) {
+  if (!call.running || call.request_complete) return aspen::fail(Code::PROTOCOL, "a part out of turn");
+  ASPEN_CHECK(call.parts.push(part));
+  ShareCounts& unread = services_.at(call.service).part_bytes;
+  const Share share = share_of(call);
+  unread.add(share, part_cost(part.data));
+  if (unread.total() < kServicePartBytesMax &&
+      check_share(share, unread.use(share, kServicePartBytesMax), "bytes")) {
+    io_.unblocked(call.id);
+  } else {
+    send_error(call, {Code::OVERLOADED, "too many request parts are unread; stream fewer requests at once"});
+    cancel(call);
   }
   return {};
 }
@@ -181,30 +164,49 @@ Result<uint64_t> Provider::service_for(const frame::Call& frame, Share share) co
 }
 
 void Provider::admit(uint64_t session_id, Session& session, const frame::Call& frame) {
-  const Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
+  Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
+  if (allowed) allowed = check_call_headers(frame.headers);
   if (!allowed) return io_.send(session_id, frame::Failed{frame.id, allowed.error()});
   const Result<uint64_t> service_id = service_for(frame, session.membership.share);
   if (!service_id) {
     ++refused_;
     return io_.send(session_id, frame::Refused{frame.id, service_id.error()});
   }
+  Service& service = services_.at(*service_id);
+  const ServeOptions& limits = service.options;
+  if (limits.concurrency_max > 0 &&
+      service.busy.size() + service.waiting >= limits.concurrency_max + limits.queue_max) {
+    ++shed_;
+    ++*service.failed;
+    const std::string why =
+        fmt::format("at most {} calls may run and {} wait", limits.concurrency_max, limits.queue_max);
+    return io_.send(session_id, frame::Shed{frame.id, {Code::OVERLOADED, why}});
+  }
+  constexpr std::array kKinds{RequestKind::unary, RequestKind::stream, RequestKind::client_stream,
+                              RequestKind::duplex};
   Call& call = calls_[++last_id_];
   call.id = last_id_;
   call.service = *service_id;
   call.session = session_id;
   call.wire_id = frame.id;
-  call.streaming = frame.streaming;
-  call.request_bytes = frame.body.data.size();
+  call.shape = frame.shape;
+  call.request_complete = !streams_request(frame.shape);
+  call.request_bytes = frame.body.data.size() + module::header_bytes(frame.headers);
   call.request = {.call = call.id,
-                  .kind = frame.streaming ? RequestKind::stream : RequestKind::unary,
+                  .kind = kKinds[std::to_underlying(frame.shape)],
                   .method = std::string(frame.method),
                   .data = Bytes(frame.body.data),
                   .encoding = frame.body.encoding,
-                  .caller = session.caller};
+                  .caller = session.caller,
+                  .headers = frame.headers,
+                  .idempotency_key = std::string(frame.idempotency_key)};
+  if (frame.shape == Shape::unary && !frame.idempotency_key.empty()) {
+    call.fingerprint = ReplyCache::fingerprint(session.caller, frame);
+  }
   if (frame.timeout > 0 && frame.timeout < kNever - io_.now()) set_deadline(call, io_.now() + frame.timeout);
   session.calls.emplace_hint(session.calls.end(), frame.id, &call);
-  Service& service = services_.at(call.service);
   service.queued.push_back(call);
+  ++service.waiting;
   service.calls.add(session.membership.share);
   service.bytes.add(session.membership.share, call.request_bytes);
   io_.requests_ready(call.service);
@@ -223,10 +225,11 @@ void Provider::set_deadline(Call& call, TimeNs deadline) {
   io_.wake_at(deadline);
 }
 
-void Provider::tick() {
-  while (!deadlines_.empty() && deadlines_.begin()->first <= io_.now()) {
+void Provider::tick(TimeNs now) {
+  io_.wake_at(replies_.expire(now));
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     Call& call = calls_.at(deadlines_.begin()->second);
-    send_error(call, services_.contains(call.service)
+    send_error(call, !call.cut_short
                          ? Error(Code::DEADLINE_EXCEEDED, "the call timed out at its provider")
                          : Error(Code::CONNECTION_LOST, "the service closed while the call was running"));
     cancel(call);
@@ -235,7 +238,7 @@ void Provider::tick() {
 }
 
 void Provider::shut_down() {
-  ASPEN_ASSERT(services_.empty());
+  ASPEN_ASSERT(names_.empty());
   shut_down_ = true;
   while (!calls_.empty()) {
     Call& call = calls_.begin()->second;
@@ -246,14 +249,20 @@ void Provider::shut_down() {
 }
 
 void Provider::send_error(const Call& call, Error error) {
-  error.applied = call.running() ? Applied::MAYBE : Applied::NO;
-  io_.send(call.session, frame::Failed{call.wire_id, std::move(error)});
+  error.applied = call.running ? Applied::MAYBE : Applied::NO;
+  send_failed(call, error);
+}
+
+void Provider::send_failed(const Call& call, const Error& error) {
+  ++*services_.at(call.service).failed;
+  io_.send(call.session, frame::Failed{call.wire_id, error, module::status_of(error)});
 }
 
 void Provider::cancel(Call& call) {
-  if (const auto service = services_.find(call.service); service != services_.end() && call.running()) {
-    service->second.cancels.push_back(
-        {.call = call.id, .kind = RequestKind::cancel, .caller = sessions_.at(call.session).caller});
+  if (call.running) {
+    services_.at(call.service)
+        .cancels.push_back(
+            {.call = call.id, .kind = RequestKind::cancel, .caller = sessions_.at(call.session).caller});
     io_.requests_ready(call.service);
   }
   forget(call);
@@ -261,22 +270,38 @@ void Provider::cancel(Call& call) {
 
 void Provider::forget(Call& call) {
   const uint64_t id = call.id;
-  if (const auto service = services_.find(call.service); service != services_.end()) {
-    const Share share = sessions_.at(call.session).membership.share;
-    service->second.calls.remove(share);
-    service->second.bytes.remove(share, call.request_bytes);
+  const Share share = share_of(call);
+  Service& service = services_.at(call.service);
+  service.calls.remove(share);
+  service.bytes.remove(share, call.request_bytes);
+  if (!call.parts.empty()) service.part_bytes.remove(share, call.parts.cost());
+  if (!call.running) --service.waiting;
+  if (call.running && call.fingerprint) {
+    service.queued.append(service.repeats.extract(*call.fingerprint).mapped());
+    if (!service.queued.empty()) io_.requests_ready(call.service);
   }
-  if (call.streaming) io_.unblocked(id);
+  if (service.closed) {
+    if (service.calls.total() == 0) services_.erase(call.service);
+    io_.requests_ready(call.service);
+  }
+  if (call.shape != Shape::unary) io_.unblocked(id);
   sessions_.at(call.session).calls.erase(call.wire_id);
   deadlines_.erase({call.deadline, id});
   calls_.erase(id);
 }
 
 void Provider::report(module::Counters& counters) const {
-  counters["services"] = services_.size();
+  counters["services"] = names_.size();
   counters["requests_pending"] = calls_.size();
   counters["requests_started"] = taken_;
   counters["requests_refused"] = refused_;
+  counters["shed_total"] = shed_;
+  counters["repeats_total"] = repeats_;
+  served_.report(counters, "served_total", "service");
+  failed_.report(counters, "failed_total", "service");
+  for (const auto& [id, service] : services_) {
+    counters[module::series("active", "service", service.name)] += service.calls.total();
+  }
 }
 
 }  // namespace aspen::rpc

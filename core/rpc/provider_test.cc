@@ -20,6 +20,8 @@ class RpcProvider : public testing::Test, public Provider::Io {
       sent_.push_back(fmt::format("{} refused", refused->id));
     if (const auto* reply = std::get_if<frame::Reply>(&frame))
       sent_.push_back(fmt::format("{} reply", reply->id));
+    if (std::holds_alternative<frame::Shed>(frame)) sent_.push_back(fmt::format("{} shed", call_id(frame)));
+    if (std::holds_alternative<frame::Credit>(frame)) sent_.emplace_back("credit");
     if (std::holds_alternative<frame::Goodbye>(frame)) sent_.emplace_back("goodbye");
   }
   size_t backlog(uint64_t /*session*/) override { return backlog_; }
@@ -38,7 +40,7 @@ class RpcProvider : public testing::Test, public Provider::Io {
   }
   void pass(DurationNs duration) {
     now_ += duration;
-    provider_.tick();
+    provider_.tick(now_);
   }
 
   TimeNs now_ = 1;
@@ -103,7 +105,7 @@ TEST_F(RpcProvider, AnInvalidAnswerFailsTheCall) {
 }
 
 TEST_F(RpcProvider, PartsUseCredit) {
-  const uint64_t call = run({.streaming = true});
+  const uint64_t call = run({.shape = Shape::stream});
   const Bytes data(kBodyBytesMax, 'x');
   EXPECT_TRUE(provider_.send(service_, call, {data}));
   EXPECT_FALSE(provider_.has_credit(service_, call).value());
@@ -131,6 +133,66 @@ TEST_F(RpcProvider, OneTicketCannotFillAService) {
   session_ = *provider_.open_session({}, {.roles = crypto::kRoleClient, .share = 4});
   queue();
   EXPECT_EQ(sent_.size(), 1u);
+}
+
+TEST_F(RpcProvider, ACancelledHandlerKeepsItsPlaceUntilItAnswers) {
+  provider_.close_service(service_);
+  service_ = *provider_.add_service("app/math", {"add"}, {.concurrency_max = 1, .queue_max = 1});
+  const uint64_t first = run();
+  queue();
+  EXPECT_TRUE(provider_.take(service_).empty());
+  EXPECT_TRUE(provider_.receive(session_, frame::Cancel{1}));
+  EXPECT_EQ(provider_.take(service_).size(), 1u);
+  queue();
+  provider_.reply(service_, first, {});
+  EXPECT_EQ(provider_.take(service_).at(0).kind, RequestKind::unary);
+  EXPECT_THAT(sent_, ElementsAre("3 shed"));
+  module::Counters counters;
+  provider_.report(counters);
+  EXPECT_EQ(counters["served_total service=app/math"], 2u);
+  EXPECT_EQ(counters["failed_total service=app/math"], 1u);
+  EXPECT_EQ(counters["active service=app/math"], 1u);
+}
+
+TEST_F(RpcProvider, ARepeatRunsOnlyIfTheEarlierCallLeftNoReply) {
+  const frame::Call keyed{.idempotency_key = "k"};
+  const uint64_t first = run(keyed);
+  queue(keyed);
+  queue(keyed);
+  EXPECT_TRUE(provider_.take(service_).empty());
+  provider_.fail(service_, first, {code::REMOTE_ERROR, ""});
+  provider_.reply(service_, provider_.take(service_).at(0).call, {});
+  queue(keyed);
+  EXPECT_TRUE(provider_.take(service_).empty());
+  EXPECT_THAT(sent_, ElementsAre("1 REMOTE_ERROR maybe", "2 reply", "3 reply", "4 reply"));
+  EXPECT_NE(run({.body = {"another request"}, .idempotency_key = "k"}), 0u);
+  pass(kReplyCacheTime);
+  EXPECT_NE(run(keyed), 0u);
+}
+
+TEST(RpcReplyCache, OneTicketEvictsOnlyItsOwnReplies) {
+  ReplyCache cache;
+  cache.insert({0}, 2, {"small"}, 0);
+  for (uint8_t i = 1; i <= 10; ++i) cache.insert({i}, 4, {Bytes(kBodyBytesMax, 'x')}, 0);
+  EXPECT_NE(cache.find({0}), nullptr);
+  EXPECT_EQ(cache.find({1}), nullptr);
+  EXPECT_NE(cache.find({10}), nullptr);
+  EXPECT_EQ(cache.expire(kReplyCacheTime), kNever);
+}
+
+TEST_F(RpcProvider, RequestPartsEarnCreditWhenTheyAreRead) {
+  const uint64_t call = run({.shape = Shape::client_stream});
+  const Bytes data(kWindowBytes, 'x');
+  EXPECT_FALSE(provider_.take_parts(service_, call).value());
+  EXPECT_TRUE(provider_.receive(session_, frame::Part{1, {data}}));
+  EXPECT_TRUE(provider_.receive(session_, frame::Finished{1}));
+  EXPECT_FALSE(provider_.receive(session_, frame::Part{.id = 1}));
+  EXPECT_TRUE(sent_.empty());
+  EXPECT_TRUE(provider_.take_parts(service_, call).value() == std::vector<Body>{{data}});
+  EXPECT_THAT(sent_, ElementsAre("credit"));
+  EXPECT_TRUE(provider_.take_parts(service_, call).value() == std::vector<Body>());
+  EXPECT_TRUE(provider_.receive(session_, frame::Cancel{1}));
+  EXPECT_EQ(provider_.take_parts(service_, call).error().code, Code::CANCELLED);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The input is read as a frame, a method list, a target and a JSON body.
+// The input is read as a frame, a method list, a target, a traceparent and a JSON body.
 #include <cstdlib>
 
 #include "core/base/utf8.h"
@@ -12,5 +12,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto target = rpc::parse_target(bytes);
   if (target && fmt::format("{}.{}", target->service, target->method) != bytes) std::abort();
   if (rpc::check_body("input", {bytes, rpc::Encoding::json}) && !is_utf8(bytes)) std::abort();
+  if (rpc::check_call_headers({{"traceparent", Bytes(bytes)}}) && size < 55) std::abort();
   return 0;
 }

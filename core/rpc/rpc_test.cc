@@ -22,7 +22,7 @@ struct TestService {
 
   static Result<uint64_t> open(TestNode& host, const std::string& name) {
     return host.with<Rpc, uint64_t>(
-        [&](Rpc& rpc, rt::Cx& cx) { return rpc.serve(cx, name, {"echo", "list"}); });
+        [&](Rpc& rpc, rt::Cx& cx) { return rpc.serve(cx, name, {"echo", "list"}, {}); });
   }
   std::vector<Request> take() {
     return host
@@ -63,7 +63,7 @@ class RpcNodes : public node::ClusterTest {
                       DurationNs timeout = 50 * kSecond) {
     return std::async(std::launch::async, [=, &from] {
       return from.with<Rpc, Body>(
-          [&](Rpc& rpc, rt::Cx& cx) { return rpc.call(cx, target, body.data, body.encoding); }, timeout);
+          [&](Rpc& rpc, rt::Cx& cx) { return rpc.call(cx, target, body.data, body.encoding, {}); }, timeout);
     });
   }
   static std::vector<Pending> calls(TestNode& from, size_t count, const Body& body = {}) {
@@ -78,8 +78,9 @@ class RpcNodes : public node::ClusterTest {
   // The caller's handle and the handler's request.
   static std::pair<uint64_t, Request> stream(TestNode& from, TestService& service, DurationNs duration = 0) {
     auto taken = std::async(std::launch::async, [&] { return service.take().at(0); });
-    auto opened = from.with<Rpc, uint64_t>(
-        [&](Rpc& rpc, rt::Cx& cx) { return rpc.call_stream(cx, "s.list", "x", Encoding::raw, duration); });
+    auto opened = from.with<Rpc, uint64_t>([&](Rpc& rpc, rt::Cx& cx) {
+      return rpc.call_stream(cx, "s.list", "x", Encoding::raw, {.duration_max = duration});
+    });
     return {opened.value(), taken.get()};
   }
   static Result<std::vector<Body>> parts(TestNode& from, uint64_t stream) {

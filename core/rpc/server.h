@@ -15,10 +15,15 @@ class Server final : private Provider::Io {
   Server(const module::Context& context, mesh::Mesh& mesh);
 
   // As in Rpc.
-  rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods);
+  rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
+                                   ServeOptions options);
   rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service);
   module::Ordered<> send_part(uint64_t service, uint64_t call, BodyView body);
-  void close_service(uint64_t service);
+  rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call);
+  void fail_call(uint64_t service, uint64_t call, const Error& error);
+  void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);
+  rt::Task<Result<>> drain_service(rt::Cx& cx, uint64_t service);
+  rt::Task<Result<>> drain(rt::Cx& cx);
   // For answers, which need no waiting.
   Provider& provider() { return provider_; }
 
@@ -40,16 +45,17 @@ class Server final : private Provider::Io {
   void wake_at(TimeNs at) override { alarm_.request(at); }
   void send(uint64_t session, const Frame& frame) override { sessions_.at(session).send(frame); }
   size_t backlog(uint64_t session) override { return sessions_.at(session).backlog(); }
-  void requests_ready(uint64_t service) override { services_.at(service).ready.notify_all(); }
+  void requests_ready(uint64_t service) override;
   void unblocked(uint64_t call) override;
 
   module::Context context_;
   mesh::Mesh& mesh_;
   Provider provider_;
   Alarm alarm_;
-  std::map<uint64_t, Service> services_;
+  std::map<uint64_t, Service> services_;  // the open ones
   std::map<uint64_t, FrameStream> sessions_;
-  std::map<uint64_t, rt::Notify> blocked_;  // calls whose handler waits for credit
+  std::map<uint64_t, rt::Notify> blocked_;  // calls whose handler waits for credit or parts
+  rt::Notify draining_;                     // stands in for Service::ready once a service is closed
   rt::Notify session_closed_;
 };
 

@@ -47,6 +47,42 @@ Result<> check_json(const char* what, BytesView text) {
               fault < text.size() ? quoted(text.substr(fault), kExcerptBytes) : "it ends too early");
 }
 
+// W3C Trace Context, section 3.2. Later versions may append fields.
+bool is_traceparent(std::string_view text) {
+  constexpr std::string_view kForm = "00-00000000000000000000000000000000-0000000000000000-00";
+  const auto fits = [](char c, char form) {
+    return form == '-' ? c == '-' : (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
+  };
+  const auto is_zero = [&](size_t at, size_t size) {
+    return text.substr(at, size) == kForm.substr(at, size);
+  };
+  if (!std::ranges::equal(text.substr(0, kForm.size()), kForm, fits)) return false;
+  if (text.starts_with("ff") || is_zero(3, 32) || is_zero(36, 16)) return false;
+  return text.size() == kForm.size() || (!text.starts_with("00") && text[kForm.size()] == '-');
+}
+
+Result<> check_at_most(const char* what, size_t value, size_t limit) {
+  if (value <= limit) return {};
+  return fail(Code::LIMIT_EXCEEDED, "{} is {}; at most {}", what, value, limit);
+}
+
+// Null when the options fit each other and the shape.
+const char* conflict_in(const CallOptions& options, Shape shape) {
+  if (!options.key.empty() && options.routing != Routing::round_robin) {
+    return "a key already chooses the provider; leave out the routing";
+  }
+  if (options.hedge_after > 0 && shape != Shape::unary) return "only unary calls can be hedged";
+  if (options.hedge_after > 0 && options.idempotency_key.empty()) {
+    return "a hedged call may run twice; give it an idempotency key";
+  }
+  if (options.breaker_cooldown > 0 && options.breaker_failures == 0) {
+    return "a breaker's cooldown needs the number of failures that opens it";
+  }
+  if (options.duration_max > 0 && shape == Shape::unary)
+    return "only streams have a duration; use the timeout";
+  return nullptr;
+}
+
 }  // namespace
 
 std::string shown(std::string_view name) {
@@ -101,6 +137,39 @@ Result<> check_body(const char* what, BodyView body) {
   if (body.encoding == Encoding::json) return check_json(what, body.data);
   return fail(Code::INVALID_ARGUMENT, "the {} has encoding {}; use 0 (raw) or 1 (JSON)", what,
               static_cast<int>(body.encoding));
+}
+
+Result<> check_call_headers(const module::Headers& headers) {
+  if (headers.empty()) return {};
+  ASPEN_CHECK(module::check_headers(headers));
+  const auto trace = std::ranges::find(headers, "traceparent", &module::Header::name);
+  if (trace == headers.end() || is_traceparent(trace->value)) return {};
+  return fail(Code::INVALID_ARGUMENT,
+              "traceparent {} is not valid; use 00-TRACE-PARENT-FLAGS with 32, 16 and 2 lowercase hex digits",
+              shown(trace->value));
+}
+
+Result<> check_options(const CallOptions& options, Shape shape) {
+  ASPEN_CHECK(check_call_headers(options.headers));
+  ASPEN_CHECK(check_at_most("the key's size", options.key.size(), kCallKeyBytesMax));
+  ASPEN_CHECK(check_at_most("the idempotency key's size", options.idempotency_key.size(), kCallKeyBytesMax));
+  ASPEN_CHECK(check_at_most("the number of attempts", options.attempts_max, kAttemptsMax));
+  ASPEN_CHECK(check_at_most("the number of tags", options.tags.size(), mesh::kTagsMax));
+  for (const std::string& tag : options.tags) {
+    ASPEN_CHECK(module::check_name("tag", tag));
+  }
+  if (const char* conflict = conflict_in(options, shape)) return fail(Code::INVALID_ARGUMENT, "{}", conflict);
+  return {};
+}
+
+Result<> check_options(const ServeOptions& options) {
+  if (options.queue_max > 0 && options.concurrency_max == 0) {
+    return fail(Code::INVALID_ARGUMENT, "a queue limit needs a concurrency limit; give both");
+  }
+  ASPEN_CHECK(check_at_most("the grace period in seconds", static_cast<size_t>(options.grace / kSecond),
+                            kGraceTimeMax / kSecond));
+  return check_at_most("the sum of the concurrency and queue limits",
+                       size_t{options.concurrency_max} + options.queue_max, kServiceCallsMax);
 }
 
 }  // namespace aspen::rpc

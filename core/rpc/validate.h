@@ -17,6 +17,10 @@ Result<> check_method(std::string_view method);
 Result<mesh::Offer> make_offer(const std::string& service, const std::vector<std::string>& methods);
 // Checks the size, and that a JSON body follows RFC 8259. `what` is its noun in the error: "request".
 Result<> check_body(const char* what, BodyView body);
+// Also checks that a traceparent header follows W3C Trace Context.
+Result<> check_call_headers(const module::Headers& headers);
+Result<> check_options(const CallOptions& options, Shape shape);
+Result<> check_options(const ServeOptions& options);
 
 // A name, quoted for an error message.
 std::string shown(std::string_view name);

@@ -1,6 +1,6 @@
 """rpc.json: "RPC" in docs/wire.md.
 
-"services", "targets" and "json" are arguments for serve() and call(), each with the error it causes or null.
+"services", "targets", "json" and "traceparents" are arguments for serve() and call(), each with its error or null.
 """
 
 from messages import Row, invalid, valid
@@ -43,6 +43,15 @@ def json_bodies() -> list[Row]:
     return [{"text": text, "error": error} for error, texts in examples.items() for text in texts]
 
 
+def traceparents() -> list[Row]:
+    good = f"00-{'a1' * 16}-{'b2' * 8}-01"
+    examples = {
+        None: [good, f"01{good[2:]}-more"],
+        INVALID: ["", good.upper(), good + "-more", "ff" + good[2:], *(good.replace(id, "00") for id in ("a1", "b2"))],
+    }
+    return [{"text": text, "error": error} for error, texts in examples.items() for text in texts]
+
+
 def rpc() -> Row:
     body: Row = {"encoding": 1, "data": b"[1,2]"}
     call: Row = {
@@ -50,9 +59,11 @@ def rpc() -> Row:
         "id": 300,
         "service": "math",
         "method": "add",
-        "streaming": False,
+        "shape": 0,
         "timeout": 5_000_000_000,
         "body": body,
+        "headers": [{"name": "tenant", "value": "größe"}],
+        "idempotency_key": "order-7",
     }
     raised = {"code": 27, "maybe_applied": True, "message": "division by zero"}
     full = {"code": 18, "maybe_applied": False, "message": "full"}
@@ -68,13 +79,17 @@ def rpc() -> Row:
             valid("frame", "accepted", {"message": 7, "id": 1}),
             valid("frame", "part", {"message": 8, "id": 1, "body": {"encoding": 0, "data": b"\0\xff"}}),
             valid("frame", "finished", {"message": 9, "id": 1}),
-            valid("frame", "failed", {"message": 10, "id": 2, "error": raised}),
+            valid("frame", "failed", {"message": 10, "id": 2, "error": raised, "status": 404}),
             valid("frame", "refused", {"message": 11, "id": 2, "error": full}),
             valid("frame", "goodbye", {"message": 12}),
+            valid("frame", "shed", {"message": 13, "id": 2, "error": full}),
+            valid("frame", "duplex", call | {"shape": 3, "body": {"encoding": 0, "data": b""}, "headers": []}),
         ],
         "invalid": [
             invalid("methods", "unsorted", {"message": 1, "methods": ["b", "a"]}, "not ascending"),
-            invalid("frame", "kind 13", {"message": 13}, "unknown kind"),
+            invalid("frame", "kind 14", {"message": 14}, "unknown kind"),
+            invalid("frame", "shape 4", call | {"shape": 4}, "out of range"),
+            invalid("frame", "status 2^16", {"message": 10, "id": 2, "error": raised, "status": 2**16}, "out of range"),
             invalid("frame", "id 0", call | {"id": 0}, "out of range"),
             invalid("frame", "timeout 2^63", call | {"timeout": 2**63}, "out of range"),
             invalid("frame", "encoding 2", call | {"body": body | {"encoding": 2}}, "out of range"),
@@ -84,4 +99,5 @@ def rpc() -> Row:
         "services": services(),
         "targets": targets(),
         "json": json_bodies(),
+        "traceparents": traceparents(),
     }

@@ -40,7 +40,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         return
     inputs += copy_options(op.options)
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
-    traits += [".blocks = true"] * op.blocks
+    traits += [".blocks = true"] * op.blocks + [".uncounted = true"] * op.uncounted
     result = "capi::Plain{}"
     if isinstance(op.result, Handle):
         result = f"&k{pascal(op.result.name)}Kind"

@@ -132,6 +132,7 @@ def parse_operation(module: model.Module, name: str, table: Table, errors: list[
         errors=[table.known("error", error, errors) for error in table.get("errors", list, [])],
         read_only=table.get("read_only", bool, shape in ("paged", "stream", "inbound")),
         blocks=table.get("blocks", bool, False),
+        uncounted=table.get("uncounted", bool, False),
     )
     check_shape(op, table)
     for field in op.inputs:
@@ -172,7 +173,8 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
     for name, table in top.sections("options", "fields engine"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
         module.options.append(model.Options(name, fields, table.get("engine", str, "")))
-    for name, table in top.sections("operations", "doc shape engine on args options result errors read_only blocks"):
+    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted"
+    for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors))
     for options in module.options:
         if all(op.options is not options for op in module.operations):

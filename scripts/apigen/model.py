@@ -138,6 +138,7 @@ class Operation:
     errors: list[str]
     read_only: bool
     blocks: bool  # it waits for a condition, so it has no default timeout
+    uncounted: bool  # its module bounds it, so the limit of operations in flight does not apply
 
     @property
     def waits(self) -> bool:

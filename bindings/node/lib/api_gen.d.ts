@@ -568,18 +568,33 @@ export const REQUEST_KIND_UNARY: 1;
 /** answer with any number of sends, then finish or fail */
 export const REQUEST_KIND_STREAM: 2;
 
-/** the caller no longer waits for `call`; needs no answer */
+/** the caller no longer waits for `call` */
 export const REQUEST_KIND_CANCEL: 3;
+
+/** read with receive; answer as for UNARY */
+export const REQUEST_KIND_CLIENT_STREAM: 4;
+
+/** read with receive; answer as for STREAM */
+export const REQUEST_KIND_DUPLEX: 5;
+
+/** each in turn */
+export const ROUTING_ROUND_ROBIN: 0;
+
+/** the one with the fewest open calls from this node */
+export const ROUTING_LEAST_LOADED: 1;
+
+/** the one with the shortest round-trip time */
+export const ROUTING_NEAREST: 2;
 
 /** The caller's end of a streaming call. Closing it cancels the call. */
 export interface RpcStreamHandle { readonly opaque: 'rpc_stream' }
 export function rpcStreamClose(handle: RpcStreamHandle): void;
 
-/** A service that this node provides. After it is closed, calls already received can be answered for 5 s. */
+/** A service that this node provides. After it is closed, running calls have a grace period to end. */
 export interface ServiceHandle { readonly opaque: 'service' }
 export function serviceClose(handle: ServiceHandle): void;
 
-/** A reply, or one part of a streamed reply. */
+/** A reply, or one part of a stream. */
 export interface RpcBody {
   data: Buffer;
   encoding: number;
@@ -596,6 +611,9 @@ export interface RpcRequest {
   caller: string;
   /** time left; 0: no deadline */
   timeoutNs: number;
+  headers: Readonly<Record<string, string>>;
+  /** empty: none */
+  idempotencyKey: string;
 }
 
 /** A service and the live nodes that provide it. */
@@ -607,13 +625,31 @@ export interface ServiceInfo {
 
 /** Calls a method and waits for its reply. The timeout and a cancellation reach the handler. */
 export function rpcCall(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
 ): Promise<RpcBody>;
 
 /** Calls a method that replies in parts. Completes when a provider has accepted the call. */
 export function rpcCallStream(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
 ): Promise<RpcStreamHandle>;
+
+/** Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read the
+ * reply with `aspen_rpc_stream_next`. */
+export function rpcOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, duplex: boolean, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
+): Promise<RpcStreamHandle>;
+
+/** Sends one part of the request, and waits while the handler is behind. After a timeout the part stays
+ * queued. An invalid part fails the call. Once the call has ended the result is its error, or CANCELLED
+ * if it was answered. */
+export function rpcStreamSend(
+  rpcStream: RpcStreamHandle, tag: number, timeoutNs: number, part: Uint8Array, encoding: number,
+): Promise<void>;
+
+/** Ends the request after the parts sent so far. */
+export function rpcStreamFinish(
+  rpcStream: RpcStreamHandle, tag: number, timeoutNs: number,
+): Promise<void>;
 
 /** Waits for parts of the reply. A failure of the call is reported after the parts sent before it. An
  * empty batch is the end of the stream. */
@@ -628,14 +664,20 @@ export function rpcServices(
 
 /** Makes this node a provider of the service `name`. */
 export function rpcServe(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, methods: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, methods: readonly string[], concurrencyMax: number, queueMax: number, graceNs: number,
 ): Promise<ServiceHandle>;
 
-/** Waits for requests. They may be answered in any order, from any thread. An empty batch means that the
- * handle is closed. */
+/** Waits for requests. They may be answered in any order, from any thread. A closed service reports
+ * cancellations until its calls have ended. An empty batch means that the handle is closed. */
 export function serviceNext(
   service: ServiceHandle, tag: number, timeoutNs: number,
 ): Promise<RpcRequest[]>;
+
+/** Waits for parts of a streamed request; an empty batch is its end. Completes with CANCELLED once the
+ * call has ended, so a request that was cut short never looks complete. */
+export function serviceReceive(
+  service: ServiceHandle, tag: number, timeoutNs: number, call: bigint,
+): Promise<RpcBody[]>;
 
 /** Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. */
@@ -643,8 +685,8 @@ export function serviceSend(
   service: ServiceHandle, tag: number, timeoutNs: number, call: bigint, part: Uint8Array, encoding: number,
 ): Promise<void>;
 
-/** Answers a unary call. An oversized reply fails the call. Does not wait, and ignores a request that has
- * ended. */
+/** Answers a call with one reply. An oversized reply fails the call. Does not wait, and ignores a request
+ * that has ended. */
 export function serviceReply(
   service: ServiceHandle, call: bigint, reply: Uint8Array, encoding: number,
 ): number;
@@ -659,3 +701,26 @@ export function serviceFinish(
 export function serviceFail(
   service: ServiceHandle, call: bigint, message: string,
 ): number;
+
+/** Fails a call with REMOTE_ERROR and a number that the caller reads with `aspen_op_application_status`.
+ * Does not wait, and ignores a request that has ended. */
+export function serviceFailWithStatus(
+  service: ServiceHandle, call: bigint, applicationStatus: number, message: string,
+): number;
+
+/** Fails a call with BAD_REQUEST. `message` should name the field. Does not wait, and ignores a request
+ * that has ended. */
+export function serviceReject(
+  service: ServiceHandle, call: bigint, message: string, started: boolean,
+): number;
+
+/** Closes the service, and waits until its running calls have ended or its grace period is over. */
+export function serviceDrain(
+  service: ServiceHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Closes all services of this node and waits for the running calls of other nodes, with a default grace
+ * period of 2 s. Call it before `aspen_node_close`. */
+export function rpcDrain(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;

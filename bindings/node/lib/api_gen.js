@@ -430,7 +430,7 @@ function readServiceInfoList(flat) {
 /** @param {unknown[]} flat */
 function readRpcRequestList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 7) {
+  for (let at = 0; at < flat.length; at += 9) {
     records.push({
       call: flat[at + 0],
       kind: flat[at + 1],
@@ -439,6 +439,8 @@ function readRpcRequestList(flat) {
       encoding: flat[at + 4],
       caller: flat[at + 5],
       timeoutNs: flat[at + 6],
+      headers: flat[at + 7] ?? {},
+      idempotencyKey: flat[at + 8],
     });
   }
   return records;
@@ -449,11 +451,19 @@ exports.ENCODING_JSON = 1;
 exports.REQUEST_KIND_UNARY = 1;
 exports.REQUEST_KIND_STREAM = 2;
 exports.REQUEST_KIND_CANCEL = 3;
+exports.REQUEST_KIND_CLIENT_STREAM = 4;
+exports.REQUEST_KIND_DUPLEX = 5;
+exports.ROUTING_ROUND_ROBIN = 0;
+exports.ROUTING_LEAST_LOADED = 1;
+exports.ROUTING_NEAREST = 2;
 exports.rpcStreamClose = native.rpcStreamClose;
 exports.serviceClose = native.serviceClose;
 /** @param {unknown[]} args */
 exports.rpcCall = (...args) => native.rpcCall(...args).then(readRpcBody);
 exports.rpcCallStream = native.rpcCallStream;
+exports.rpcOpen = native.rpcOpen;
+exports.rpcStreamSend = native.rpcStreamSend;
+exports.rpcStreamFinish = native.rpcStreamFinish;
 /** @param {unknown[]} args */
 exports.rpcStreamNext = (...args) => native.rpcStreamNext(...args).then(readRpcBodyList);
 /** @param {unknown[]} args */
@@ -461,7 +471,13 @@ exports.rpcServices = (...args) => native.rpcServices(...args).then(readServiceI
 exports.rpcServe = native.rpcServe;
 /** @param {unknown[]} args */
 exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcRequestList);
+/** @param {unknown[]} args */
+exports.serviceReceive = (...args) => native.serviceReceive(...args).then(readRpcBodyList);
 exports.serviceSend = native.serviceSend;
 exports.serviceReply = native.serviceReply;
 exports.serviceFinish = native.serviceFinish;
 exports.serviceFail = native.serviceFail;
+exports.serviceFailWithStatus = native.serviceFailWithStatus;
+exports.serviceReject = native.serviceReject;
+exports.serviceDrain = native.serviceDrain;
+exports.rpcDrain = native.rpcDrain;

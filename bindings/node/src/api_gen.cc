@@ -1058,6 +1058,8 @@ void flatten_rpc_request(FlatArray& to, const aspen_rpc_request_t& from) {
   to.add(from.encoding);
   to.add(from.caller);
   to.add(from.timeout_ns);
+  to.add(from.headers, from.headers_count);
+  to.add(from.idempotency_key);
 }
 
 void flatten_service_info(FlatArray& to, const aspen_service_info_t& from) {
@@ -1074,10 +1076,38 @@ Napi::Value rpc_call(Info info) {
   const auto c_target = in.text("target");
   const auto c_request = in.bytes("request");
   const auto c_encoding = in.number<int32_t>("encoding");
+  const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  const auto c_headers = in.headers("headers");
+  const auto c_routing = in.number<int32_t>("routing");
+  const auto c_key = in.text("key");
+  const auto c_provider = in.text("provider");
+  const auto c_tags = in.text_list("tags");
+  const auto c_idempotency_key = in.text("idempotencyKey");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
+  const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
+  const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call(node, c_target, c_request.data(), c_request.size(), c_encoding, &options, queue,
                           tag, op);
@@ -1095,17 +1125,121 @@ Napi::Value rpc_call_stream(Info info) {
   const auto c_request = in.bytes("request");
   const auto c_encoding = in.number<int32_t>("encoding");
   const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  const auto c_headers = in.headers("headers");
+  const auto c_routing = in.number<int32_t>("routing");
+  const auto c_key = in.text("key");
+  const auto c_provider = in.text("provider");
+  const auto c_tags = in.text_list("tags");
+  const auto c_idempotency_key = in.text("idempotencyKey");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
+  const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
+  const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
   if (!in.valid()) return in.throw_error();
-  aspen_rpc_stream_options_t options;
-  aspen_rpc_stream_options_init(&options, sizeof options);
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call_stream(node, c_target, c_request.data(), c_request.size(), c_encoding, &options,
                                  queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_handle<aspen_op_take_rpc_stream, aspen_rpc_stream_free>, start);
+}
+
+Napi::Value rpc_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  const auto c_duplex = in.flag("duplex");
+  const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  const auto c_headers = in.headers("headers");
+  const auto c_routing = in.number<int32_t>("routing");
+  const auto c_key = in.text("key");
+  const auto c_provider = in.text("provider");
+  const auto c_tags = in.text_list("tags");
+  const auto c_idempotency_key = in.text("idempotencyKey");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
+  const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
+  const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_open(node, c_target, c_duplex, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_rpc_stream, aspen_rpc_stream_free>, start);
+}
+
+Napi::Value rpc_stream_send(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_rpc_stream_t>("rpcStream");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_part = in.bytes("part");
+  const auto c_encoding = in.number<int32_t>("encoding");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_stream_send(handle, c_part.data(), c_part.size(), c_encoding, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value rpc_stream_finish(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_rpc_stream_t>("rpcStream");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_stream_finish(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
 }
 
 Napi::Value rpc_stream_next(Info info) {
@@ -1147,10 +1281,16 @@ Napi::Value rpc_serve(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_methods = in.text_list("methods");
+  const auto c_concurrency_max = in.number<uint32_t>("concurrencyMax");
+  const auto c_queue_max = in.number<uint32_t>("queueMax");
+  const auto c_grace_ns = in.number<int64_t>("graceNs");
   if (!in.valid()) return in.throw_error();
   aspen_serve_options_t options;
   aspen_serve_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.concurrency_max = c_concurrency_max;
+  options.queue_max = c_queue_max;
+  options.grace_ns = c_grace_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_serve(node, c_name, c_methods.data(), c_methods.size(), &options, queue, tag, op);
   };
@@ -1172,6 +1312,23 @@ Napi::Value service_next(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_rpc_request_list, flatten_rpc_request>, start);
+}
+
+Napi::Value service_receive(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_call = in.bigint("call");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_service_receive(handle, c_call, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_rpc_body_list, flatten_rpc_body>, start);
 }
 
 Napi::Value service_send(Info info) {
@@ -1219,6 +1376,57 @@ Napi::Value service_fail(Info info) {
   const auto c_message = in.error_text("message");
   if (!in.valid()) return in.throw_error();
   return Napi::Number::New(info.Env(), aspen_service_fail(handle, c_call, c_message));
+}
+
+Napi::Value service_fail_with_status(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_call = in.bigint("call");
+  const auto c_application_status = in.number<uint32_t>("applicationStatus");
+  const auto c_message = in.error_text("message");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(),
+                           aspen_service_fail_with_status(handle, c_call, c_application_status, c_message));
+}
+
+Napi::Value service_reject(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_call = in.bigint("call");
+  const auto c_message = in.error_text("message");
+  const auto c_started = in.flag("started");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_service_reject(handle, c_call, c_message, c_started));
+}
+
+Napi::Value service_drain(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_service_drain(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value rpc_drain(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rpc_drain(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 }  // namespace
@@ -1285,14 +1493,22 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "revocations", revocations);
   add_function(exports, "rpcCall", rpc_call);
   add_function(exports, "rpcCallStream", rpc_call_stream);
+  add_function(exports, "rpcOpen", rpc_open);
+  add_function(exports, "rpcStreamSend", rpc_stream_send);
+  add_function(exports, "rpcStreamFinish", rpc_stream_finish);
   add_function(exports, "rpcStreamNext", rpc_stream_next);
   add_function(exports, "rpcServices", rpc_services);
   add_function(exports, "rpcServe", rpc_serve);
   add_function(exports, "serviceNext", service_next);
+  add_function(exports, "serviceReceive", service_receive);
   add_function(exports, "serviceSend", service_send);
   add_function(exports, "serviceReply", service_reply);
   add_function(exports, "serviceFinish", service_finish);
   add_function(exports, "serviceFail", service_fail);
+  add_function(exports, "serviceFailWithStatus", service_fail_with_status);
+  add_function(exports, "serviceReject", service_reject);
+  add_function(exports, "serviceDrain", service_drain);
+  add_function(exports, "rpcDrain", rpc_drain);
   add_function(exports, "rpcStreamClose", close_handle<aspen_rpc_stream_t, aspen_rpc_stream_close>);
   add_function(exports, "serviceClose", close_handle<aspen_service_t, aspen_service_close>);
 }

@@ -799,6 +799,11 @@ ENCODING_JSON: int
 REQUEST_KIND_UNARY: int
 REQUEST_KIND_STREAM: int
 REQUEST_KIND_CANCEL: int
+REQUEST_KIND_CLIENT_STREAM: int
+REQUEST_KIND_DUPLEX: int
+ROUTING_ROUND_ROBIN: int
+ROUTING_LEAST_LOADED: int
+ROUTING_NEAREST: int
 
 class RpcStream:
     """The caller's end of a streaming call. Closing it cancels the call."""
@@ -808,8 +813,7 @@ class RpcStream:
 def take_rpc_stream(op: Op, /) -> RpcStream: ...
 
 class Service:
-    """A service that this node provides. After it is closed, calls already received can be answered for 5
-    s."""
+    """A service that this node provides. After it is closed, running calls have a grace period to end."""
 
     def close(self) -> None: ...
 
@@ -824,20 +828,38 @@ def read_rpc_body_list(op: Op, /) -> list[tuple[bytes, int]]:
 def read_service_info_list(op: Op, /) -> list[tuple[str, list[str], list[str]]]:
     """(name, methods, providers)"""
 
-def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, str, int]]:
-    """(call, kind, method, data, encoding, caller, timeout_ns)"""
+def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, str, int, dict[str, str], str]]:
+    """(call, kind, method, data, encoding, caller, timeout_ns, headers, idempotency_key)"""
 
 def rpc_call(
-    node: Node, target: str, request: bytes, encoding: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method and waits for its reply. The timeout and a cancellation reach the handler. Result:
     read_rpc_body."""
 
 def rpc_call_stream(
-    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method that replies in parts. Completes when a provider has accepted the call. Result:
     take_rpc_stream."""
+
+def rpc_open(
+    node: Node, target: str, duplex: bool, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read
+    the reply with `aspen_rpc_stream_next`. Result: take_rpc_stream."""
+
+def rpc_stream_send(
+    rpc_stream: RpcStream, part: bytes, encoding: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sends one part of the request, and waits while the handler is behind. After a timeout the part
+    stays queued. An invalid part fails the call. Once the call has ended the result is its error, or
+    CANCELLED if it was answered."""
+
+def rpc_stream_finish(
+    rpc_stream: RpcStream, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Ends the request after the parts sent so far."""
 
 def rpc_stream_next(
     rpc_stream: RpcStream, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -851,15 +873,22 @@ def rpc_services(
     """Lists the services of the mesh. Result: read_service_info_list."""
 
 def rpc_serve(
-    node: Node, name: str, methods: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, methods: list[str], concurrency_max: int, queue_max: int, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a provider of the service `name`. Result: take_service."""
 
 def service_next(
     service: Service, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Waits for requests. They may be answered in any order, from any thread. An empty batch means that
-    the handle is closed. Result: read_rpc_request_list."""
+    """Waits for requests. They may be answered in any order, from any thread. A closed service reports
+    cancellations until its calls have ended. An empty batch means that the handle is closed. Result:
+    read_rpc_request_list."""
+
+def service_receive(
+    service: Service, call: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for parts of a streamed request; an empty batch is its end. Completes with CANCELLED once the
+    call has ended, so a request that was cut short never looks complete. Result: read_rpc_body_list."""
 
 def service_send(
     service: Service, call: int, part: bytes, encoding: int, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -870,8 +899,8 @@ def service_send(
 def service_reply(
     service: Service, call: int, reply: bytes, encoding: int, /
 ) -> int:
-    """Answers a unary call. An oversized reply fails the call. Does not wait, and ignores a request that
-    has ended."""
+    """Answers a call with one reply. An oversized reply fails the call. Does not wait, and ignores a
+    request that has ended."""
 
 def service_finish(
     service: Service, call: int, /
@@ -883,5 +912,28 @@ def service_fail(
 ) -> int:
     """Fails a call. The caller gets REMOTE_ERROR with `message`. Does not wait, and ignores a request
     that has ended."""
+
+def service_fail_with_status(
+    service: Service, call: int, application_status: int, message: str, /
+) -> int:
+    """Fails a call with REMOTE_ERROR and a number that the caller reads with
+    `aspen_op_application_status`. Does not wait, and ignores a request that has ended."""
+
+def service_reject(
+    service: Service, call: int, message: str, started: bool, /
+) -> int:
+    """Fails a call with BAD_REQUEST. `message` should name the field. Does not wait, and ignores a
+    request that has ended."""
+
+def service_drain(
+    service: Service, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Closes the service, and waits until its running calls have ended or its grace period is over."""
+
+def rpc_drain(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Closes all services of this node and waits for the running calls of other nodes, with a default
+    grace period of 2 s. Call it before `aspen_node_close`."""
 
 # END generated by scripts/gen_api

@@ -808,7 +808,8 @@ py::tuple rpc_body_tuple(const aspen_rpc_body_t& from) {
 py::tuple rpc_request_tuple(const aspen_rpc_request_t& from) {
   return py::make_tuple(to_python(from.call), to_python(from.kind), to_python(from.method),
                         to_python(from.data, from.data_size), to_python(from.encoding),
-                        to_python(from.caller), to_python(from.timeout_ns));
+                        to_python(from.caller), to_python(from.timeout_ns),
+                        to_python(from.headers, from.headers_count), to_python(from.idempotency_key));
 }
 
 py::tuple service_info_tuple(const aspen_service_info_t& from) {
@@ -816,15 +817,47 @@ py::tuple service_info_tuple(const aspen_service_info_t& from) {
                         to_python(from.providers, from.providers_count));
 }
 
-Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t encoding, int64_t timeout_ns,
-            Queue* queue, uint64_t tag) {
+Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t encoding,
+            int64_t duration_max_ns, const py::dict& headers, int32_t routing, const py::str& key,
+            const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
+            uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns, int64_t hedge_after_ns,
+            uint32_t breaker_failures, int64_t breaker_cooldown_ns, int64_t timeout_ns, Queue* queue,
+            uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
+  const auto c_duration_max_ns = duration_max_ns;
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_routing = routing;
+  const auto c_key = c_text("key", key);
+  const auto c_provider = c_text("provider", provider);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_idempotency_key = c_text("idempotency_key", idempotency_key);
+  const auto c_attempts_max = attempts_max;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_hedge_after_ns = hedge_after_ns;
+  const auto c_breaker_failures = breaker_failures;
+  const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call(node.handle(), c_target, c_request.data(), c_request.size(),
                                         c_encoding, &options, queue_of({queue, tag}), tag, &op);
@@ -832,20 +865,120 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
 }
 
 Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, int32_t encoding,
-                   int64_t duration_max_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   int64_t duration_max_ns, const py::dict& headers, int32_t routing, const py::str& key,
+                   const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
+                   uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns,
+                   int64_t hedge_after_ns, uint32_t breaker_failures, int64_t breaker_cooldown_ns,
+                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
   const auto c_duration_max_ns = duration_max_ns;
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_routing = routing;
+  const auto c_key = c_text("key", key);
+  const auto c_provider = c_text("provider", provider);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_idempotency_key = c_text("idempotency_key", idempotency_key);
+  const auto c_attempts_max = attempts_max;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_hedge_after_ns = hedge_after_ns;
+  const auto c_breaker_failures = breaker_failures;
+  const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
   const auto c_timeout_ns = timeout_ns;
-  aspen_rpc_stream_options_t options;
-  aspen_rpc_stream_options_init(&options, sizeof options);
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call_stream(node.handle(), c_target, c_request.data(), c_request.size(),
                                                c_encoding, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_rpc_call_stream");
+}
+
+Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max_ns, const py::dict& headers,
+            int32_t routing, const py::str& key, const py::str& provider, const std::vector<py::str>& tags,
+            const py::str& idempotency_key, uint32_t attempts_max, int64_t attempt_timeout_ns,
+            int64_t backoff_ns, int64_t hedge_after_ns, uint32_t breaker_failures,
+            int64_t breaker_cooldown_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_duplex = static_cast<uint8_t>(duplex);
+  const auto c_duration_max_ns = duration_max_ns;
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_routing = routing;
+  const auto c_key = c_text("key", key);
+  const auto c_provider = c_text("provider", provider);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_idempotency_key = c_text("idempotency_key", idempotency_key);
+  const auto c_attempts_max = attempts_max;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_hedge_after_ns = hedge_after_ns;
+  const auto c_breaker_failures = breaker_failures;
+  const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_call_options_t options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.duration_max_ns = c_duration_max_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.routing = c_routing;
+  options.key = c_key;
+  options.provider = c_provider;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.idempotency_key = c_idempotency_key;
+  options.attempts_max = c_attempts_max;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.hedge_after_ns = c_hedge_after_ns;
+  options.breaker_failures = c_breaker_failures;
+  options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_rpc_open(node.handle(), c_target, c_duplex, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_open");
+}
+
+Op rpc_stream_send(RpcStream& rpc_stream, const py::bytes& part, int32_t encoding, int64_t timeout_ns,
+                   Queue* queue, uint64_t tag) {
+  const auto c_part = std::string_view(part);
+  const auto c_encoding = encoding;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rpc_stream_send(rpc_stream.get(), c_part.data(), c_part.size(), c_encoding,
+                                               &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_stream_send");
+}
+
+Op rpc_stream_finish(RpcStream& rpc_stream, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_rpc_stream_finish(rpc_stream.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_stream_finish");
 }
 
 Op rpc_stream_next(RpcStream& rpc_stream, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -868,14 +1001,20 @@ Op rpc_services(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_rpc_services");
 }
 
-Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& methods, int64_t timeout_ns,
-             Queue* queue, uint64_t tag) {
+Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& methods, uint32_t concurrency_max,
+             uint32_t queue_max, int64_t grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_methods = c_text_list("methods", methods);
+  const auto c_concurrency_max = concurrency_max;
+  const auto c_queue_max = queue_max;
+  const auto c_grace_ns = grace_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_serve_options_t options;
   aspen_serve_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.concurrency_max = c_concurrency_max;
+  options.queue_max = c_queue_max;
+  options.grace_ns = c_grace_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_serve(node.handle(), c_name, c_methods.data(), c_methods.size(), &options,
                                          queue_of({queue, tag}), tag, &op);
@@ -890,6 +1029,18 @@ Op service_next(Service& service, int64_t timeout_ns, Queue* queue, uint64_t tag
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_service_next(service.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_service_next");
+}
+
+Op service_receive(Service& service, uint64_t call, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_call = call;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_service_receive(service.get(), c_call, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_service_receive");
 }
 
 Op service_send(Service& service, uint64_t call, const py::bytes& part, int32_t encoding, int64_t timeout_ns,
@@ -923,6 +1074,41 @@ int32_t service_fail(Service& service, uint64_t call, const py::str& message) {
   const auto c_call = call;
   const auto c_message = ErrorText(message);
   return aspen_service_fail(service.get(), c_call, c_message);
+}
+
+int32_t service_fail_with_status(Service& service, uint64_t call, uint32_t application_status,
+                                 const py::str& message) {
+  const auto c_call = call;
+  const auto c_application_status = application_status;
+  const auto c_message = ErrorText(message);
+  return aspen_service_fail_with_status(service.get(), c_call, c_application_status, c_message);
+}
+
+int32_t service_reject(Service& service, uint64_t call, const py::str& message, bool started) {
+  const auto c_call = call;
+  const auto c_message = ErrorText(message);
+  const auto c_started = static_cast<uint8_t>(started);
+  return aspen_service_reject(service.get(), c_call, c_message, c_started);
+}
+
+Op service_drain(Service& service, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_service_drain(service.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_service_drain");
+}
+
+Op rpc_drain(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rpc_drain(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rpc_drain");
 }
 
 }  // namespace
@@ -1048,6 +1234,11 @@ void bind_api(py::module_& module) {
   module.attr("REQUEST_KIND_UNARY") = 1;
   module.attr("REQUEST_KIND_STREAM") = 2;
   module.attr("REQUEST_KIND_CANCEL") = 3;
+  module.attr("REQUEST_KIND_CLIENT_STREAM") = 4;
+  module.attr("REQUEST_KIND_DUPLEX") = 5;
+  module.attr("ROUTING_ROUND_ROBIN") = 0;
+  module.attr("ROUTING_LEAST_LOADED") = 1;
+  module.attr("ROUTING_NEAREST") = 2;
   bind_handle<RpcStream, aspen_op_take_rpc_stream, aspen_rpc_stream_close>(module, "RpcStream",
                                                                            "take_rpc_stream");
   bind_handle<Service, aspen_op_take_service, aspen_service_close>(module, "Service", "take_service");
@@ -1057,14 +1248,22 @@ void bind_api(py::module_& module) {
   module.def("read_rpc_request_list", &read_records<aspen_op_rpc_request_list, rpc_request_tuple>);
   module.def("rpc_call", &rpc_call);
   module.def("rpc_call_stream", &rpc_call_stream);
+  module.def("rpc_open", &rpc_open);
+  module.def("rpc_stream_send", &rpc_stream_send);
+  module.def("rpc_stream_finish", &rpc_stream_finish);
   module.def("rpc_stream_next", &rpc_stream_next);
   module.def("rpc_services", &rpc_services);
   module.def("rpc_serve", &rpc_serve);
   module.def("service_next", &service_next);
+  module.def("service_receive", &service_receive);
   module.def("service_send", &service_send);
   module.def("service_reply", &service_reply);
   module.def("service_finish", &service_finish);
   module.def("service_fail", &service_fail);
+  module.def("service_fail_with_status", &service_fail_with_status);
+  module.def("service_reject", &service_reject);
+  module.def("service_drain", &service_drain);
+  module.def("rpc_drain", &rpc_drain);
 }
 
 }  // namespace aspen::python

@@ -18,24 +18,25 @@ rpc::Rpc& rpc_of(const Visit& at) {
 // A few streams are longer than the credit window.
 size_t rpc_part_count(const Bytes& request) {
   const size_t number = std::stoull(request);
-  return number % 128 == 0 ? rpc::kWindowBytes / rpc::kPartOverheadBytes + 50 : number % 5;
+  return number % 64 == 0 ? rpc::kWindowBytes / rpc::kPartOverheadBytes + 50 : number % 5;
 }
 
 Bytes rpc_answer(const Bytes& request, size_t part) {
   return fmt::format("[{},{}]", request, part);
 }
 
-// Errors: INTERNAL for a wrong answer, here and in the two functions below.
+// Errors: INTERNAL for a wrong answer, here and in the functions below.
 Result<> check_rpc_answer(const rpc::Body& body, const Bytes& request, size_t part) {
   if (body == rpc::Body{rpc_answer(request, part), rpc::Encoding::json}) return {};
   return fail(Code::INTERNAL, "answer {} is {}", part, body.data);
 }
 
-rt::Task<Result<>> read_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t stream, Bytes request) {
+rt::Task<Result<>> read_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t stream, Bytes request,
+                                  size_t expected) {
   for (size_t count = 0;;) {
     const auto parts = co_await own.next_parts(cx, stream);
     const bool complete = parts ? parts->empty() : parts.error().code == code::REMOTE_ERROR;
-    if (complete && count != rpc_part_count(request)) co_return fail(Code::INTERNAL, "{} parts", count);
+    if (complete && count != expected) co_return fail(Code::INTERNAL, "{} parts", count);
     if (!parts) co_return std::unexpected(parts.error());
     if (complete) co_return Result<>();
     for (const rpc::Body& part : *parts) {
@@ -44,16 +45,28 @@ rt::Task<Result<>> read_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t stream, By
   }
 }
 
-rt::Task<Result<>> make_rpc_call(rt::Cx& cx, rpc::Rpc& own, Bytes request, bool streaming) {
-  if (!streaming) {
-    ASPEN_CO_TRY(const rpc::Body reply, co_await own.call(cx, kRpcTarget, request, rpc::Encoding::raw));
-    co_return check_rpc_answer(reply, request, 0);
+// Queues the whole request without waiting, so that long ones wait in the engine for credit.
+void send_rpc_parts(rpc::Rpc& own, uint64_t stream, const Bytes& request) {
+  for (size_t i = 0; i < rpc_part_count(request); ++i) {
+    (void)own.send_part(stream, rpc_answer(request, i), rpc::Encoding::json);
   }
-  ASPEN_CO_TRY(const uint64_t stream,
-               co_await own.call_stream(cx, kRpcTarget, request, rpc::Encoding::raw, 0));
-  const Result<> read = co_await read_rpc_parts(cx, own, stream, request);
-  own.close_stream(stream);
-  co_return read;
+  (void)own.finish_parts(stream);
+}
+
+// Reads a streamed request. A duplex call gets each part back.
+rt::Task<Result<>> receive_rpc_parts(rt::Cx& cx, rpc::Rpc& own, uint64_t service,
+                                     const rpc::Request& request) {
+  for (size_t count = 0;;) {
+    ASPEN_CO_TRY(const auto parts, co_await own.receive(cx, service, request.call));
+    if (parts.empty() && count != rpc_part_count(request.data))
+      co_return fail(Code::INTERNAL, "{} parts", count);
+    if (parts.empty()) co_return Result<>();
+    for (const rpc::Body& part : parts) {
+      ASPEN_CO_CHECK(check_rpc_answer(part, request.data, count++));
+      if (request.kind != rpc::RequestKind::duplex) continue;
+      ASPEN_CO_CHECK(co_await own.send(service, request.call, part.data, part.encoding)(cx));
+    }
+  }
 }
 
 }  // namespace
@@ -71,7 +84,8 @@ void RpcLoad::visit(Random& random) {
   }
   for (uint64_t left = 1 + random.below(4); left > 0; --left) {
     const auto plan = static_cast<Plan>(random.below(std::to_underlying(Plan::count)));
-    start_call(machine, random, plan, kRpcTimeoutMax >> (random.chance(0.5) ? 0 : random.below(16)));
+    const DurationNs timeout = kRpcTimeoutMax >> (random.chance(0.5) ? 0 : random.below(16));
+    start_call(machine, random, plan, timeout, random_options(random, plan));
   }
 }
 
@@ -92,7 +106,10 @@ void RpcLoad::open_service(Machine& machine, Random& random) {
 }
 
 rt::Task<Result<>> RpcLoad::serve(rt::Cx& cx, Visit at) {
-  ASPEN_CO_TRY(const uint64_t service, co_await rpc_of(at).serve(cx, "lab", {"run"}));
+  rpc::ServeOptions options;
+  if (at.random.chance(0.5))
+    options = {.concurrency_max = 2, .queue_max = static_cast<uint32_t>(cluster_.machines().size())};
+  ASPEN_CO_TRY(const uint64_t service, co_await rpc_of(at).serve(cx, "lab", {"run"}, options));
   if (!at.dead()) service_of(*at.machine)->id = service;
   while (true) {
     ASPEN_CO_TRY(const auto requests, co_await rpc_of(at).next_requests(cx, service));
@@ -105,37 +122,97 @@ rt::Task<Result<>> RpcLoad::serve(rt::Cx& cx, Visit at) {
 
 void RpcLoad::dispatch(Visit& at, uint64_t service, const rpc::Request& request) {
   std::set<uint64_t>& hanging = service_of(*at.machine)->hanging;
-  if (request.kind == rpc::RequestKind::cancel) return void(hanging.erase(request.call));
-  const size_t number = std::stoull(request.data);
+  if (request.kind == rpc::RequestKind::cancel) {
+    if (hanging.erase(request.call) > 0) rpc_of(at).finish(service, request.call);
+    return;
+  }
+  const size_t number = std::stoull(request.headers.at(0).value);
   Call& call = calls_.at(number);
-  if (call.ran_on) world_.violate(kCallOracle, fmt::format("call {} ran twice", number));
+  call.last_run = {at.machine->index(), at.machine->incarnation()};
+  if (++call.runs > 1 && (call.options.idempotency_key.empty() || call.answered_by == call.last_run)) {
+    world_.violate(kCallOracle, fmt::format("call {} ran twice", number));
+  }
   call.ran_on = at.machine->index();
   check(number);
-  if (call.plan == Plan::hang) return void(hanging.insert(request.call));
+  if (call.plan == Plan::hang || (call.plan == Plan::hang_once && call.runs == 1)) {
+    return void(hanging.insert(request.call));
+  }
   (void)at.engine->operations().spawn(
-      "rpc handler", [=, plan = call.plan](rt::Cx& cx) { return handle(cx, at, service, request, plan); });
+      "rpc handler", [=, this, plan = call.plan](rt::Cx& cx) -> rt::Task<Result<>> {
+        const Result<> handled = co_await handle(cx, at, service, request, plan);
+        if (!handled && !cx.cancelled())
+          rpc_of(at).finish(service, request.call);  // the call has ended; frees its place
+        if (!handled && handled.error().code == Code::INTERNAL) {
+          world_.violate(kCallOracle,
+                         fmt::format("request {} is wrong: {}", number, handled.error().message));
+        }
+        co_return Result<>();
+      });
 }
 
 rt::Task<Result<>> RpcLoad::handle(rt::Cx& cx, Visit at, uint64_t service, rpc::Request request, Plan plan) {
   ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
   rpc::Rpc& own = rpc_of(at);
-  for (size_t i = 0; plan >= Plan::stream && i < rpc_part_count(request.data); ++i) {
+  if (plan >= Plan::upload) {
+    request.data = request.headers.at(0).value;
+    ASPEN_CO_CHECK(co_await receive_rpc_parts(cx, own, service, request));
+  }
+  for (size_t i = 0; request.kind == rpc::RequestKind::stream && i < rpc_part_count(request.data); ++i) {
     ASPEN_CO_CHECK(
         co_await own.send(service, request.call, rpc_answer(request.data, i), rpc::Encoding::json)(cx));
   }
-  if (plan == Plan::reply) {
-    own.reply(service, request.call, rpc_answer(request.data, 0), rpc::Encoding::json);
-  } else if (plan == Plan::stream) {
+  if (plan == Plan::fail || plan == Plan::stream_and_fail) {
+    own.fail(service, request.call, request.data);
+  } else if (plan == Plan::stream || plan == Plan::duplex) {
     own.finish(service, request.call);
   } else {
-    own.fail(service, request.call, request.data);
+    own.reply(service, request.call, rpc_answer(request.data, 0), rpc::Encoding::json);
   }
   co_return Result<>();
 }
 
-void RpcLoad::start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout) {
+rpc::CallOptions RpcLoad::random_options(Random& random, Plan plan) {
+  rpc::CallOptions options;
+  if (plan == Plan::repeat || random.chance(0.4)) options.idempotency_key = std::to_string(random.next());
+  if (random.chance(0.3)) return options;
+  options.routing = static_cast<rpc::Routing>(random.below(3));
+  options.attempts_max = static_cast<uint32_t>(random.below(5));
+  if (random.chance(0.5)) options.attempt_timeout = kSecond >> random.below(8);
+  if (random.chance(0.2)) options.breaker_failures = 3;
+  if (plan < Plan::stream && !options.idempotency_key.empty() && random.chance(0.5)) {
+    options.hedge_after = kSecond >> random.below(10);
+  }
+  return options;
+}
+
+rt::Task<Result<>> RpcLoad::exchange(rt::Cx& cx, rpc::Rpc& own, size_t number) {
+  Call& call = calls_[number];
+  const Bytes request = std::to_string(number);
+  if (call.plan < Plan::stream) {
+    const auto ask = [&] { return own.call(cx, kRpcTarget, request, rpc::Encoding::raw, call.options); };
+    ASPEN_CO_TRY(rpc::Body reply, co_await ask());
+    if (call.plan == Plan::repeat && call.runs == 1) {
+      call.answered_by = call.last_run;
+      reply = (co_await ask()).value_or(reply);
+    }
+    co_return check_rpc_answer(reply, request, 0);
+  }
+  auto opening = call.plan >= Plan::upload
+                     ? own.open_call(cx, kRpcTarget, call.plan == Plan::duplex, call.options)
+                     : own.call_stream(cx, kRpcTarget, request, rpc::Encoding::raw, call.options);
+  ASPEN_CO_TRY(const uint64_t stream, co_await std::move(opening));
+  if (call.plan >= Plan::upload) send_rpc_parts(own, stream, request);
+  const size_t expected = call.plan == Plan::upload ? 1 : rpc_part_count(request);
+  const Result<> read = co_await read_rpc_parts(cx, own, stream, request, expected);
+  own.close_stream(stream);
+  co_return read;
+}
+
+void RpcLoad::start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout,
+                         rpc::CallOptions options) {
   const size_t number = calls_.size();
-  calls_.push_back({plan});
+  options.headers = {{"number", std::to_string(number)}};
+  calls_.push_back({plan, std::move(options)});
   lab::visit(world_, cluster_, machine, Random(random.next()), timeout, "rpc caller",
              [this, number](rt::Cx& cx, Visit at) { return call(cx, at, number); });
 }
@@ -150,8 +227,7 @@ rt::Task<Result<>> RpcLoad::call(rt::Cx& cx, Visit at, size_t number) {
     if (!at.dead()) world_.violate(kCallOracle, fmt::format("call {} outlived its deadline", number));
   });
   overdue.arm(cx.deadline());
-  const Result<> outcome =
-      co_await make_rpc_call(cx, rpc_of(at), std::to_string(number), calls_[number].plan >= Plan::stream);
+  const Result<> outcome = co_await exchange(cx, rpc_of(at), number);
   if (at.dead()) co_return Result<>();
   world_.note(at.machine->index(), "rpc", "call {}: {}", number,
               outcome ? "ok" : outcome.error().to_string());
@@ -166,7 +242,8 @@ void RpcLoad::check(size_t number) {
   const Result<>& outcome = *call.outcome;
   bool valid = false;
   if (outcome) {
-    valid = call.ran_on && (call.plan == Plan::reply || call.plan == Plan::stream);
+    valid = call.runs > (call.plan == Plan::hang_once ? 1u : 0u) && call.plan != Plan::fail &&
+            call.plan != Plan::hang && call.plan != Plan::stream_and_fail;
   } else if (outcome.error().applied == Applied::NO && call.ran_on) {
     return world_.violate(kCallOracle, fmt::format("call {} ran, but failed as not applied", number));
   } else if (outcome.error().code == code::REMOTE_ERROR) {

@@ -1,8 +1,9 @@
 // Nodes open and close a service and call it while members and storeless nodes fail. Handlers reply, stream,
-// fail or hang, as each call's plan says.
+// fail or hang, as each call's plan says. Calls have random routing, retries, hedging and breakers.
 //
-// Oracle "each call ends once": a call ends by its deadline with its own answer and runs at most once; one
-// that failed as not applied never runs; every hanging handler is cancelled and no call stays in memory.
+// Oracle "each call ends once": a call ends by its deadline with its own answer and, without an idempotency
+// key, runs at most once; one that failed as not applied never runs; a reply is not computed twice by one
+// provider; streamed requests arrive whole; every hanging handler is cancelled and no call stays in memory.
 // Oracle "calls recover": soon after the faults end, every node's calls succeed and reach every provider.
 #pragma once
 
@@ -21,9 +22,24 @@ class RpcLoad final : public Load {
   void finish() override;
 
  private:
-  enum class Plan : uint8_t { reply, fail, hang, stream, stream_and_fail, count };
+  enum class Plan : uint8_t {
+    reply,
+    fail,
+    hang,
+    hang_once,
+    repeat,
+    stream,
+    stream_and_fail,
+    upload,
+    duplex,
+    count
+  };
   struct Call {
     Plan plan;
+    rpc::CallOptions options;
+    size_t runs = 0;
+    std::pair<uint64_t, uint64_t> answered_by = {};  // machine and incarnation, once the caller has a reply
+    std::pair<uint64_t, uint64_t> last_run = {};
     std::optional<uint64_t> ran_on = {};  // a machine
     std::optional<Result<>> outcome = {};
   };
@@ -40,7 +56,10 @@ class RpcLoad final : public Load {
   void dispatch(Visit& at, uint64_t service, const rpc::Request& request);
   static rt::Task<Result<>> handle(rt::Cx& cx, Visit at, uint64_t service, rpc::Request request, Plan plan);
 
-  void start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout);
+  static rpc::CallOptions random_options(Random& random, Plan plan);
+  void start_call(Machine& machine, Random& random, Plan plan, DurationNs timeout,
+                  rpc::CallOptions options = {});
+  rt::Task<Result<>> exchange(rt::Cx& cx, rpc::Rpc& own, size_t number);
   rt::Task<Result<>> call(rt::Cx& cx, Visit at, size_t number);
   void check(size_t number);
   // Each node calls once for each provider. Empty when all were reached.
