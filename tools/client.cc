@@ -12,6 +12,7 @@ namespace aspen::tools {
 Failure failure_of(const aspen_op_t* op, Kind kind) {
   Failure failure;
   failure.code = aspen_op_status(op);
+  failure.status = aspen_op_application_status(op);
   failure.message = aspen_op_message(op);
   if (failure.message.empty()) failure.message = aspen_error_text(failure.code);
   if (kind == Kind::WRITE) failure.maybe_applied = aspen_op_applied(op) == ASPEN_APPLIED_MAYBE;

@@ -84,6 +84,7 @@ void print_failure(const Failure& failure, Format format) {
                                     {"retryable", retryable},
                                     {"hint", hint}};
     if (failure.code < 0) error["number"] = nullptr;
+    if (failure.status != 0) error["status"] = failure.status;
     if (failure.maybe_applied) error["applied"] = *failure.maybe_applied ? "maybe" : "no";
     fmt::print(stderr, "{}\n", json_text({{"error", error}}));
     return;

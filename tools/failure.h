@@ -36,6 +36,7 @@ struct Failure {
   std::optional<bool> maybe_applied;  // of writes only
   std::string hint;                   // empty: the code's usual advice
   bool needed = false;                // what was not found was not asked for, but named: a lease
+  uint32_t status = 0;                // of REMOTE_ERROR: the application status
 
   int exit_code() const;
 };

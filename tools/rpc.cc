@@ -1,6 +1,7 @@
 // aspen call and aspen services.
 #include "tools/json_input.h"
 #include "tools/mesh_client.h"
+#include "tools/request_sender.h"
 
 namespace aspen::tools {
 namespace {
@@ -12,7 +13,9 @@ constexpr const char* kCallHelp =
 Examples:
   aspen call math.add '{"numbers": [1, 2]}'
   aspen call files.digest --raw @photo.jpg
-  aspen call files.read '{"path": "a"}' --stream)";
+  aspen call files.read '{"path": "a"}' --stream
+  aspen call files.write --raw --stream-input -H path=a < photo.jpg
+  aspen call shop.buy 7 --idempotency-key order-7 --attempts 3)";
 
 constexpr const char* kServicesHelp = R"(Examples:
   aspen services
@@ -23,6 +26,14 @@ struct CallArguments {
   std::string request;
   bool raw = false;
   bool stream = false;
+  bool stream_input = false;
+  bool nearest = false;
+  std::vector<std::string> headers;
+  std::vector<std::string> tags;
+  std::string key;
+  std::string provider;
+  std::string idempotency_key;
+  aspen_rpc_call_options_t options = {};
 };
 
 void print_body(const aspen_rpc_body_t& body, Format format) {
@@ -39,37 +50,91 @@ void print_body(const aspen_rpc_body_t& body, Format format) {
   }
 }
 
-Result<int> call_method(const Common& common, const CallArguments& arguments) {
+Result<std::string> read_request(const CallArguments& arguments) {
+  if (arguments.raw) return read_value(arguments.request);
+  if (arguments.request.empty()) return "null";
   TOOLS_TRY(std::string request, read_value(arguments.request));
-  if (!arguments.raw && arguments.request.empty()) request = "null";
-  if (!arguments.raw) {
-    TOOLS_TRY(request, decode_text_file(request));
-    if (const Result<> valid = check_json(request); !valid) {
-      return std::unexpected(Failure{ASPEN_INVALID_ARGUMENT,
-                                     "the request is not valid JSON: " + valid.error().message, false,
-                                     "correct it, or send it as bytes with --raw"});
-    }
+  TOOLS_TRY(request, decode_text_file(request));
+  const Result<> valid = check_json(request);
+  if (valid) return request;
+  return std::unexpected(Failure{ASPEN_INVALID_ARGUMENT,
+                                 "the request is not valid JSON: " + valid.error().message, false,
+                                 "correct it, or send it as bytes with --raw"});
+}
+
+Result<Op> start_call(MeshClient& client, CallArguments arguments) {
+  TOOLS_TRY(const std::string request, read_request(arguments));
+  client.restart_deadline();
+  std::vector<aspen_header_t> headers;
+  for (std::string& header : arguments.headers) {
+    const size_t split = header.find_first_of("=:");
+    if (split == std::string::npos) return fail(kUsage, "--header {} has no value; use NAME=VALUE", header);
+    header[split] = '\0';
+    headers.push_back(
+        {header.c_str(), &header[std::min(header.find_first_not_of(' ', split + 1), header.size())]});
   }
+  std::vector<const char*> tags(arguments.tags.size());
+  std::ranges::transform(arguments.tags, tags.begin(), &std::string::c_str);
+  aspen_rpc_call_options_t& options = arguments.options;
+  options.headers = headers.data();
+  options.headers_count = headers.size();
+  options.tags = tags.data();
+  options.tags_count = tags.size();
+  options.routing = arguments.nearest ? ASPEN_ROUTING_NEAREST : ASPEN_ROUTING_ROUND_ROBIN;
+  options.key = arguments.key.c_str();
+  options.provider = arguments.provider.c_str();
+  options.idempotency_key = arguments.idempotency_key.c_str();
+  const char* target = arguments.target.c_str();
+  if (arguments.stream_input)
+    return client.run(Kind::WRITE, aspen_rpc_open, options, target, arguments.stream);
+  return client.run(Kind::WRITE, arguments.stream ? aspen_rpc_call_stream : aspen_rpc_call, options, target,
+                    request.data(), request.size(), arguments.raw ? ASPEN_ENCODING_RAW : ASPEN_ENCODING_JSON);
+}
+
+Result<int> print_parts(MeshClient& client, aspen_rpc_stream_t* stream, Format format) {
+  while (std::ferror(stdout) == 0) {
+    if (client.interrupted()) return fail(ASPEN_CANCELLED, "the stream was ended by a signal");
+    TOOLS_TRY(const Op op, client.next(aspen_rpc_stream_next, stream));
+    const auto parts = records(aspen_op_rpc_body_list, op);
+    if (parts.empty()) break;
+    for (const aspen_rpc_body_t* part : parts) print_body(*part, format);
+  }
+  return kExitOk;
+}
+
+Result<int> call_method(const Common& common, const CallArguments& arguments) {
   MeshClient client(common);
-  const auto start = [&](auto function, auto init) {
-    return client.run(Kind::WRITE, function, client.options(init), arguments.target.c_str(), request.data(),
-                      request.size(), arguments.raw ? ASPEN_ENCODING_RAW : ASPEN_ENCODING_JSON);
-  };
-  if (!arguments.stream) {
-    TOOLS_TRY(const Op op, start(aspen_rpc_call, aspen_rpc_call_options_init));
+  TOOLS_TRY(const Op op, start_call(client, arguments));
+  const auto stream = owned(aspen_op_take_rpc_stream(op.get()), aspen_rpc_stream_free);
+  if (!stream) {
     print_body(*aspen_op_rpc_body(op.get()), common.format);
     return kExitOk;
   }
-  TOOLS_TRY(const Op accepted, start(aspen_rpc_call_stream, aspen_rpc_stream_options_init));
-  const auto stream = owned(aspen_op_take_rpc_stream(accepted.get()), aspen_rpc_stream_free);
-  while (std::ferror(stdout) == 0) {
-    if (client.interrupted()) return fail(ASPEN_CANCELLED, "the stream was ended by a signal");
-    TOOLS_TRY(const Op op, client.next(aspen_rpc_stream_next, stream.get()));
-    const auto parts = records(aspen_op_rpc_body_list, op);
-    if (parts.empty()) break;
-    for (const aspen_rpc_body_t* part : parts) print_body(*part, common.format);
-  }
-  return kExitOk;
+  if (!arguments.stream_input) return print_parts(client, stream.get(), common.format);
+  RequestSender sender(stream.get(), arguments.raw);
+  Result<int> printed = print_parts(client, stream.get(), common.format);
+  TOOLS_CHECK(sender.stop());
+  return printed;
+}
+
+void add_call_options(CLI::App* command, CallArguments& arguments) {
+  const auto add = [command](const char* name, auto& value, const char* text, const char* description) {
+    return command->add_option(name, value, description)->option_text(text)->allow_extra_args(false);
+  };
+  aspen_rpc_call_options_t& options = arguments.options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  add("-H,--header", arguments.headers, "NAME=VALUE", "a header for the handler; repeatable");
+  add("--provider", arguments.provider, "NODE", "use only the node with this id");
+  add("--tag", arguments.tags, "TAG", "use only nodes with this tag; repeatable");
+  add("--key", arguments.key, "KEY", "calls with the same key go to the same provider");
+  command->add_flag("--nearest", arguments.nearest, "prefer the shortest round-trip time");
+  add("--idempotency-key", arguments.idempotency_key, "KEY", "allow repeating a call that may have run");
+  add("--attempts", options.attempts_max, "N", "attempts, including the first; default: 1")
+      ->transform(Program::whole_number());
+  Program::add_time(command, "--attempt-timeout", options.attempt_timeout_ns, "limit of each attempt");
+  Program::add_time(command, "--backoff", options.backoff_ns,
+                    "longest wait before the first retry; default: 50ms");
+  Program::add_time(command, "--hedge-after", options.hedge_after_ns, "when to ask a second provider");
 }
 
 Result<int> list_services(const Common& common) {
@@ -99,6 +164,11 @@ void add_rpc(Program& program) {
       ->option_text(" ");
   command->add_flag("--raw", arguments->raw, "send the request as bytes, not as JSON");
   command->add_flag("--stream", arguments->stream, "the method replies in parts; print each");
+  command
+      ->add_flag("--stream-input", arguments->stream_input,
+                 "send standard input in parts: lines, or --raw chunks")
+      ->excludes("JSON");
+  add_call_options(command, *arguments);
   program.add_network(command, "until the reply or a stream's start");
 
   program.add_network(program.command(program.root(), "services",
