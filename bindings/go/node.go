@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 )
@@ -23,6 +24,8 @@ type Node struct {
 	mu      sync.RWMutex // held for reading while C is given the pointer
 	pointer *C.aspen_node_t
 	closing bool
+
+	hasServed atomic.Bool
 
 	workers *sync.WaitGroup // of the state machines of its groups
 
@@ -234,6 +237,9 @@ func (n *Node) Status(ctx context.Context) (*Status, error) {
 // its groups are not used any more then. It may be called again. When ctx is done before the node is closed, Close
 // returns and the closing goes on.
 func (n *Node) Close(ctx context.Context) error {
+	if n.hasServed.Load() {
+		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
+	}
 	n.beginClose()
 	select {
 	case <-n.closed:

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
-	"time"
 )
 
 // A Body is an encoded request, reply or part of a reply. Given as a request or a reply, it is sent unchanged.
@@ -84,8 +83,14 @@ func encodeBody(value any) (apiRpcBody, error) {
 // request travels raw, anything else as JSON. Call waits for a provider until the deadline (10 s without one), and
 // the deadline and cancellation of ctx reach the handler.
 //
-// Errors: ErrRemote from the handler, ErrNotFound for an unknown method. Error.Applied says whether it may have run.
+// Errors: ErrRemote or ErrBadRequest from the handler, ErrNotFound for an unknown method, ErrOverloaded if it was shed.
+// Error.Applied says whether it may have run.
 func (n *Node) Call(ctx context.Context, target string, request, reply any) error {
+	return n.CallWith(ctx, target, request, reply, CallOptions{})
+}
+
+// CallWith is Call with options.
+func (n *Node) CallWith(ctx context.Context, target string, request, reply any, o CallOptions) error {
 	body, err := encodeBody(request)
 	if err == nil && reply != nil {
 		err = checkPointer(reply)
@@ -93,40 +98,13 @@ func (n *Node) Call(ctx context.Context, target string, request, reply any) erro
 	if err != nil {
 		return err
 	}
-	body, err = apiRpcCall(ctx, n, target, body.data, body.encoding)
+	body, err = apiRpcCall(ctx, n, target, body.data, body.encoding, 0,
+		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
 	if err != nil || reply == nil {
 		return err
 	}
 	return toBody(body).Decode(reply)
-}
-
-// CallStream calls a method that replies in parts, and returns when a provider has accepted the call. The context
-// governs the whole call; without a deadline only the wait for a provider is limited.
-func (n *Node) CallStream(ctx context.Context, target string, request any) (*Stream[Body], error) {
-	body, err := encodeBody(request)
-	if err != nil {
-		return nil, err
-	}
-	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, time.Duration(timeout(ctx)))
-	if err != nil {
-		return nil, err
-	}
-	stream := newStream(func(ctx context.Context) ([]Body, error) {
-		parts, err := apiRpcStreamNext(ctx, handle)
-		return convertAll(parts, toBody), err
-	}, handle.close)
-	stream.isCall = true
-	if ctx.Done() != nil {
-		go func() {
-			select {
-			case <-ctx.Done():
-				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)))
-			case <-stream.closed:
-			case <-n.closed:
-			}
-		}()
-	}
-	return stream, nil
 }
 
 // ServiceInfo describes a service of the mesh.

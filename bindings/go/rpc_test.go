@@ -48,7 +48,7 @@ func TestRPCFailuresAreContained(t *testing.T) {
 			return errors.New("late")
 		}),
 	}))
-	for request, text := range map[any]string{"panic": "panic: boom", "exit": "exited", "x": "NumError: ", "NaN": "NaN", 1: "decode"} {
+	for request, text := range map[any]string{"panic": "panic: boom", "exit": "exited", "x": "NumError: ", "NaN": "NaN"} {
 		wantEqual(t, wantFailure(t, node.Call(ctx, "s.parse", request, nil), ErrRemote, text).Applied, AppliedMaybe)
 	}
 	stream := must(node.CallStream(ctx, "s.parts", nil))
@@ -71,10 +71,10 @@ func TestRPCEndOfCallReachesAHungHandler(t *testing.T) {
 	everywhere(t, func(t *testing.T, server, caller *Node) {
 		ctx := background(t)
 		contexts, results := make(chan context.Context), make(chan error)
-		must(server.Serve(ctx, "s", Methods{"echo": echo, "hang": Unary(func(call context.Context, _ any) (any, error) {
+		must(server.ServeWith(ctx, "s", Methods{"echo": echo, "hang": Unary(func(call context.Context, _ any) (any, error) {
 			contexts <- call
 			return <-ctx.Done(), nil
-		})}))
+		})}, ServeOptions{Grace: 50 * time.Millisecond}))
 		hang := func(limit context.Context, end func(), codes ...Code) {
 			go func() { results <- caller.Call(limit, "s.hang", nil, nil) }()
 			call := <-contexts
@@ -160,4 +160,41 @@ func TestRPCFixtures(t *testing.T) {
 	for _, row := range rows.JSON {
 		wantOutcome(t, node.Call(ctx, "math.add", Body{[]byte(row.Text), true}, nil), row.Error)
 	}
+}
+
+func TestRPCPassesOnOnlyTheTraceContext(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	must(node.Serve(ctx, "s", Methods{
+		"inner": Unary(func(ctx context.Context, _ any) (any, error) { return CallHeaders(ctx), nil }),
+		"outer": Unary(func(ctx context.Context, _ any) (out any, err error) {
+			err = node.Call(ctx, "s.inner", nil, &out)
+			return out, err
+		}),
+	}))
+	const parent = "00-a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1-b2b2b2b2b2b2b2b2-01"
+	var seen map[string]string
+	options := CallOptions{Headers: map[string]string{"traceparent": parent, "secret": "x"}}
+	wantEqual(t, node.CallWith(ctx, "s.outer", nil, &seen, options), nil)
+	wantEqual(t, seen, map[string]string{"traceparent": parent})
+}
+
+func TestRPCSheddingBreakerRetriesAndDraining(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	keys, release, results := make(chan string), make(chan any), make(chan error)
+	service := must(node.ServeWith(ctx, "s", Methods{"hold": Unary(func(ctx context.Context, _ any) (any, error) {
+		keys <- IdempotencyKey(ctx)
+		return <-release, nil
+	})}, ServeOptions{ConcurrencyMax: 1}))
+	call := func(options CallOptions) error { return node.CallWith(ctx, "s.hold", nil, nil, options) }
+	go func() { results <- call(CallOptions{}) }()
+	<-keys
+	go func() { results <- call(CallOptions{AttemptsMax: 100, IdempotencyKey: "k"}) }()
+	wantFailure(t, call(CallOptions{BreakerFailures: 1}), ErrOverloaded, "shed")
+	wantFailure(t, call(CallOptions{BreakerFailures: 1}), ErrUnavailable, "breaker")
+	wantCode(t, call(CallOptions{Tags: []string{"gpu"}, AttemptTimeout: 20 * time.Millisecond}), ErrDeadlineExceeded)
+	release <- nil
+	wantEqual(t, <-keys, "k")
+	wantCode(t, service.Drain(within(t, 20*time.Millisecond)), ErrDeadlineExceeded)
+	release <- nil
+	wantEqual(t, []error{service.Drain(ctx), <-results, <-results}, []error{nil, nil, nil})
 }

@@ -100,7 +100,7 @@ func (s *Stream[T]) isClosed() bool {
 // failure marks the errors of a call, which a provider has accepted, as maybe applied.
 func (s *Stream[T]) failure(err error) error {
 	var failed *Error
-	if s.isCall && errors.As(err, &failed) {
+	if s.isCall && errors.As(err, &failed) && failed.Code != ErrBadRequest { // there the provider has decided
 		failed.Applied = AppliedMaybe
 	}
 	return err

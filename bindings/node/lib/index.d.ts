@@ -103,6 +103,8 @@ export class ConflictError extends AspenError {
 export class RemoteError extends AspenError {
   private constructor();
   readonly code: 'REMOTE_ERROR';
+  /** The status of the handler's StatusError; otherwise 0. */
+  readonly status: number;
 }
 
 /** Options every operation takes. */

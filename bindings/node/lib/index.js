@@ -3,6 +3,7 @@
 const native = require('./native.js');
 const { AspenError, ConflictError, RemoteError, errors } = require('./error.js');
 const { Node, open, found, join, connect } = require('./node.js');
+const { StatusError, typed, typedParts } = require('./rpc_handler.js');
 const { KV } = require('./kv.js');
 const { Batch } = require('./batch.js');
 const { Branch, Transaction } = require('./transaction.js');
@@ -44,6 +45,9 @@ exports.Subspace = Subspace;
 exports.AspenError = AspenError;
 exports.ConflictError = ConflictError;
 exports.RemoteError = RemoteError;
+exports.StatusError = StatusError;
+exports.typed = typed;
+exports.typedParts = typedParts;
 exports.errors = errors;
 exports.parseNodeId = parseNodeId;
 exports.formatNodeId = formatNodeId;

@@ -8,6 +8,7 @@ export const {
   Directory,
   Group,
   verify,
+  StatusError, typed, typedParts,
   Daemon,
   RemoteError,
 } = aspen;

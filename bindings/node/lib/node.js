@@ -13,7 +13,7 @@ const { Mesh } = require('./mesh.js');
 const { knownOptions, tagList } = require('./operation.js');
 const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
-const { serve } = require('./service.js');
+const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
 const { Queue, listQueues } = require('./queue.js');
 
@@ -37,6 +37,7 @@ function roleMask(roles) {
 class Node {
   #handle;
   #owner;
+  #hasServed = false;
   #closing;
   #loops = new Set();  // of the state machines of its groups
 
@@ -187,6 +188,7 @@ class Node {
   }
 
   serve(name, handlers, options) {
+    this.#hasServed = true;
     return serve(this.#owner, name, handlers, options);
   }
 
@@ -196,6 +198,10 @@ class Node {
 
   callStream(target, request, options) {
     return rpc.callStream(this.#owner, target, request, options);
+  }
+
+  callDuplex(target, options) {
+    return rpc.open(this.#owner, target, true, options);
   }
 
   services(options) {
@@ -209,6 +215,7 @@ class Node {
   }
 
   async #close() {
+    if (this.#hasServed) await drainServices(this.#owner);
     this.#owner.closed = true;
     await run((tag) => native.close(this.#handle, tag));
     await Promise.all(Array.from(this.#loops, (loop) => loop.end()));

@@ -1,21 +1,19 @@
 // The provider's side of RPC: runs a handler for each call. See types/rpc.d.ts.
 'use strict';
 
-const { setTimeout: sleep } = require('node:timers/promises');
-const { isGeneratorObject } = require('node:util/types');
 const api = require('./api_gen.js');
-const { text } = require('./call.js');
+const { count, nanoseconds, text } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { describe, receive } = require('./inbound.js');
-const { invoke } = require('./operation.js');
-const { decode, encode } = require('./rpc.js');
+const { invoke, knownOptions } = require('./operation.js');
+const { decode, encode, isStream } = require('./rpc.js');
+const { StatusError, fromParts, fromValue, requestTypes } = require('./rpc_handler.js');
+const { traced } = require('./rpc_options.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
-
-const CLOSE_GRACE_MS = 5000;  // kCloseGraceTime of core/rpc/limits.h
-const OVERLOAD_RETRY_MS = 5;
-const UNTIL_CALL_ENDS = { timeoutMs: 1e12 };  // a slow reader must not time a part out
+/** @import { RequestType } from './rpc_handler.js' */
+/** @typedef {Record<string, { run: aspen.Handler, type: RequestType | undefined }>} Methods */
 
 /** @implements {aspen.CallContext} */
 class CallContext {
@@ -26,8 +24,10 @@ class CallContext {
    * @param {api.RpcRequest} request
    * @param {AbortController} controller
    */
-  constructor({ caller, timeoutNs }, controller) {
+  constructor({ caller, timeoutNs, headers, idempotencyKey }, controller) {
     this.caller = caller;
+    this.headers = headers;
+    this.idempotencyKey = idempotencyKey || undefined;
     this.#controller = controller;
     this.#deadline = timeoutNs === 0 ? Infinity : performance.now() + timeoutNs / 1e6;
   }
@@ -42,26 +42,6 @@ class CallContext {
   }
 }
 
-/** @type {(result: unknown) => result is AsyncIterable<unknown> | Generator} */
-const isStream = (result) => isGeneratorObject(result) || Symbol.asyncIterator in Object(result);
-
-/**
- * Repeats `attempt` while the node has too many operations in flight: a burst of calls must not end a stream.
- * @template T
- * @param {() => Promise<T>} attempt
- * @returns {Promise<T>}
- */
-async function whenAdmitted(attempt) {
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!(error instanceof AspenError && error.code === 'OVERLOADED' && error.applied === 'no')) throw error;
-    }
-    await sleep(OVERLOAD_RETRY_MS);
-  }
-}
-
 /** @implements {aspen.Service} */
 class Service {
   #handle;
@@ -73,7 +53,7 @@ class Service {
    * @param {Owner} owner
    * @param {api.ServiceHandle} handle
    * @param {string} name
-   * @param {Record<string, aspen.Handler>} handlers
+   * @param {Methods} handlers
    */
   constructor(owner, handle, name, handlers) {
     this.name = name;
@@ -86,6 +66,11 @@ class Service {
     api.serviceClose(this.#handle);
   }
 
+  /** @param {aspen.CallOptions} [options] */
+  async drain(options) {
+    return invoke(api.serviceDrain, this.#handle, options);
+  }
+
   [Symbol.dispose]() {
     this.close();
   }
@@ -94,14 +79,10 @@ class Service {
   async #serve(owner) {
     await receive(owner, `service ${this.name}`, () => invoke(api.serviceNext, this.#handle, {}), (request) => {
       if (request.kind === api.REQUEST_KIND_CANCEL) this.#cancel(request.call);
-      else void this.#answer(request);
+      else traced(request.headers, () => void this.#answer(request));
     });
     this.close();
-    if (this.#calls.size === 0) return;
-    // The engine reports no cancellations after a close.
-    const cancelAll = () => this.#calls.forEach((_, call) => this.#cancel(call));
-    if (owner.closed) cancelAll();
-    else setTimeout(cancelAll, CLOSE_GRACE_MS).unref();
+    for (const call of this.#calls.keys()) this.#cancel(call);
   }
 
   /** @param {bigint} call */
@@ -110,17 +91,42 @@ class Service {
     this.#calls.delete(call);
   }
 
+  /** @param {bigint} call */
+  async *#receive(call) {
+    for (;;) {
+      const parts = await invoke(api.serviceReceive, this.#handle, {}, call);
+      if (parts.length === 0) return;
+      for (const part of parts) yield decode(part);
+    }
+  }
+
+  /** @type {(call: bigint, error: unknown, started: boolean) => void} */
+  #fail(call, error, started) {
+    if (error instanceof StatusError) {
+      api.serviceFailWithStatus(this.#handle, call, error.status, error.message);
+    } else if (error instanceof AspenError && error.code === 'BAD_REQUEST') {
+      api.serviceReject(this.#handle, call, error.message, started);
+    } else {
+      api.serviceFail(this.#handle, call, describe(error));
+    }
+  }
+
   /** @param {api.RpcRequest} request */
   async #answer(request) {
     const { call, kind, method } = request;
     const controller = new AbortController();
     this.#calls.set(call, controller);
+    let started = false;
     try {
-      const result = await this.#handlers[method](decode(request), new CallContext(request, controller));
-      if (kind === api.REQUEST_KIND_STREAM) {
+      const { run, type } = this.#handlers[method];
+      const argument = kind === api.REQUEST_KIND_CLIENT_STREAM || kind === api.REQUEST_KIND_DUPLEX
+        ? fromParts(type, this.#receive(call))
+        : fromValue(type, decode(request));
+      started = true;
+      const result = await run(argument, new CallContext(request, controller));
+      if (kind === api.REQUEST_KIND_STREAM || kind === api.REQUEST_KIND_DUPLEX) {
         for await (const part of isStream(result) ? result : [result]) {
-          const body = encode(part);
-          await whenAdmitted(() => invoke(api.serviceSend, this.#handle, UNTIL_CALL_ENDS, call, ...body));
+          await invoke(api.serviceSend, this.#handle, {}, call, ...encode(part));
         }
         api.serviceFinish(this.#handle, call);
       } else if (isStream(result)) {
@@ -129,7 +135,7 @@ class Service {
         api.serviceReply(this.#handle, call, ...encode(result));
       }
     } catch (error) {
-      api.serviceFail(this.#handle, call, describe(error));
+      this.#fail(call, error, started);
       controller.abort();  // releases what the handler tied to its signal
     } finally {
       this.#calls.delete(call);
@@ -141,7 +147,7 @@ class Service {
  * @param {Owner} owner
  * @param {string} name
  * @param {Record<string, aspen.Handler>} handlers
- * @param {aspen.CallOptions} [options]
+ * @param {aspen.ServeOptions} [options]
  * @returns {Promise<aspen.Service>}
  */
 async function serve(owner, name, handlers, options) {
@@ -153,10 +159,20 @@ async function serve(owner, name, handlers, options) {
   const bound = Object.fromEntries(methods.map((method) => {
     const handler = handlers[text(method, 'a method name')];
     if (typeof handler !== 'function') throw new TypeError(`the handler ${JSON.stringify(method)} must be a function`);
-    return [method, handler.bind(handlers)];
+    return [method, { run: handler.bind(handlers), type: requestTypes.get(handler) }];
   }));
-  const handle = await invoke(api.rpcServe, owner.handle, options, text(name, 'name'), methods);
+  const known = knownOptions(options, 'concurrencyMax', 'queueMax', 'graceMs');
+  const { concurrencyMax, queueMax = 0, graceMs, ...common } = known;
+  const handle = await invoke(
+    api.rpcServe, owner.handle, common, text(name, 'name'), methods, count(concurrencyMax, 'concurrencyMax') ?? 0,
+    queueMax === 0 ? 0 : count(queueMax, 'queueMax'), nanoseconds(graceMs, 'graceMs'),
+  );
   return new Service(owner, handle, name, bound);
 }
 
-module.exports = { serve };
+/** @type {(owner: Owner) => Promise<void>} */
+function drainServices(owner) {
+  return invoke(api.rpcDrain, owner.handle, {}).catch(() => {});  // a node that has lost its access must still close
+}
+
+module.exports = { drainServices, serve };

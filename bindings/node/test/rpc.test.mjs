@@ -47,7 +47,7 @@ test('failures are contained and named', async (t) => {
 
 everywhere('cancellation, deadline and close reach a hung handler', async (server, caller) => {
   const contexts = [];
-  await server.serve('s', { echo, hang: (_, context) => forever(contexts.push(context)) });
+  await server.serve('s', { echo, hang: (_, context) => forever(contexts.push(context)) }, { graceMs: 50 });
   const controller = new AbortController();
   for (const [options, end, expected] of [
     [{ signal: controller.signal }, () => controller.abort(), { code: 'CANCELLED' }],
@@ -121,4 +121,45 @@ test('services and targets follow the fixtures', async (t) => {
   for (const { target, service, method, error } of targets) {
     assert.deepEqual(await outcome(node.call(target), error), error ? undefined : [service, method]);
   }
+});
+
+test('only the trace context is passed on', async (t) => {
+  const node = await embedded(t);
+  await node.serve('s', { inner: (_, { headers }) => headers, outer: () => sleep(1).then(() => node.call('s.inner')) });
+  const trace = { traceparent: fixture('rpc').traceparents[0].text, tracestate: 'a=1' };
+  const headers = { ...trace, ['__proto__']: 'text' };
+  assert.deepEqual(await node.call('s.inner', null, { headers }), headers);
+  assert.deepEqual(await Promise.all([node.call('s.outer', null, { headers }), node.call('s.outer')]), [trace, {}]);
+});
+
+test('a streamed request ends when its source stalls or fails, or the handler answers', async (t) => {
+  const node = await embedded(t);
+  await node.serve('s', { all: (parts) => collect(parts), first: async (parts) => (await parts.next()).value });
+  async function* repeat(make) {
+    for (;;) yield make();
+  }
+  assert.equal(await node.call('s.first', repeat(() => 7)), 7);
+  await rejects(node.call('s.all', repeat(forever), { timeoutMs: 50 }), { code: 'DEADLINE_EXCEEDED' });
+  await rejects(node.call('s.all', repeat(forever), { signal: AbortSignal.timeout(50) }), { code: 'CANCELLED' });
+  await assert.rejects(node.call('s.all', repeat(() => JSON.parse('{'))), SyntaxError);
+});
+
+test('shedding, the breaker, retries and draining', async (t) => {
+  const node = await embedded(t);
+  const waiting = [];
+  const hold = (_, { idempotencyKey }) => new Promise((resolve) => waiting.push(() => resolve(idempotencyKey)));
+  const service = await node.serve('s', { hold }, { concurrencyMax: 1 });
+  const first = node.call('s.hold');
+  const release = await until(() => waiting.pop(), 'the handler');
+  const retried = node.call('s.hold', null, { attemptsMax: 100, backoffMs: 1, idempotencyKey: 'k' });
+  for (const code of ['OVERLOADED', 'UNAVAILABLE']) {
+    await rejects(node.call('s.hold', null, { breakerFailures: 1 }), { code, applied: 'no' });
+  }
+  release();
+  await until(() => waiting.length, 'the retry');
+  await rejects(service.drain({ timeoutMs: 20 }), { code: 'DEADLINE_EXCEEDED' });
+  waiting.pop()();
+  assert.deepEqual(await Promise.all([first, retried, service.drain()]), [null, 'k', undefined]);
+  await assert.rejects(node.call('s.hold', null, { retries: 1 }), /attemptsMax/);
+  await rejects(node.call('s.hold', null, { hedgeAfterMs: 1 }), { code: 'INVALID_ARGUMENT' });
 });

@@ -54,12 +54,14 @@ from ._lease import Lease
 from ._leases import LeaseInfo
 from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
-from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Service, Stream, Subscription
+from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Subscription
 from ._queue import Queue, QueueItem, Worker
 from ._queue_calls import DeadLetter, QueueInfo
 from ._revocation import Revocation, RevokedMember
 from ._rpc import ServiceInfo
-from ._rpc_server import CallContext, current_call
+from ._rpc_context import CallContext, StatusError, current_call
+from ._rpc_node import Duplex, Service, Stream
+from ._rpc_options import CallOptions
 from ._transaction import Branch, Transaction
 from ._types import (
     BatchResult,
@@ -170,6 +172,9 @@ _KEEPING: Sequence[type] = (
 )
 _MESSAGING: Sequence[type] = (
     CallContext,
+    CallOptions,
+    Duplex,
+    StatusError,
     Daemon,
     DaemonEvent,
     DaemonHandle,
@@ -241,6 +246,7 @@ __all__ = [
     "Branch",
     "Bytes",
     "CallContext",
+    "CallOptions",
     "Cancelled",
     "CasResult",
     "Cell",
@@ -262,6 +268,7 @@ __all__ = [
     "DeleteRangeResult",
     "DeleteResult",
     "Directory",
+    "Duplex",
     "Endpoint",
     "Entry",
     "Event",
@@ -328,6 +335,7 @@ __all__ = [
     "Shutdown",
     "StateMachine",
     "Status",
+    "StatusError",
     "Stream",
     "Subscription",
     "Subspace",

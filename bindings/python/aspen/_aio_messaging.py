@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from asyncio import get_running_loop
 from collections.abc import Iterable
-from typing import Any
 
-from . import _channels, _daemon_host, _daemons, _mesh, _revocation, _rpc, _rpc_server
+from . import _channels, _daemon_host, _daemons, _mesh, _revocation
 from ._aio_queue import Queues
+from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
 from ._channels import Message
 from ._daemon_host import Factory
@@ -18,8 +18,6 @@ from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._reader import AsyncReader
 from ._revocation import Revocation, RevokedMember
-from ._rpc import ServiceInfo
-from ._rpc_server import Handlers
 from ._types import Bytes
 
 
@@ -29,14 +27,6 @@ class MeshWatch(AsyncReader[MeshPeer]):
 
 class Subscription(AsyncReader[Message]):
     """As `aspen.Subscription`, for asyncio."""
-
-
-class Stream(AsyncReader[Any]):
-    """As `aspen.Stream`, for asyncio."""
-
-
-class Service(AsyncServing):
-    """As `aspen.Service`, for asyncio."""
 
 
 class Registration(AsyncServing):
@@ -117,7 +107,7 @@ class Daemons:
         return [info async for info in Items(self._node, _daemons.Listing(self._node, timeout))]
 
 
-class Messaging(Queues):
+class Messaging(Queues, RpcMethods):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property
@@ -158,25 +148,3 @@ class Messaging(Queues):
     async def subscribe(self, pattern: str, group: None = None, *, timeout: float | None = None) -> Subscription:
         """As `aspen.Node.subscribe`."""
         return Subscription(await run(_channels.subscribe(self, pattern, group, timeout)))
-
-    @opening
-    async def serve(self, name: str, handlers: Handlers, *, timeout: float | None = None) -> Service:
-        """As `aspen.Node.serve`.
-
-        An `async def` handler runs as a task on this event loop and is cancelled with its call. A plain function runs
-        on a thread. The service closes when the loop cancels its tasks.
-        """
-        return Service(await run(_rpc_server.serve(self, name, handlers, get_running_loop(), timeout)))
-
-    async def call(self, target: str, request: object = None, *, timeout: float | None = None) -> Any:
-        """As `aspen.Node.call`."""
-        return await run(_rpc.call(self, target, request, timeout))
-
-    @opening
-    async def call_stream(self, target: str, request: object = None, *, timeout: float | None = None) -> Stream:
-        """As `aspen.Node.call_stream`."""
-        return Stream(await run(_rpc.call_stream(self, target, request, timeout)))
-
-    async def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
-        """As `aspen.Node.services`."""
-        return await run(_rpc.services(self, timeout))

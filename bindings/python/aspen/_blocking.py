@@ -427,10 +427,13 @@ class Node(Collections, Messaging):
 
     def close(self) -> None:
         """Leaves: hands leadership on, ends all operations with Shutdown, flushes. Safe to call again."""
-        if not self._closed:
-            self._mark_closed()
-            run(_calls.close(self._native))
-            self._handle = None  # its thread and descriptors go too, not only when this object does
+        try:
+            self._drain_services()
+        finally:
+            if not self._closed:
+                self._mark_closed()
+                run(_calls.close(self._native))
+                self._handle = None  # its thread and descriptors go too, not only when this object does
         for worker in list(self._workers):
             worker.ended()
 

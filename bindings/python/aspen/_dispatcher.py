@@ -67,10 +67,6 @@ class Dispatcher(ABC):
     def _abandon(self) -> None:
         """Drops waiting work and cancels running work."""
 
-    def _draining(self) -> bool:
-        """Whether running work can still be answered although the handle is closed."""
-        return False
-
     def _start_task(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> Future[None]:
         """Runs `job` on the event loop, from any thread. `fail` gets what it raises, unless the task is cancelled."""
 
@@ -101,8 +97,6 @@ class Dispatcher(ABC):
                     more = _run.run(self._fetch())
                 except Overloaded:  # the program has too many operations in flight
                     time.sleep(_POLL_SECONDS)
-            while self._draining():
-                time.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
         except (GrantExpired, PermissionDenied) as error:
@@ -119,8 +113,6 @@ class Dispatcher(ABC):
                     more = await _aio_run.run(self._fetch())
                 except Overloaded:
                     await asyncio.sleep(_POLL_SECONDS)
-            while self._draining():
-                await asyncio.sleep(_POLL_SECONDS)
         except Shutdown:
             pass
         except (GrantExpired, PermissionDenied) as error:

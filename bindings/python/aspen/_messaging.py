@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any
 
-from . import _channels, _daemon_host, _daemons, _mesh, _revocation, _rpc, _rpc_server
+from . import _channels, _daemon_host, _daemons, _mesh, _revocation
 from ._channels import Message
 from ._daemon_host import Factory
 from ._daemons import DaemonInfo, Migration
@@ -16,8 +15,7 @@ from ._mesh import MeshPeer
 from ._queue import Queues
 from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
-from ._rpc import ServiceInfo
-from ._rpc_server import Handlers
+from ._rpc_node import RpcMethods
 from ._run import run, walk
 from ._types import Bytes
 
@@ -31,17 +29,6 @@ class Subscription(Reader[Message]):
 
     A reader that stops for 3 s can lose messages; `Message.missed` then counts them.
     """
-
-
-class Stream(Reader[Any]):
-    """Yields the parts of a streamed reply. Closing or dropping it cancels the call.
-
-    An error of the call is raised after the parts sent before it. `next` raises EOFError after the last part.
-    """
-
-
-class Service(Serving):
-    """A service that runs until it or its node is closed. After `close`, running calls have 5 s to finish."""
 
 
 class Registration(Serving):
@@ -133,7 +120,7 @@ class Daemons:
         return list(walk(_daemons.Listing(self._node, timeout)))
 
 
-class Messaging(Queues):
+class Messaging(Queues, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property
@@ -183,30 +170,3 @@ class Messaging(Queues):
         `*` matches one segment and a final `>` one or more. `group` is reserved. `timeout` limits only this call.
         """
         return Subscription(run(_channels.subscribe(self, pattern, group, timeout)))
-
-    def serve(self, name: str, handlers: Handlers, *, timeout: float | None = None) -> Service:
-        """Provides a service. `handlers` maps each method name to a function from request to reply.
-
-        A generator streams its reply. Handlers run on up to 256 threads per method, may use the node, and can inspect
-        `aspen.current_call()`. Errors: AlreadyExists (this node serves the name), InvalidArgument, PermissionDenied.
-        """
-        return Service(run(_rpc_server.serve(self, name, handlers, None, timeout)))
-
-    def call(self, target: str, request: object = None, *, timeout: float | None = None) -> Any:
-        """Calls "service.method" and returns the reply. Bytes travel raw, and anything else as JSON.
-
-        Waits for a provider until `timeout` (10 s when None). Errors: RemoteError (the handler raised), NotFound (the
-        method), DeadlineExceeded, ConnectionLost. The error's `applied` says whether the handler may have run.
-        """
-        return run(_rpc.call(self, target, request, timeout))
-
-    def call_stream(self, target: str, request: object = None, *, timeout: float | None = None) -> Stream:
-        """Like `call`, for a method that replies in parts.
-
-        `timeout` is the deadline of the whole stream. With None it has none, but must find a provider within 10 s.
-        """
-        return Stream(run(_rpc.call_stream(self, target, request, timeout)))
-
-    def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
-        """The services that live nodes provide."""
-        return run(_rpc.services(self, timeout))

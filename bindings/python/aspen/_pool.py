@@ -43,10 +43,10 @@ class Pool:
                     self._jobs.pop(key, None)
                     raise
 
-    def discard(self, key: int) -> None:
-        """Drops a job unless it has started."""
+    def discard(self, key: int) -> bool:
+        """Drops a job. False if it has started."""
         with self._changed:
-            self._jobs.pop(key, None)
+            return self._jobs.pop(key, None) is not None
 
     def close(self) -> None:
         """Drops the waiting jobs. Does not wait for running ones."""

@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import json
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from . import _native
 from ._arguments import to_name
-from ._calls import Call, to_nanoseconds
+from ._calls import Call, _nothing, to_nanoseconds
 from ._lifetime import NodeBase
 from ._reader import Source
+from ._rpc_options import CallOptions, to_native
+from ._schema import to_plain
 from .errors import InvalidArgument, LimitExceeded
 
-_JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+_JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_plain)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,24 +47,56 @@ def decode(data: bytes, encoding: int) -> Any:
     return json.loads(data.decode()) if encoding == _native.ENCODING_JSON else data
 
 
-def _parts(op: _native.Op) -> list[Any]:
+async def as_async(parts: Iterator[object]) -> AsyncIterator[object]:
+    for part in parts:
+        yield part
+
+
+def read_parts(op: _native.Op) -> list[Any]:
     return [decode(*body) for body in _native.read_rpc_body_list(op)]
 
 
-def call(node: NodeBase, target: str, request: object, timeout: float | None) -> Call[Any]:
-    arguments = to_name(target, "target"), *encode(request, "request"), to_nanoseconds(timeout)
-    return Call(partial(_native.rpc_call, node._native, *arguments), lambda op: decode(*_native.read_rpc_body(op)))
+def _read_reply(op: _native.Op) -> Any:
+    return decode(*_native.read_rpc_body(op))
 
 
-def call_stream(node: NodeBase, target: str, request: object, timeout: float | None) -> Call[Source[Any]]:
-    def opened(op: _native.Op) -> Source[Any]:
-        handle = _native.take_rpc_stream(op)
-        fetch = partial(_native.rpc_stream_next, handle)
-        return Source(node, f"the stream from {target!r}", handle, fetch, _parts, finite=True)
+def _reply_parts(node: NodeBase, target: str, op: _native.Op) -> Source[Any]:
+    handle = _native.take_rpc_stream(op)
+    fetch = partial(_native.rpc_stream_next, handle)
+    return Source(node, f"the stream from {target!r}", handle, fetch, read_parts, finite=True)
 
-    duration_max_ns = timeout_ns = to_nanoseconds(timeout)
-    arguments = to_name(target, "target"), *encode(request, "request"), duration_max_ns, timeout_ns
-    return Call(partial(_native.rpc_call_stream, node._native, *arguments), opened)
+
+def call(node: NodeBase, target: str, request: object, timeout: float | None, options: CallOptions) -> Call[Any]:
+    arguments = to_name(target, "target"), *encode(request, "request"), 0, *to_native(options), to_nanoseconds(timeout)
+    return Call(partial(_native.rpc_call, node._native, *arguments), _read_reply)
+
+
+def call_stream(
+    node: NodeBase, target: str, request: object, timeout: float | None, options: CallOptions
+) -> Call[Source[Any]]:
+    if isinstance(request, (Iterator, AsyncIterator)):
+        raise TypeError("the request is an iterator; use call_duplex to stream in both directions")
+    limit_ns = to_nanoseconds(timeout)
+    arguments = to_name(target, "target"), *encode(request, "request"), limit_ns, *to_native(options), limit_ns
+    return Call(partial(_native.rpc_call_stream, node._native, *arguments), partial(_reply_parts, node, target))
+
+
+def open_call(
+    node: NodeBase, target: str, timeout: float | None, options: CallOptions, *, duplex: bool
+) -> Call[Source[Any]]:
+    limit_ns = to_nanoseconds(timeout)
+    arguments = to_name(target, "target"), duplex, limit_ns, *to_native(options), limit_ns
+    return Call(partial(_native.rpc_open, node._native, *arguments), partial(_reply_parts, node, target))
+
+
+def send(call: Source[Any], part: object, timeout: float | None) -> Call[None]:
+    handle = cast("_native.RpcStream", call.handle)
+    return Call(partial(_native.rpc_stream_send, handle, *encode(part, "part"), to_nanoseconds(timeout)), _nothing)
+
+
+def finish(call: Source[Any], timeout: float | None) -> Call[None]:
+    handle = cast("_native.RpcStream", call.handle)
+    return Call(partial(_native.rpc_stream_finish, handle, to_nanoseconds(timeout)), _nothing)
 
 
 def services(node: NodeBase, timeout: float | None) -> Call[list[ServiceInfo]]:

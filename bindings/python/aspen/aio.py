@@ -33,8 +33,9 @@ from ._aio_collections import (
 )
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
-from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Service, Stream, Subscription
+from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Subscription
 from ._aio_queue import Queue, QueueItem, Worker
+from ._aio_rpc_node import Duplex, Service, Stream
 from ._aio_run import Items, Range, run
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
@@ -330,10 +331,13 @@ class Node(Collections, Messaging):
 
     async def close(self) -> None:
         """As `aspen.Node.close`."""
-        if not self._closed:
-            self._mark_closed()
-            await run(_calls.close(self._native))
-            self._handle = None  # its thread and descriptors go too, not only when this object does
+        try:
+            await self._drain_services()
+        finally:
+            if not self._closed:
+                self._mark_closed()
+                await run(_calls.close(self._native))
+                self._handle = None  # its thread and descriptors go too, not only when this object does
         for worker in list(self._workers):
             await ended(worker)
 
@@ -447,6 +451,7 @@ __all__ = [
     "CollectionWatch",
     "DaemonHandle",
     "Daemons",
+    "Duplex",
     "Group",
     "Items",
     "KeyValue",
@@ -500,6 +505,7 @@ for _class in (
     Mesh,
     MeshWatch,
     Registration,
+    Duplex,
     Service,
     Stream,
     Subscription,

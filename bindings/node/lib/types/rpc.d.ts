@@ -1,10 +1,66 @@
 import type { CallOptions } from '../index.js';
 import type { Handle } from './handle.js';
+import type { Infer, Schema } from './schema.js';
+
+/** The options of an RPC call. For a stream, retries and the breaker apply until a provider accepts it. */
+export interface RpcOptions extends CallOptions {
+  /** Passed to the handler. Inside a handler, `traceparent` and `tracestate` default to those of its call. */
+  headers?: Readonly<Record<string, string>>;
+  routing?: 'round_robin' | 'least_loaded' | 'nearest';
+  /** Calls with the same key go to the same provider. */
+  key?: string;
+  /** Use only the node with this id. */
+  provider?: string;
+  /** Use only nodes that have all of these tags. */
+  tags?: readonly string[];
+  /** Allows repeating a call that may have run. */
+  idempotencyKey?: string;
+  /** Attempts, including the first. */
+  attemptsMax?: number;
+  attemptTimeoutMs?: number;
+  /** The longest wait before the first retry: 50 by default, then doubling. */
+  backoffMs?: number;
+  /** When a second provider is asked. Needs `idempotencyKey`. */
+  hedgeAfterMs?: number;
+  /** After this many failures in a row, calls fail with UNAVAILABLE for `breakerCooldownMs` (5000 by default). */
+  breakerFailures?: number;
+  breakerCooldownMs?: number;
+}
+
+/** The options of a service. */
+export interface ServeOptions extends CallOptions {
+  /** How many handlers run at once. `queueMax` further calls wait, and the rest are shed with OVERLOADED. */
+  concurrencyMax?: number;
+  queueMax?: number;
+  /** The time that running calls get after a close: by default 5000, or 2000 when the node closes. */
+  graceMs?: number;
+}
+
+/** A call that streams in both directions. Closing it, or leaving a `for await` loop over it, cancels the call. */
+export interface Duplex<Sent = unknown, Received = unknown> extends Handle, AsyncIterable<Received> {
+  /**
+   * Sends a part, waiting while the handler is 1 MiB behind. After a timeout the part stays queued. Once the call has
+   * ended it fails with the call's error, or with CANCELLED if the handler has finished.
+   */
+  send(part: Sent, options?: CallOptions): Promise<void>;
+  /** Ends the request. The rest of the reply can still be read. */
+  finish(options?: CallOptions): Promise<void>;
+  next(): Promise<IteratorResult<Received, void>>;
+}
+
+/** Throw it in a handler: the caller gets a RemoteError with this `status`, 1 to 65535. */
+export class StatusError extends Error {
+  constructor(status: number, message?: string);
+  readonly status: number;
+}
 
 /** The call that a handler is answering. */
 export interface CallContext {
   /** The caller's node id. */
   readonly caller: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** The same in every attempt of a call. */
+  readonly idempotencyKey: string | undefined;
   /** Aborted when the call is cancelled, times out or fails, and when the node closes. */
   readonly signal: AbortSignal;
   /** Until the caller's deadline; Infinity for a stream without one. */
@@ -12,14 +68,27 @@ export interface CallContext {
 }
 
 /**
- * Answers a call. `request` is a Buffer or parsed JSON. The result is the reply or a promise of it; a generator or
- * another async iterable streams its items at the caller's pace. An exception reaches the caller as a RemoteError.
+ * Answers a call. `request` is a Buffer or parsed JSON. A streamed request is an async iterable of them.
+ * The result is the reply or a promise of it; a generator or another async iterable streams its items at the caller's
+ * pace. An exception reaches the caller as a RemoteError.
  */
 export type Handler = (request: any, context: CallContext) => unknown;
 
-/** A service that this node provides. After `close()`, running handlers have 5 s to answer. */
+/** A handler that answers BAD_REQUEST, with the field's name, to a request that does not fit `schema`. */
+export function typed<const S extends Schema>(
+  schema: S, handler: (request: Infer<S>, context: CallContext) => unknown,
+): Handler;
+
+/** The same for each part of a streamed request. */
+export function typedParts<const S extends Schema>(
+  schema: S, handler: (parts: AsyncIterable<Infer<S>>, context: CallContext) => unknown,
+): Handler;
+
+/** A service that this node provides. After `close()`, running handlers have a grace period to answer. */
 export interface Service extends Handle {
   readonly name: string;
+  /** Closes the service, and waits until its running calls have ended or the grace period is over. */
+  drain(options?: CallOptions): Promise<void>;
 }
 
 /** A service of the mesh. */
@@ -36,17 +105,20 @@ export interface RpcMethods {
    * Provides a service, and keeps the process running, until the service or the node is closed. Up to 4,096 calls run
    * concurrently; further callers retry. Fails with ALREADY_EXISTS if this node serves `name` already.
    */
-  serve(name: string, handlers: Readonly<Record<string, Handler>>, options?: CallOptions): Promise<Service>;
+  serve(name: string, handlers: Readonly<Record<string, Handler>>, options?: ServeOptions): Promise<Service>;
   /**
    * Calls "service.method", waiting for a provider until the timeout. Fails with REMOTE_ERROR, or NOT_FOUND for an
-   * unknown method. The error's `applied` says whether the handler may have run.
+   * unknown method. The error's `applied` says whether the handler may have run. A request that is a generator or an
+   * async iterable is sent in parts, with `timeoutMs` as in `callStream`.
    */
-  call<Reply = unknown>(target: string, request?: unknown, options?: CallOptions): Promise<Reply>;
+  call<Reply = unknown>(target: string, request?: unknown, options?: RpcOptions): Promise<Reply>;
   /**
    * Calls a method that replies in parts. The call starts at the first read, and leaving the loop cancels it.
    * `timeoutMs` limits the whole stream; without it only the wait for a provider is limited.
    */
-  callStream<Part = unknown>(target: string, request?: unknown, options?: CallOptions): AsyncGenerator<Part, void>;
+  callStream<Part = unknown>(target: string, request?: unknown, options?: RpcOptions): AsyncGenerator<Part, void>;
+  /** Starts a call that streams in both directions. `timeoutMs` and `signal` govern the whole call. */
+  callDuplex<Sent = unknown, Received = unknown>(target: string, options?: RpcOptions): Promise<Duplex<Sent, Received>>;
   /** Lists the services of the mesh. */
   services(options?: CallOptions): Promise<ServiceInfo[]>;
 }

@@ -1,0 +1,167 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"io"
+)
+
+// A Handler answers the calls of one method. Unary, Streaming, ClientStreaming and Duplex make one.
+type Handler struct {
+	run            func(ctx context.Context, call *incomingCall) error
+	streamsRequest bool
+	streamsReply   bool
+}
+
+// Methods are the handlers of a service by method name.
+type Methods map[string]Handler
+
+// A StatusError returned by a handler reaches the caller as ErrRemote with this Error.Status, 1 to 65535.
+type StatusError struct {
+	Status  uint16
+	Message string
+}
+
+func (e *StatusError) Error() string { return e.Message }
+
+// Unary makes a Handler with one request and one reply. A []byte travels raw, anything else as JSON. A request that
+// does not fit the type gets ErrBadRequest with the field's name; a field is required unless it is a pointer or tagged
+// omitempty. The context has the caller's deadline and is cancelled when the call ends. An error or a panic reaches
+// the caller as ErrRemote.
+func Unary[Request, Reply any](handle func(ctx context.Context, request Request) (Reply, error)) Handler {
+	if handle == nil {
+		return Handler{}
+	}
+	handler := Streaming(replyOnce(handle))
+	handler.streamsReply = false
+	return handler
+}
+
+// Streaming is like Unary for a method that replies in parts. Its send waits while the caller is behind, and fails once
+// the call has ended.
+func Streaming[Request, Part any](handle func(ctx context.Context, request Request, send func(Part) error) error) Handler {
+	if handle == nil {
+		return Handler{}
+	}
+	return Handler{streamsReply: true, run: func(ctx context.Context, call *incomingCall) error {
+		request, err := decodeRequest[Request](apiRpcBody{call.data, call.encoding})
+		if err != nil {
+			return err
+		}
+		call.started = true
+		return handle(ctx, request, func(part Part) error { return call.send(ctx, part) })
+	}}
+}
+
+// ClientStreaming is like Unary for a request that arrives in parts. Its receive returns io.EOF after the last part,
+// and another error if the request was cut short. Call it from one goroutine at a time.
+func ClientStreaming[Part, Reply any](handle func(ctx context.Context, receive func() (Part, error)) (Reply, error)) Handler {
+	if handle == nil {
+		return Handler{}
+	}
+	handler := Duplex(replyOnce(handle))
+	handler.streamsReply = false
+	return handler
+}
+
+// Duplex makes a Handler that receives as in ClientStreaming and sends as in Streaming.
+func Duplex[In, Out any](handle func(ctx context.Context, receive func() (In, error), send func(Out) error) error) Handler {
+	if handle == nil {
+		return Handler{}
+	}
+	return Handler{streamsRequest: true, streamsReply: true, run: func(ctx context.Context, call *incomingCall) error {
+		if !call.streamsRequest() {
+			call.unread = []apiRpcBody{{call.data, call.encoding}}
+		}
+		receive := func() (part In, err error) {
+			body, err := call.receive(ctx)
+			if err != nil {
+				return part, err
+			}
+			return decodeRequest[In](body)
+		}
+		call.started = true
+		return handle(ctx, receive, func(part Out) error { return call.send(ctx, part) })
+	}}
+}
+
+func replyOnce[In, Out any](handle func(context.Context, In) (Out, error)) func(context.Context, In, func(Out) error) error {
+	return func(ctx context.Context, request In, send func(Out) error) error {
+		reply, err := handle(ctx, request)
+		if err != nil {
+			return err
+		}
+		return send(reply)
+	}
+}
+
+func decodeRequest[T any](received apiRpcBody) (request T, err error) {
+	body := toBody(received)
+	switch any(&request).(type) {
+	case *Body, *any, *[]byte:
+		err = body.Decode(&request)
+		return request, err
+	}
+	if !body.JSON {
+		return request, (&FieldError{Fault: "expected JSON, got raw bytes"}).badRequest()
+	}
+	return decodeTyped[T](body.Data)
+}
+
+type incomingCall struct {
+	apiRpcRequest
+	service *apiService
+	unread  []apiRpcBody
+	started bool // the program's function has been entered
+}
+
+func (c *incomingCall) streamsRequest() bool {
+	return c.kind == apiRequestKindClientStream || c.kind == apiRequestKindDuplex
+}
+
+func (c *incomingCall) streamsReply() bool {
+	return c.kind == apiRequestKindStream || c.kind == apiRequestKindDuplex
+}
+
+func (c *incomingCall) receive(ctx context.Context) (body apiRpcBody, err error) {
+	if len(c.unread) == 0 {
+		if c.unread, err = apiServiceReceive(ctx, c.service, c.call); err != nil {
+			return body, err
+		}
+	}
+	if len(c.unread) == 0 {
+		return body, io.EOF
+	}
+	body, c.unread = c.unread[0], c.unread[1:]
+	return body, nil
+}
+
+func (c *incomingCall) send(ctx context.Context, value any) error {
+	body, err := encodeBody(value)
+	if err != nil {
+		return err
+	}
+	if c.streamsReply() {
+		return apiServiceSend(ctx, c.service, c.call, body.data, body.encoding)
+	}
+	return apiServiceReply(c.service, c.call, body.data, body.encoding)
+}
+
+type incomingCallKey struct{}
+
+func requestOf(ctx context.Context) apiRpcRequest {
+	if call, ok := ctx.Value(incomingCallKey{}).(*incomingCall); ok {
+		return call.apiRpcRequest
+	}
+	return apiRpcRequest{}
+}
+
+// Caller returns the caller's node id from a handler's context, and "" from any other context.
+func Caller(ctx context.Context) string { return requestOf(ctx).caller }
+
+// CallHeaders returns the call's headers from a handler's context; nil if there are none.
+func CallHeaders(ctx context.Context) map[string]string { return requestOf(ctx).headers }
+
+// IdempotencyKey returns the call's idempotency key from a handler's context; "" if there is none.
+func IdempotencyKey(ctx context.Context) string { return requestOf(ctx).idempotencyKey }

@@ -1,0 +1,123 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+// CallStream calls a method that replies in parts, and returns when a provider has accepted the call. The context
+// governs the whole call; without a deadline only the wait for a provider is limited.
+func (n *Node) CallStream(ctx context.Context, target string, request any) (*Stream[Body], error) {
+	return n.CallStreamWith(ctx, target, request, CallOptions{})
+}
+
+// CallStreamWith is CallStream with options. Retries and the breaker apply until a provider accepts the call.
+func (n *Node) CallStreamWith(ctx context.Context, target string, request any, o CallOptions) (*Stream[Body], error) {
+	body, err := encodeBody(request)
+	if err != nil {
+		return nil, err
+	}
+	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, time.Duration(timeout(ctx)),
+		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
+	if err != nil {
+		return nil, err
+	}
+	return replyStream(ctx, target, handle), nil
+}
+
+func replyStream(ctx context.Context, target string, handle *apiRpcStream) *Stream[Body] {
+	stream := newStream(func(ctx context.Context) ([]Body, error) {
+		parts, err := apiRpcStreamNext(ctx, handle)
+		return convertAll(parts, toBody), err
+	}, handle.close)
+	stream.isCall = true
+	if ctx.Done() != nil {
+		go func() {
+			select {
+			case <-ctx.Done():
+				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)))
+			case <-stream.closed:
+			case <-handle.node.closed:
+			}
+		}()
+	}
+	return stream
+}
+
+// A DuplexCall streams in both directions. One goroutine may send while another reads. Close it when done.
+type DuplexCall struct {
+	*Stream[Body]
+	handle *apiRpcStream
+}
+
+// CallDuplex starts a call that streams in both directions. The context is as for CallStream.
+func (n *Node) CallDuplex(ctx context.Context, target string, options CallOptions) (*DuplexCall, error) {
+	return n.openCall(ctx, target, true, options)
+}
+
+func (n *Node) openCall(ctx context.Context, target string, duplex bool, o CallOptions) (*DuplexCall, error) {
+	handle, err := apiRpcOpen(ctx, n, target, duplex, time.Duration(timeout(ctx)),
+		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
+	if err != nil {
+		return nil, err
+	}
+	return &DuplexCall{replyStream(ctx, target, handle), handle}, nil
+}
+
+// Send sends a part, waiting while the handler is 1 MiB behind. If ctx ends meanwhile, the part stays queued. Once the
+// call has ended, Send returns its error, or ErrCancelled if the handler has finished.
+func (c *DuplexCall) Send(ctx context.Context, part any) error {
+	body, err := encodeBody(part)
+	if err == nil {
+		err = apiRpcStreamSend(ctx, c.handle, body.data, body.encoding)
+	}
+	if err != nil && c.isClosed() && c.end != io.EOF {
+		return c.end
+	}
+	return c.failure(err)
+}
+
+// Finish ends the request. The rest of the reply can still be read.
+func (c *DuplexCall) Finish(ctx context.Context) error {
+	return c.failure(apiRpcStreamFinish(ctx, c.handle))
+}
+
+// A ClientStream is a call with a streamed request and one reply. End it with Finish or Close.
+type ClientStream struct{ call *DuplexCall }
+
+// CallClientStream starts a call whose request follows in parts. The context is as for CallStream.
+func (n *Node) CallClientStream(ctx context.Context, target string, options CallOptions) (*ClientStream, error) {
+	call, err := n.openCall(ctx, target, false, options)
+	if err != nil {
+		return nil, err
+	}
+	return &ClientStream{call}, nil
+}
+
+// Send is like DuplexCall.Send. If the handler has answered early, Finish still returns its reply.
+func (s *ClientStream) Send(ctx context.Context, part any) error { return s.call.Send(ctx, part) }
+
+// Finish ends the request, stores the result in reply as Node.Call does, and closes the call.
+func (s *ClientStream) Finish(ctx context.Context, reply any) error {
+	defer s.Close()
+	if err := s.call.Finish(ctx); err != nil {
+		return err
+	}
+	body, err := s.call.Next(ctx)
+	if errors.Is(err, io.EOF) {
+		return s.call.failure(localError(ErrCancelled, "the call is closed"))
+	}
+	if err != nil || reply == nil {
+		return err
+	}
+	return body.Decode(reply)
+}
+
+// Close cancels the call unless it has ended. It may be called again.
+func (s *ClientStream) Close() { s.call.Close() }

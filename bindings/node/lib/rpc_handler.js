@@ -1,0 +1,63 @@
+// Typed RPC handlers and application statuses. See types/rpc.d.ts.
+'use strict';
+
+const { AspenError } = require('./error.js');
+const { decodeError, decoder } = require('./schema.js');
+
+/** @import { Handler, Schema } from './index.js' */
+/** @typedef {{ check: (value: unknown) => unknown, streamed: boolean }} RequestType */
+
+const STATUS_MAX = 65535;
+
+class StatusError extends Error {
+  name = 'StatusError';
+
+  /**
+   * @param {number} status
+   * @param {string} [message]
+   */
+  constructor(status, message) {
+    if (!Number.isInteger(status) || status < 1 || status > STATUS_MAX) {
+      throw new RangeError(`status is ${status}; it must be 1 to ${STATUS_MAX}`);
+    }
+    super(message);
+    this.status = status;
+  }
+}
+
+/** @type {WeakMap<Handler, RequestType>} */
+const requestTypes = new WeakMap();
+
+/** @type {(value: unknown) => unknown} */
+function requireBytes(value) {
+  if (!Buffer.isBuffer(value)) throw decodeError('', 'expected raw bytes, got JSON');
+  return value;
+}
+
+/** @type {(streamed: boolean) => (schema: Schema, handler: Handler) => Handler} */
+const declare = (streamed) => (schema, handler) => {
+  if (typeof handler !== 'function') throw new TypeError('handler must be a function');
+  const declared = new Proxy(handler, {});  // a new identity, because one function may serve several types
+  requestTypes.set(declared, { check: schema === 'bytes' ? requireBytes : decoder(schema), streamed });
+  return declared;
+};
+
+/** @type {(parts: AsyncIterable<unknown> | unknown[], check?: RequestType['check']) => AsyncGenerator<unknown>} */
+async function* checkEach(parts, check) {
+  for await (const part of parts) yield check ? check(part) : part;
+}
+
+/** @type {(type: RequestType | undefined, value: unknown) => unknown} */
+function fromValue(type, value) {
+  if (type === undefined) return value;
+  return type.streamed ? checkEach([type.check(value)]) : type.check(value);
+}
+
+/** @type {(type: RequestType | undefined, parts: AsyncIterable<unknown>) => unknown} */
+function fromParts(type, parts) {
+  if (type === undefined) return parts;
+  if (!type.streamed) throw AspenError.local('BAD_REQUEST', 'the method takes one request, not a stream');
+  return checkEach(parts, type.check);
+}
+
+module.exports = { StatusError, fromParts, fromValue, requestTypes, typed: declare(false), typedParts: declare(true) };
