@@ -21,7 +21,7 @@ inline constexpr size_t kTimersMax = 1024;
 inline constexpr size_t kTimerBytesMax = 16U << 10;
 inline constexpr DurationNs kTimerPeriodMin = 10 * kMillisecond;
 inline constexpr DurationNs kTimerDelayMax = kSecond * 86'400 * 3650;
-inline constexpr DurationNs kTimerRecheckPeriod = 60 * kSecond;  // in case the wall clock jumps
+inline constexpr DurationNs kTimerRecheckPeriod = 10 * kSecond;  // in case the wall clock jumps
 
 // Undelivered outputs at which a daemon takes events only from daemons; at twice this, from nobody.
 inline constexpr size_t kOutputBytesMax = 32U << 20;

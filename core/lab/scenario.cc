@@ -13,7 +13,7 @@
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/channel_load.h"
-#include "core/lab/workloads/daemon_load.h"
+#include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
 #include "core/lab/workloads/group_load.h"
@@ -333,6 +333,13 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 200 * kMillisecond,
        .load = load<DaemonLoad>},
+      {.info = {"daemon-matrix", "source, target or leader is killed or cut off in each migration phase"},
+       .clients = 1,
+       .faults = FaultSet::none(),
+       .cluster = {.client_machines = 3, .clients_fail = true},
+       .pause_mean = kSecond,
+       .script = writer,
+       .load = load<DaemonMatrix>},
       {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
        .clients = 1,
        .duration = 15 * kSecond,

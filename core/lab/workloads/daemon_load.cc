@@ -2,8 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
-#include "core/daemon/daemons.h"
-#include "core/daemon/storage.h"
+#include "core/daemon/forced.h"
 
 namespace aspen::lab {
 namespace {
@@ -13,7 +12,9 @@ using daemon::WorkKind;
 
 constexpr const char* kDaemonKind = "list";
 constexpr const char* kRespawned = "respawned";  // is stopped now and then, so it may lose events
-constexpr std::array kDaemonNames{"one", "one", "two", kRespawned};
+constexpr const char* kVolatileDaemon = "volatile";
+constexpr const char* kSinkDaemon = "sink";
+constexpr std::array kDaemonNames{"one", "one", "two", kVolatileDaemon, kRespawned};
 constexpr DurationNs kDaemonQuietTime = 6 * kSecond;  // longer than any visit
 constexpr DurationNs kDaemonRecoveryTime = 60 * kSecond;
 
@@ -30,7 +31,7 @@ rt::Task<Result<bool>> has_orphan_rows(rt::Cx& cx, module::SystemStore& store, s
   ASPEN_CO_TRY(const kv::RangeReply chunks, co_await store.range(cx, {prefix, prefix_end(prefix)}));
   const daemon::CheckpointId& current = stored.record.checkpoint;
   if (!stored.exists()) co_return stored.life != 0 || !log.empty() || !chunks.entries.empty();
-  co_return chunks.entries.size() != (current.epoch == 0 ? 0 : 1) ||
+  co_return chunks.entries.size() != (current.bytes == 0 ? 0 : 1) ||
       (!log.empty() && log[0].first != current.position + 1);
 }
 
@@ -74,6 +75,7 @@ rt::Task<Result<>> DaemonLoad::run_program(rt::Cx& cx, Visit at) {
     for (const daemon::Work& work : batch) {
       Bytes& state = objects.try_emplace(work.instance, work.name, "").first->second.second;
       state += work.data;
+      if (work.kind == WorkKind::process) add_effects(daemons, registration, work);
       if (work.kind == WorkKind::destroy) {
         objects.erase(work.instance);
       } else if (work.kind != WorkKind::process && !stopped_ && at.random.chance(0.04)) {
@@ -85,16 +87,48 @@ rt::Task<Result<>> DaemonLoad::run_program(rt::Cx& cx, Visit at) {
   }
 }
 
+void DaemonLoad::add_effects(Daemons& daemons, uint64_t registration, const daemon::Work& work) {
+  if (work.name == kRespawned || work.name == kVolatileDaemon) return;
+  if (history_.try_emplace({work.name, work.position}, work.data).first->second != work.data)
+    world_.violate("one history",
+                   fmt::format("two instances of {} committed position {}", work.name, work.position));
+  if (work.name != kForwarder) return;
+  ticks_ += work.event == daemon::EventKind::timer ? 1 : 0;
+  if (work.position == 1)
+    daemons.emit(registration, work.id, daemon::EffectKind::set_timer, "tick", "", 0, kSecond);
+  if (!work.data.empty())
+    daemons.emit(registration, work.id, daemon::EffectKind::send, kSinkDaemon, work.data, 0, 0);
+}
+
+rt::Task<Result<>> DaemonLoad::spawn(rt::Cx& cx, Visit at, std::string name) {
+  if (name == kForwarder) ASPEN_CO_CHECK(co_await spawn(cx, at, kSinkDaemon));
+  if (at.dead() || spawned_.contains(name)) co_return Result<>();
+  // Random crashes must not be blamed on an event.
+  const daemon::SpawnOptions options{
+      .settings = {.is_volatile = name == kVolatileDaemon, .attempts_max = daemon::kAttemptsMax},
+      .snapshot = std::vector<Bytes>(name == kRespawned ? at.random.below(2) : 0)};
+  const auto spawned =
+      co_await at.engine->modules().get<Daemons>().spawn_with(cx, kDaemonKind, name, options);
+  if (!spawned && spawned.error().code != Code::ALREADY_EXISTS) co_return std::unexpected(spawned.error());
+  if (!at.dead() && name != kRespawned) spawned_.insert(name);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> DaemonLoad::force(rt::Cx& cx, Visit at, std::string name) {
+  constexpr std::array kActions{daemon::restart_daemon, daemon::force_cutover, daemon::abort_migration};
+  ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
+  if (at.dead()) co_return Result<>();
+  ASPEN_CO_CHECK(
+      co_await kActions.at(at.random.below(kActions.size()))(cx, {at.engine->system_store(), name}, false));
+  co_return Result<>();
+}
+
 rt::Task<Result<>> DaemonLoad::act(rt::Cx& cx, Visit at) {
   auto& daemons = at.engine->modules().get<Daemons>();
   const std::string name = kDaemonNames.at(at.random.below(kDaemonNames.size()));
   if (name == kRespawned && at.random.chance(0.15)) co_return co_await daemons.stop_daemon(cx, name);
-  if (!spawned_.contains(name)) {
-    const auto spawned = co_await daemons.spawn(cx, kDaemonKind, name, std::nullopt);
-    if (!spawned && spawned.error().code != Code::ALREADY_EXISTS) co_return std::unexpected(spawned.error());
-    if (at.dead()) co_return Result<>();
-    if (name != kRespawned) spawned_.insert(name);
-  }
+  ASPEN_CO_CHECK(co_await spawn(cx, at, name));
+  if (at.dead()) co_return Result<>();
   if (at.random.chance(0.1)) co_return co_await daemons.subscribe(cx, name, name);
   if (at.random.chance(0.75)) co_return co_await send_events(cx, at, name);
 
@@ -106,6 +140,8 @@ rt::Task<Result<>> DaemonLoad::act(rt::Cx& cx, Visit at) {
     }
     co_return Result<>();
   });
+  if (at.random.chance(0.3))
+    traffic.spawn("daemon operator", [&](rt::Cx& task) { return force(task, at, name); });
   const auto migrated = co_await daemons.migrate(cx, name, std::nullopt);
   co_await traffic.close();
   co_return migrated ? Result<>() : std::unexpected(migrated.error());
@@ -150,7 +186,7 @@ rt::Task<Result<>> DaemonLoad::send_events(rt::Cx& cx, Visit at, std::string nam
   co_return Result<>();
 }
 
-std::string DaemonLoad::check_events(const std::string& name, const Bytes& state) const {
+std::string DaemonLoad::check_events(const std::string& name, const Bytes& state, bool may_lose) const {
   std::set<size_t> applied;
   std::map<std::string, size_t> latest;
   for (size_t at = 0, end = 0; at < state.size(); at = end) {
@@ -166,7 +202,7 @@ std::string DaemonLoad::check_events(const std::string& name, const Bytes& state
       return fmt::format("the reply to event {} came from another history", index);
     }
   }
-  for (size_t index = 0; index < sent_.size() && name != kRespawned; ++index) {
+  for (size_t index = 0; index < sent_.size() && !may_lose; ++index) {
     const bool acknowledged = sent_[index].daemon == name && sent_[index].applied == true;
     if (acknowledged && !applied.contains(index))
       return fmt::format("event {} was acknowledged and lost", index);
@@ -180,6 +216,25 @@ size_t DaemonLoad::count_objects(const std::string& name) const {
     for (const auto& [instance, object] : program.objects) count += object.first == name ? 1 : 0;
   }
   return count;
+}
+
+rt::Task<Result<>> DaemonLoad::audit_effects(rt::Cx& cx, Visit at) {
+  if (!history_.contains({kForwarder, 1})) co_return Result<>();
+  auto& daemons = at.engine->modules().get<Daemons>();
+  const TimeNs give_up = cx.after(kDaemonRecoveryTime / 2);
+  for (const uint64_t before = ticks_; ticks_ == before;) {
+    if (cx.now() > give_up) world_.violate("timers resume", "the periodic timer no longer fires");
+    ASPEN_CO_CHECK(co_await cx.sleep(200 * kMillisecond));
+  }
+  for (;;) {
+    ASPEN_CO_TRY(const Bytes sent, co_await daemons.call(kForwarder, "")(cx));
+    ASPEN_CO_TRY(const Bytes received, co_await daemons.call(kSinkDaemon, "")(cx));
+    if (sent == received) co_return Result<>();
+    if (cx.now() > give_up)
+      world_.violate("outputs arrive once",
+                     fmt::format("{} bytes of outputs became {}", sent.size(), received.size()));
+    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
+  }
 }
 
 rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
@@ -202,10 +257,14 @@ rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
     for (const daemon::Info& info : page) spawned_.insert(info.name);
     after = page.back().name;
   }
+  for (const std::string& name : spawned_) ASPEN_CO_CHECK(co_await settle(name, 1));
+  ASPEN_CO_CHECK(co_await audit_effects(cx, at));
   for (const std::string& name : spawned_) {
-    ASPEN_CO_CHECK(co_await settle(name, 1));
     ASPEN_CO_TRY(const Bytes state, co_await daemons.call(name, "")(cx));
-    const std::string wrong = check_events(name, state);
+    ASPEN_CO_TRY(const daemon::Stored stored,
+                 co_await daemon::Storage(at.engine->system_store(), name).read(cx));
+    const bool may_lose = name == kRespawned || (name == kVolatileDaemon && stored.record.restart_epoch > 1);
+    const std::string wrong = name == kSinkDaemon ? "" : check_events(name, state, may_lose);
     if (!wrong.empty()) world_.violate("events apply once", fmt::format("daemon {}: {}", name, wrong));
     ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, name));
   }
@@ -214,6 +273,10 @@ rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
 }
 
 void DaemonLoad::finish() {
+  // Timers follow the wall clock, which faults may have set back.
+  for (Machine* machine : cluster_.machines()) {
+    if (machine->host() != nullptr) machine->host()->jump_wall(kSecond * 3600 * 10);
+  }
   start_programs();
   world_.run_for(kDaemonQuietTime);
   lab::visit(world_, cluster_, cluster_.member(0), Random(0), kDaemonRecoveryTime, "daemon audit",

@@ -1,24 +1,40 @@
 // Nodes send events to daemons and migrate them while members and storeless nodes fail. Every node is a host.
-// A daemon's state is the list of its events, and a reply is a checksum of that list.
+// A daemon's state is the list of its events, and a reply is a checksum of that list. One daemon has a
+// periodic timer and forwards its events to another; one is volatile. Operators force restarts and
+// migrations.
 //
 // Oracles, after the faults end:
 //   "daemons recover"      without any message, each daemon has exactly one object, and then it answers
 //   "events apply once"    an acknowledged event is in the list, a refused one is not, none is there twice or
 //                          out of its sender's order, and every reply agrees with the list
+//   "one history"          all instances of a durable daemon get the same event at each position
+//   "outputs arrive once"  the receiver's list equals the forwarding daemon's
+//   "timers resume"        without any message, the timer fires
 //   "no orphan rows"       only the current checkpoint is stored, and nothing once the daemons are stopped
 #pragma once
 
+#include "core/daemon/daemons.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
 
 namespace aspen::lab {
 
-class DaemonLoad final : public Load {
+class DaemonLoad : public Load {
  public:
   DaemonLoad(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
   void visit(Random& random) override;
   void stop() override { stopped_ = true; }
   void finish() override;
+
+ protected:
+  static constexpr const char* kForwarder = "one";
+
+  void start_programs();
+  rt::Task<Result<>> spawn(rt::Cx& cx, Visit at, std::string name);
+  rt::Task<Result<>> send_events(rt::Cx& cx, Visit at, std::string name);
+
+  World& world_;
+  Cluster& cluster_;
 
  private:
   struct Sent {
@@ -32,19 +48,20 @@ class DaemonLoad final : public Load {
     std::map<uint64_t, std::pair<std::string, Bytes>> objects = {};  // name and state, by instance
   };
 
-  void start_programs();
   rt::Task<Result<>> run_program(rt::Cx& cx, Visit at);
   rt::Task<Result<>> act(rt::Cx& cx, Visit at);
-  rt::Task<Result<>> send_events(rt::Cx& cx, Visit at, std::string name);
+  void add_effects(daemon::Daemons& daemons, uint64_t registration, const daemon::Work& work);
+  rt::Task<Result<>> force(rt::Cx& cx, Visit at, std::string name);
+  rt::Task<Result<>> audit_effects(rt::Cx& cx, Visit at);
   // Records a new event and returns its data.
   Bytes new_event(const Visit& at, const std::string& name, const char* route);
   rt::Task<Result<>> audit(rt::Cx& cx, Visit at);
   size_t count_objects(const std::string& name) const;
   // Empty if the daemon's final state is right.
-  std::string check_events(const std::string& name, const Bytes& state) const;
+  std::string check_events(const std::string& name, const Bytes& state, bool may_lose) const;
 
-  World& world_;
-  Cluster& cluster_;
+  std::map<std::pair<std::string, uint64_t>, Bytes> history_;  // by daemon and position
+  uint64_t ticks_ = 0;
   std::map<uint64_t, Program> programs_;  // by machine
   std::vector<Sent> sent_;
   std::set<std::string> spawned_;
