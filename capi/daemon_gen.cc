@@ -10,6 +10,22 @@ static_assert(ASPEN_WORK_KIND_RESTORE == static_cast<int>(aspen::daemon::WorkKin
 static_assert(ASPEN_WORK_KIND_PROCESS == static_cast<int>(aspen::daemon::WorkKind::process));
 static_assert(ASPEN_WORK_KIND_SNAPSHOT == static_cast<int>(aspen::daemon::WorkKind::snapshot));
 static_assert(ASPEN_WORK_KIND_DESTROY == static_cast<int>(aspen::daemon::WorkKind::destroy));
+static_assert(ASPEN_WORK_KIND_CONTROL == static_cast<int>(aspen::daemon::WorkKind::control));
+static_assert(ASPEN_DAEMON_EVENT_MESSAGE == static_cast<int>(aspen::daemon::EventKind::message));
+static_assert(ASPEN_DAEMON_EVENT_TIMER == static_cast<int>(aspen::daemon::EventKind::timer));
+static_assert(ASPEN_DAEMON_EVENT_EXIT == static_cast<int>(aspen::daemon::EventKind::exit));
+static_assert(ASPEN_DAEMON_EVENT_DOWN == static_cast<int>(aspen::daemon::EventKind::down));
+static_assert(ASPEN_DAEMON_EVENT_DRAIN == static_cast<int>(aspen::daemon::EventKind::drain));
+static_assert(ASPEN_DAEMON_EVENT_SHUTDOWN == static_cast<int>(aspen::daemon::EventKind::shutdown));
+static_assert(ASPEN_DAEMON_EVENT_BACKPRESSURE_ON ==
+              static_cast<int>(aspen::daemon::EventKind::backpressure_on));
+static_assert(ASPEN_DAEMON_EVENT_BACKPRESSURE_OFF ==
+              static_cast<int>(aspen::daemon::EventKind::backpressure_off));
+static_assert(ASPEN_EFFECT_PUBLISH == static_cast<int>(aspen::daemon::EffectKind::publish));
+static_assert(ASPEN_EFFECT_SEND == static_cast<int>(aspen::daemon::EffectKind::send));
+static_assert(ASPEN_EFFECT_SET_TIMER == static_cast<int>(aspen::daemon::EffectKind::set_timer));
+static_assert(ASPEN_EFFECT_CANCEL_TIMER == static_cast<int>(aspen::daemon::EffectKind::cancel_timer));
+static_assert(ASPEN_EFFECT_EXIT == static_cast<int>(aspen::daemon::EffectKind::exit));
 
 namespace {
 
@@ -25,6 +41,11 @@ void export_daemon_work(capi::RecordStore& store, const aspen::daemon::Work& fro
   store.set(from.channel, to.channel);
   store.set(from.position, to.position);
   store.set(from.missed, to.missed);
+  store.set(from.event, to.event);
+  store.set(from.source, to.source);
+  store.set(from.cause, to.cause, to.cause_size);
+  store.set(from.time, to.time_ns);
+  store.set(from.size, to.size);
 }
 
 void export_daemon_info(capi::RecordStore& store, const aspen::daemon::Info& from, aspen_daemon_info_t& to) {
@@ -34,12 +55,69 @@ void export_daemon_info(capi::RecordStore& store, const aspen::daemon::Info& fro
   store.set(from.epoch, to.epoch);
   store.set(from.phase, to.phase);
   store.set(from.subscriptions, to.subscriptions, to.subscriptions_count);
+  store.set(from.target, to.target);
+  store.set(from.is_volatile, to.is_volatile);
+  store.set(from.group, to.group);
+  store.set(from.exit_reason, to.exit_reason);
+  store.set(from.parent, to.parent);
+  store.set(from.parent_position, to.parent_position);
 }
 
 void export_migration(capi::RecordStore& store, const aspen::daemon::Migrated& from, aspen_migration_t& to) {
   store.set(from.host, to.host);
   store.set(from.epoch, to.epoch);
   store.set(from.pause, to.pause_ns);
+}
+
+void export_daemon_stats(capi::RecordStore& store, const aspen::daemon::Statistics& from,
+                         aspen_daemon_stats_t& to) {
+  store.set(from.position, to.position);
+  store.set(from.mailbox, to.mailbox);
+  store.set(from.mailbox_bytes, to.mailbox_bytes);
+  store.set(from.processed, to.processed);
+  store.set(from.failed, to.failed);
+  store.set(from.refused, to.refused);
+  store.set(from.busy, to.busy_ns);
+  store.set(from.outputs, to.outputs);
+  store.set(from.outputs_pending, to.outputs_pending);
+  store.set(from.outputs_dropped, to.outputs_dropped);
+  store.set(from.timers, to.timers);
+  store.set(from.log_bytes, to.log_bytes);
+  store.set(from.checkpoint_position, to.checkpoint_position);
+  store.set(from.state_bytes, to.state_bytes);
+  store.set(from.quarantined, to.quarantined);
+  store.set(from.snapshot_error, to.snapshot_error);
+}
+
+void export_saved_snapshot(capi::RecordStore& store, const aspen::daemon::SavedSnapshot& from,
+                           aspen_saved_snapshot_t& to) {
+  store.set(from.id, to.id, to.id_size);
+  store.set(from.position, to.position);
+  store.set(from.size, to.size);
+}
+
+void export_quarantined_event(capi::RecordStore& store, const aspen::daemon::QuarantinedEvent& from,
+                              aspen_quarantined_event_t& to) {
+  store.set(from.id, to.id);
+  store.set(from.position, to.position);
+  store.set(from.event, to.event);
+  store.set(from.source, to.source);
+  store.set(from.channel, to.channel);
+  store.set(from.data, to.data, to.data_size);
+  store.set(from.time, to.time_ns);
+  store.set(from.attempts, to.attempts);
+  store.set(from.reason, to.reason);
+}
+
+void export_causal_link(capi::RecordStore& store, const aspen::daemon::CausalLink& from,
+                        aspen_causal_link_t& to) {
+  store.set(from.daemon, to.daemon);
+  store.set(from.position, to.position);
+  store.set(from.index, to.index);
+  store.set(from.target, to.target);
+  store.set(from.hash, to.hash);
+  store.set(from.previous, to.previous);
+  store.set(from.parent, to.parent);
 }
 
 }  // namespace
@@ -76,6 +154,22 @@ const aspen_migration_t* aspen_op_migration(const aspen_op_t* op) {
   return capi::record_of<aspen_migration_t>(op);
 }
 
+const aspen_daemon_stats_t* aspen_op_daemon_stats(const aspen_op_t* op) {
+  return capi::record_of<aspen_daemon_stats_t>(op);
+}
+
+const aspen_saved_snapshot_t* aspen_op_saved_snapshot(const aspen_op_t* op) {
+  return capi::record_of<aspen_saved_snapshot_t>(op);
+}
+
+const aspen_quarantined_event_t* const* aspen_op_quarantined_event_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_quarantined_event_t>(op, count);
+}
+
+const aspen_causal_link_t* const* aspen_op_causal_link_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_causal_link_t>(op, count);
+}
+
 void aspen_daemon_options_init(aspen_daemon_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -100,9 +194,9 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
                               const aspen_daemon_register_options_t* options, aspen_cq_t* queue, uint64_t tag,
                               aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_register"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::daemon::Daemons::register_kind, std::tuple{in.text("kind", kind)},
-                   &kDaemonHostKind);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::register_host,
+                   std::tuple{in.text("kind", kind), given.stream_restore != 0}, &kDaemonHostKind);
 }
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,
@@ -126,14 +220,50 @@ int32_t aspen_daemon_host_fail(aspen_daemon_host_t* daemon_host, uint64_t work, 
                  std::tuple{in.handle_id(), work, in.error_text("message", message)});
 }
 
+int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint64_t work, int32_t effect,
+                               const char* name, const void* data, size_t data_size, int64_t delay_ns,
+                               int64_t period_ns) {
+  capi::ModuleAnswer in(daemon_host);
+  return in.post(&aspen::daemon::Daemons::emit,
+                 std::tuple{in.handle_id(), work,
+                            in.enumerator("effect", effect, aspen::daemon::EffectKind::publish,
+                                          aspen::daemon::EffectKind::exit),
+                            in.text("name", name), in.bytes("data", data, data_size),
+                            in.duration("delay_ns", delay_ns), in.duration("period_ns", period_ns)});
+}
+
+int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work, const void* part,
+                                size_t part_size, const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_host_write", .blocks = true}, daemon_host, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::write_state,
+                   std::tuple{in.handle_id(), work, in.bytes("part", part, part_size)}, capi::Plain{});
+}
+
+int32_t aspen_daemon_host_read(aspen_daemon_host_t* daemon_host, uint64_t work,
+                               const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                               aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_host_read", .blocks = true}, daemon_host, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::read_state, std::tuple{in.handle_id(), work}, capi::Plain{});
+}
+
 int32_t aspen_daemon_spawn(aspen_node_t* node, const char* kind, const char* name,
                            const aspen_spawn_options_t* options, aspen_cq_t* queue, uint64_t tag,
                            aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_spawn"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::daemon::Daemons::spawn,
-                   std::tuple{in.text("kind", kind), in.text("name", name), in.node("on", given.on)},
-                   &export_daemon_info);
+  return in.submit(
+      &aspen::daemon::Daemons::spawn_flat,
+      std::tuple{in.text("kind", kind), in.text("name", name), in.node("on", given.on),
+                 given.is_volatile != 0, given.mailbox, given.reject_when_full != 0,
+                 given.restart_on_error != 0, given.attempts_max,
+                 in.duration("checkpoint_interval_ns", given.checkpoint_interval_ns),
+                 in.bytes_list("snapshot", given.snapshot, given.snapshot_count),
+                 in.optional_text("parent", given.parent), in.text_list("tags", given.tags, given.tags_count),
+                 in.optional_text("spread", given.spread)},
+      &export_daemon_info);
 }
 
 int32_t aspen_daemon_get(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
@@ -194,4 +324,58 @@ int32_t aspen_daemon_stop(aspen_node_t* node, const char* name, const aspen_daem
   capi::ModuleCall in({.name = "daemon_stop"}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::stop_daemon, std::tuple{in.text("name", name)}, capi::Plain{});
+}
+
+int32_t aspen_daemon_statistics(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
+                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_statistics", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::statistics, std::tuple{in.text("name", name)},
+                   &export_daemon_stats);
+}
+
+int32_t aspen_daemon_snapshot(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_snapshot", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::snapshot, std::tuple{in.text("name", name)},
+                   &export_saved_snapshot);
+}
+
+int32_t aspen_daemon_snapshot_read(aspen_node_t* node, const void* id, size_t id_size, uint64_t offset,
+                                   const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_snapshot_read", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::read_snapshot, std::tuple{in.bytes("id", id, id_size), offset},
+                   capi::Plain{});
+}
+
+int32_t aspen_daemon_quarantined(aspen_node_t* node, const char* name, uint64_t after,
+                                 const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_quarantined", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::quarantined, std::tuple{in.text("name", name), after},
+                   &export_quarantined_event);
+}
+
+int32_t aspen_daemon_discard(aspen_node_t* node, const char* name, uint64_t id,
+                             const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                             aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_discard"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::daemon::Daemons::discard, std::tuple{in.text("name", name), id}, capi::Plain{});
+}
+
+int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* causes, size_t causes_count,
+                            const aspen_bytes_t* data, size_t data_count,
+                            const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                            aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_verify", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(
+      &aspen::daemon::Daemons::verify,
+      std::tuple{in.bytes_list("causes", causes, causes_count), in.bytes_list("data", data, data_count)},
+      &export_causal_link);
 }

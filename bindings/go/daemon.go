@@ -15,27 +15,78 @@ func (n *Node) Daemons() *Daemons { return &Daemons{node: n} }
 
 // DaemonInfo describes a daemon and where it runs.
 type DaemonInfo struct {
-	Name          string
-	Kind          string
-	Host          string // a node id; empty while the daemon waits for a host
-	Epoch         uint64 // rises with every migration and restart
-	Phase         string // "running", "recovering", or the phase of a migration
-	Subscriptions []string
+	Name           string
+	Kind           string
+	Host           string // a node id; empty while the daemon waits for a host
+	Epoch          uint64 // rises with every migration and restart
+	Phase          string // "running", "recovering", "exited", or the phase of a migration
+	Subscriptions  []string
+	Target         string // the node that it is migrating to
+	Volatile       bool
+	Group          string // its supervisor or group
+	ExitReason     string // why it last exited or crashed
+	Parent         string // the daemon whose state it began with
+	ParentPosition uint64 // the parent's last event in that state
 }
 
 func toDaemonInfo(i apiDaemonInfo) DaemonInfo {
 	return DaemonInfo{
 		Name: i.name, Kind: i.kind, Host: i.host, Epoch: i.epoch, Phase: i.phase, Subscriptions: i.subscriptions,
+		Target: i.target, Volatile: i.isVolatile, Group: i.group, ExitReason: i.exitReason,
+		Parent: i.parent, ParentPosition: i.parentPosition,
 	}
 }
 
 // A SpawnOption changes how Spawn starts a daemon.
 type SpawnOption func(*spawnOptions)
 
-type spawnOptions struct{ on string }
+type spawnOptions struct {
+	on, parent, spread                       string
+	volatile, rejectWhenFull, restartOnError bool
+	mailbox, attemptsMax                     uint32
+	checkpointInterval                       time.Duration
+	snapshot                                 [][]byte
+	tags                                     []string
+}
 
 // OnNode chooses the daemon's first host by node id.
 func OnNode(id string) SpawnOption { return func(o *spawnOptions) { o.on = id } }
+
+// Volatile logs no events, so a crash returns the daemon to its last checkpoint.
+func Volatile() SpawnOption { return func(o *spawnOptions) { o.volatile = true } }
+
+// Mailbox sets the number of unprocessed events at which senders wait: up to 4,096, the default.
+func Mailbox(events uint32) SpawnOption { return func(o *spawnOptions) { o.mailbox = events } }
+
+// RejectWhenFull gives senders ErrBackpressure instead of making them wait.
+func RejectWhenFull() SpawnOption { return func(o *spawnOptions) { o.rejectWhenFull = true } }
+
+// RestartOnError makes an error or a panic crash the daemon, which undoes the event's changes.
+func RestartOnError() SpawnOption { return func(o *spawnOptions) { o.restartOnError = true } }
+
+// QuarantineAfter sets how often one event may crash the daemon. The default is 1 error or 4 deaths of the host.
+func QuarantineAfter(attempts uint32) SpawnOption {
+	return func(o *spawnOptions) { o.attemptsMax = attempts }
+}
+
+// CheckpointInterval sets the time from an event to the next checkpoint. The default is 5 s for a volatile daemon.
+func CheckpointInterval(interval time.Duration) SpawnOption {
+	return func(o *spawnOptions) { o.checkpointInterval = interval }
+}
+
+// FromSnapshot sets the initial state.
+func FromSnapshot(state []byte) SpawnOption {
+	return func(o *spawnOptions) { o.snapshot = [][]byte{state} }
+}
+
+// FromParent copies the initial state from a running daemon.
+func FromParent(name string) SpawnOption { return func(o *spawnOptions) { o.parent = name } }
+
+// RequireTags allows only hosts with all these tags.
+func RequireTags(tags ...string) SpawnOption { return func(o *spawnOptions) { o.tags = tags } }
+
+// SpreadOver spreads the kind over the values of the hosts' tags key=VALUE.
+func SpreadOver(key string) SpawnOption { return func(o *spawnOptions) { o.spread = key } }
 
 // Spawn starts a daemon on a host of kind. Errors: ErrNotFound (no host), ErrAlreadyExists, ErrRemote.
 func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...SpawnOption) (*DaemonHandle, error) {
@@ -43,7 +94,10 @@ func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...Spawn
 	for _, option := range options {
 		option(&given)
 	}
-	if _, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on); err != nil {
+	_, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on, given.volatile, given.mailbox, given.rejectWhenFull,
+		given.restartOnError, given.attemptsMax, given.checkpointInterval, given.snapshot, given.parent, given.tags,
+		given.spread)
+	if err != nil {
 		return nil, err
 	}
 	return &DaemonHandle{node: d.node, name: name}, nil

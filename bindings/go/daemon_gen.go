@@ -22,6 +22,34 @@ const apiWorkKindSnapshot = 4 // the answer is the state
 
 const apiWorkKindDestroy = 5 // drop the object for `instance`; needs no answer
 
+const apiWorkKindControl = 6 // the control event in `event`; may run ahead of waiting items
+
+const apiDaemonEventMessage = 0 // from a caller, a channel, or the daemon `source`
+
+const apiDaemonEventTimer = 1 // the timer `source` is due
+
+const apiDaemonEventExit = 2 // the linked daemon `source` exited; `data` is the reason
+
+const apiDaemonEventDown = 3 // the monitored daemon `source` exited; `data` is the reason
+
+const apiDaemonEventDrain = 4 // the daemon is about to be moved off its host
+
+const apiDaemonEventShutdown = 5 // its host is closing
+
+const apiDaemonEventBackpressureOn = 6 // its mailbox is over three quarters full
+
+const apiDaemonEventBackpressureOff = 7 // its mailbox is down to a quarter
+
+const apiEffectPublish = 1 // publish `data` on the channel `name`
+
+const apiEffectSend = 2 // send `data` to the daemon `name`
+
+const apiEffectSetTimer = 3 // deliver `data` after the delay, then every period unless that is 0
+
+const apiEffectCancelTimer = 4 // cancel the timer `name`
+
+const apiEffectExit = 5 // exit after this event; `name` is empty, or the reason for a failure
+
 // One step that a host runs for a daemon.
 type apiDaemonWork struct {
 	id       uint64
@@ -32,6 +60,11 @@ type apiDaemonWork struct {
 	channel  string
 	position uint64
 	missed   uint64
+	event    int32
+	source   string
+	cause    []byte
+	time     time.Duration
+	size     uint64
 }
 
 func apiCopyDaemonWork(from *C.aspen_daemon_work_t) apiDaemonWork {
@@ -44,17 +77,28 @@ func apiCopyDaemonWork(from *C.aspen_daemon_work_t) apiDaemonWork {
 		C.GoString(from.channel),
 		uint64(from.position),
 		uint64(from.missed),
+		int32(from.event),
+		C.GoString(from.source),
+		apiBytes(from.cause, from.cause_size),
+		time.Duration(from.time_ns),
+		uint64(from.size),
 	}
 }
 
 // A daemon and where it runs.
 type apiDaemonInfo struct {
-	name          string
-	kind          string
-	host          string
-	epoch         uint64
-	phase         string
-	subscriptions []string
+	name           string
+	kind           string
+	host           string
+	epoch          uint64
+	phase          string
+	subscriptions  []string
+	target         string
+	isVolatile     bool
+	group          string
+	exitReason     string
+	parent         string
+	parentPosition uint64
 }
 
 func apiCopyDaemonInfo(from *C.aspen_daemon_info_t) apiDaemonInfo {
@@ -65,6 +109,12 @@ func apiCopyDaemonInfo(from *C.aspen_daemon_info_t) apiDaemonInfo {
 		uint64(from.epoch),
 		C.GoString(from.phase),
 		apiStrings(from.subscriptions, from.subscriptions_count),
+		C.GoString(from.target),
+		apiBool(from.is_volatile),
+		C.GoString(from.group),
+		C.GoString(from.exit_reason),
+		C.GoString(from.parent),
+		uint64(from.parent_position),
 	}
 }
 
@@ -83,6 +133,112 @@ func apiCopyMigration(from *C.aspen_migration_t) apiMigration {
 	}
 }
 
+// What a daemon's host reports. Running totals start again with each epoch.
+type apiDaemonStats struct {
+	position           uint64
+	mailbox            uint64
+	mailboxBytes       uint64
+	processed          uint64
+	failed             uint64
+	refused            uint64
+	busy               time.Duration
+	outputs            uint64
+	outputsPending     uint64
+	outputsDropped     uint64
+	timers             uint64
+	logBytes           uint64
+	checkpointPosition uint64
+	stateBytes         uint64
+	quarantined        uint64
+	snapshotError      string
+}
+
+func apiCopyDaemonStats(from *C.aspen_daemon_stats_t) apiDaemonStats {
+	return apiDaemonStats{
+		uint64(from.position),
+		uint64(from.mailbox),
+		uint64(from.mailbox_bytes),
+		uint64(from.processed),
+		uint64(from.failed),
+		uint64(from.refused),
+		time.Duration(from.busy_ns),
+		uint64(from.outputs),
+		uint64(from.outputs_pending),
+		uint64(from.outputs_dropped),
+		uint64(from.timers),
+		uint64(from.log_bytes),
+		uint64(from.checkpoint_position),
+		uint64(from.state_bytes),
+		uint64(from.quarantined),
+		C.GoString(from.snapshot_error),
+	}
+}
+
+// A stored snapshot. It is readable until it is replaced and the store compacts its history.
+type apiSavedSnapshot struct {
+	id       []byte
+	position uint64
+	size     uint64
+}
+
+func apiCopySavedSnapshot(from *C.aspen_saved_snapshot_t) apiSavedSnapshot {
+	return apiSavedSnapshot{
+		apiBytes(from.id, from.id_size),
+		uint64(from.position),
+		uint64(from.size),
+	}
+}
+
+// An event that was set aside because it crashed its daemon.
+type apiQuarantinedEvent struct {
+	id       uint64
+	position uint64
+	event    int32
+	source   string
+	channel  string
+	data     []byte
+	time     time.Duration
+	attempts uint32
+	reason   string
+}
+
+func apiCopyQuarantinedEvent(from *C.aspen_quarantined_event_t) apiQuarantinedEvent {
+	return apiQuarantinedEvent{
+		uint64(from.id),
+		uint64(from.position),
+		int32(from.event),
+		C.GoString(from.source),
+		C.GoString(from.channel),
+		apiBytes(from.data, from.data_size),
+		time.Duration(from.time_ns),
+		uint32(from.attempts),
+		C.GoString(from.reason),
+	}
+}
+
+// Where a verified output came from.
+type apiCausalLink struct {
+	daemon   string
+	position uint64
+	index    uint64
+	target   string
+	hash     string
+	previous string
+	parent   string
+}
+
+func apiCopyCausalLink(from *C.aspen_causal_link_t) apiCausalLink {
+	return apiCausalLink{
+		C.GoString(from.daemon),
+		uint64(from.position),
+		uint64(from.index),
+		C.GoString(from.target),
+		C.GoString(from.hash),
+		C.GoString(from.previous),
+		C.GoString(from.parent),
+	}
+}
+
 // This node's registration as a host of one kind. When it closes, its daemons restart on other hosts.
 // Only its finalizer frees it, so close may race with any call.
 type apiDaemonHost struct {
@@ -98,11 +254,13 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
+	cStreamRestore := apiFlag(streamRestore)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
+	options.stream_restore = cStreamRestore
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -156,15 +314,89 @@ func apiDaemonHostFail(handle *apiDaemonHost, work uint64, message string) error
 	})
 }
 
+// apiDaemonHostEmit adds an effect to an event, before its answer. Effects take place once, however often
+// the event is replayed, and not at all if it fails. An invalid effect fails the event. Does not wait,
+// and ignores a request that has ended.
+func apiDaemonHostEmit(handle *apiDaemonHost, work uint64, effect int32, name string, data []byte, delay time.Duration, period time.Duration) error {
+	var in apiInputs
+	defer in.release(handle)
+	cWork := C.uint64_t(work)
+	cEffect := C.int32_t(effect)
+	cName := in.text("name", name)
+	cData := lend(data)
+	cDelayNs := C.int64_t(delay)
+	cPeriodNs := C.int64_t(period)
+	return in.answer(func() C.int32_t {
+		return C.aspen_daemon_host_emit(handle.pointer, cWork, cEffect, cName, unsafe.Pointer(&cData[0]), C.size_t(len(data)), cDelayNs, cPeriodNs)
+	})
+}
+
+// apiDaemonHostWrite adds a part to a snapshot, whose answer is the last part. Wait for each part before
+// the next.
+func apiDaemonHostWrite(ctx context.Context, handle *apiDaemonHost, work uint64, part []byte) error {
+	var in apiInputs
+	defer in.release(handle)
+	cWork := C.uint64_t(work)
+	cPart := lend(part)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_host_write(handle.pointer, cWork, unsafe.Pointer(&cPart[0]), C.size_t(len(part)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiDaemonHostRead returns the next part of a streamed restore; empty at the end. Wait for each part
+// before the next.
+func apiDaemonHostRead(ctx context.Context, handle *apiDaemonHost, work uint64) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cWork := C.uint64_t(work)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_host_read(handle.pointer, cWork, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
+}
+
 // apiDaemonSpawn starts the daemon `name` on a host of `kind`.
-func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string) (result apiDaemonInfo, err error) {
+func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string, isVolatile bool, mailbox uint32, rejectWhenFull bool, restartOnError bool, attemptsMax uint32, checkpointInterval time.Duration, snapshot [][]byte, parent string, tags []string, spread string) (result apiDaemonInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cName := in.text("name", name)
 	cOn := in.optionalText("on", on)
+	cIsVolatile := apiFlag(isVolatile)
+	cMailbox := C.uint32_t(mailbox)
+	cRejectWhenFull := apiFlag(rejectWhenFull)
+	cRestartOnError := apiFlag(restartOnError)
+	cAttemptsMax := C.uint32_t(attemptsMax)
+	cCheckpointIntervalNs := C.int64_t(checkpointInterval)
+	cSnapshot := in.bytesList("snapshot", snapshot)
+	cParent := in.optionalText("parent", parent)
+	cTags := in.textList("tags", tags)
+	cSpread := in.optionalText("spread", spread)
 	options := C.aspen_spawn_options_t{struct_size: C.sizeof_aspen_spawn_options_t, timeout_ns: timeout(ctx)}
 	options.on = cOn
+	options.is_volatile = cIsVolatile
+	options.mailbox = cMailbox
+	options.reject_when_full = cRejectWhenFull
+	options.restart_on_error = cRestartOnError
+	options.attempts_max = cAttemptsMax
+	options.checkpoint_interval_ns = cCheckpointIntervalNs
+	options.snapshot, options.snapshot_count = cSnapshot, C.size_t(len(snapshot))
+	options.parent = cParent
+	options.tags, options.tags_count = cTags, C.size_t(len(tags))
+	options.spread = cSpread
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_spawn(node.pointer, cKind, cName, &options, queue, tag, op)
 	})
@@ -297,4 +529,112 @@ func apiDaemonStop(ctx context.Context, node *Node, name string) error {
 	}
 	defer op.free()
 	return nil
+}
+
+// apiDaemonStatistics asks a daemon's host for its statistics. Works while the daemon is busy.
+func apiDaemonStatistics(ctx context.Context, node *Node, name string) (result apiDaemonStats, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_statistics(node.pointer, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyDaemonStats(C.aspen_op_daemon_stats(op.result.op)), nil
+}
+
+// apiDaemonSnapshot stores a snapshot that includes every acknowledged event.
+func apiDaemonSnapshot(ctx context.Context, node *Node, name string) (result apiSavedSnapshot, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_snapshot(node.pointer, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopySavedSnapshot(C.aspen_op_saved_snapshot(op.result.op)), nil
+}
+
+// apiDaemonSnapshotRead returns the part of a stored snapshot that begins at `offset`; empty at the end.
+func apiDaemonSnapshotRead(ctx context.Context, node *Node, id []byte, offset uint64) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cId := lend(id)
+	cOffset := C.uint64_t(offset)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_snapshot_read(node.pointer, unsafe.Pointer(&cId[0]), C.size_t(len(id)), cOffset, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
+}
+
+// apiDaemonQuarantined lists a page of a daemon's quarantined events with ids above `after`; empty at the
+// end.
+func apiDaemonQuarantined(ctx context.Context, node *Node, name string, after uint64) (result []apiQuarantinedEvent, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cAfter := C.uint64_t(after)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_quarantined(node.pointer, cName, cAfter, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_quarantined_event_list(op.result.op, &count)
+	return apiList(items, count, apiCopyQuarantinedEvent), nil
+}
+
+// apiDaemonDiscard deletes a quarantined event.
+func apiDaemonDiscard(ctx context.Context, node *Node, name string, id uint64) error {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cId := C.uint64_t(id)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_discard(node.pointer, cName, cId, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiDaemonVerify checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or
+// repetitions.
+func apiDaemonVerify(ctx context.Context, node *Node, causes [][]byte, data [][]byte) (result []apiCausalLink, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cCauses := in.bytesList("causes", causes)
+	cData := in.bytesList("data", data)
+	options := C.aspen_daemon_options_t{struct_size: C.sizeof_aspen_daemon_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_verify(node.pointer, cCauses, C.size_t(len(causes)), cData, C.size_t(len(data)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_causal_link_list(op.result.op, &count)
+	return apiList(items, count, apiCopyCausalLink), nil
 }

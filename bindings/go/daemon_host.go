@@ -20,13 +20,16 @@ type Daemon interface {
 	Restore(state []byte) error
 }
 
-// A DaemonEvent is one input of a daemon.
-type DaemonEvent struct {
-	Daemon   string // the name of the daemon that receives it
-	Data     []byte
-	Channel  string // empty unless the event came from a subscription
-	Position uint64 // counts the daemon's events, from 1
-	Missed   uint64 // channel messages that were lost just before this one
+// An ExitHandler is a Daemon that monitors others or traps their exits.
+type ExitHandler interface {
+	// OnExit reports that event.Source exited with the reason in event.Data. It is replayed like Process.
+	OnExit(ctx context.Context, event DaemonEvent) error
+}
+
+// A ControlHandler is a Daemon that takes notices from its host.
+type ControlHandler interface {
+	// OnControl is not replayed, so it must not change the state.
+	OnControl(ctx context.Context, event DaemonEvent)
 }
 
 // A DaemonHost is this node's registration as a host of one kind.
@@ -42,7 +45,7 @@ func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemo
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +61,7 @@ func (h *DaemonHost) Kind() string { return h.kind }
 func (h *DaemonHost) Close() { h.handle.close() }
 
 func (h *DaemonHost) serve() {
-	ctx, cancelAll := context.WithCancel(context.Background())
+	ctx, cancelAll := context.WithCancel(context.WithValue(context.Background(), inDaemonKey{}, true))
 	defer cancelAll()
 	defer h.Close()
 	instances := map[uint64]*daemonInstance{}
@@ -85,15 +88,20 @@ type daemonInstance struct {
 	discard context.CancelFunc
 	daemon  Daemon
 
-	mu      sync.Mutex
-	backlog []apiDaemonWork // bounded by the engine's limit on unanswered work
-	busy    bool
+	mu       sync.Mutex
+	backlog  []apiDaemonWork // bounded by the engine's limit on unanswered work
+	controls []apiDaemonWork // go ahead of the backlog
+	busy     bool
 }
 
 func (i *daemonInstance) enqueue(work apiDaemonWork) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.backlog = append(i.backlog, work)
+	if work.kind == apiWorkKindControl {
+		i.controls = append(i.controls, work)
+	} else {
+		i.backlog = append(i.backlog, work)
+	}
 	if !i.busy {
 		i.busy = true
 		go i.drain()
@@ -103,6 +111,10 @@ func (i *daemonInstance) enqueue(work apiDaemonWork) {
 func (i *daemonInstance) take() (work apiDaemonWork, ok bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if len(i.controls) > 0 && i.ctx.Err() == nil {
+		work, i.controls = i.controls[0], i.controls[1:]
+		return work, true
+	}
 	if len(i.backlog) == 0 || i.ctx.Err() != nil {
 		i.backlog, i.busy = nil, false
 		return work, false
@@ -126,6 +138,18 @@ func (i *daemonInstance) drain() {
 	}
 }
 
+func (i *daemonInstance) process(work apiDaemonWork) ([]byte, error) {
+	event := toDaemonEvent(work, &openDaemonEvent{host: i.host.handle, work: work.id})
+	defer event.open.ended.Store(true)
+	if work.event <= apiDaemonEventTimer {
+		return i.daemon.Process(i.ctx, event)
+	}
+	if handler, ok := i.daemon.(ExitHandler); ok {
+		return nil, handler.OnExit(i.ctx, event)
+	}
+	return nil, nil
+}
+
 func (i *daemonInstance) perform(work apiDaemonWork) (err error) {
 	if work.kind == apiWorkKindCreate {
 		i.daemon = i.host.create()
@@ -136,13 +160,15 @@ func (i *daemonInstance) perform(work apiDaemonWork) (err error) {
 	var answer []byte
 	switch work.kind {
 	case apiWorkKindRestore:
-		err = i.daemon.Restore(work.data)
+		err = i.restore(work)
 	case apiWorkKindSnapshot:
-		answer, err = i.daemon.Snapshot()
+		answer, err = i.snapshot(work)
 	case apiWorkKindProcess:
-		answer, err = i.daemon.Process(i.ctx, DaemonEvent{
-			Daemon: work.name, Data: work.data, Channel: work.channel, Position: work.position, Missed: work.missed,
-		})
+		answer, err = i.process(work)
+	case apiWorkKindControl:
+		if handler, ok := i.daemon.(ControlHandler); ok {
+			handler.OnControl(i.ctx, toDaemonEvent(work, nil))
+		}
 	}
 	if err != nil {
 		return err

@@ -54,13 +54,15 @@ func TestDaemonLifecycle(t *testing.T) {
 		must(daemons.Spawn(ctx, "counter", "visits"))
 		visits := must(daemons.Get(ctx, "visits"))
 		wantEqual(t, visits.Send(ctx, []byte("1")), nil)
-		wantEqual(t, <-events, DaemonEvent{Daemon: "visits", Data: []byte("1"), Position: 1})
+		first := <-events
+		wantEqual(t, []any{first.Daemon, string(first.Data), first.Position}, []any{"visits", "1", uint64(1)})
 		wantEqual(t, visits.Subscribe(ctx, "pages/>"), nil)
 		wantEqual(t, user.Publish(ctx, "pages/home", []byte("2")), nil)
 		wantEqual(t, (<-events).Channel, "pages/home")
 		wantTotal(t, visits, 3, 6)
 		wantEqual(t, must(daemons.List(ctx)),
-			[]DaemonInfo{{"visits", "counter", host.ID(), must(visits.Info(ctx)).Epoch, "running", []string{"pages/>"}}})
+			[]DaemonInfo{{Name: "visits", Kind: "counter", Host: host.ID(), Epoch: 1, Phase: "running",
+				Subscriptions: []string{"pages/>"}}})
 		wantEqual(t, visits.Stop(ctx), nil)
 		wantFailure(t, errorOf(daemons.Get(ctx, "visits")), ErrNotFound, "visits")
 	})

@@ -1480,7 +1480,11 @@ enum {
   ASPEN_LIMIT_DAEMON_EVENT_BYTES = 43,   /* size of an event or a reply */
   ASPEN_LIMIT_DAEMON_STATE_BYTES = 44,   /* size of a snapshot */
   ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS = 45, /* subscriptions of one daemon */
-  ASPEN_LIMIT_DAEMON_INSTANCES = 46      /* daemons on one host */
+  ASPEN_LIMIT_DAEMON_INSTANCES = 46,     /* daemons on one host */
+  ASPEN_LIMIT_DAEMON_MAILBOX = 47,       /* unprocessed events of one daemon */
+  ASPEN_LIMIT_DAEMON_EFFECTS = 48,       /* outputs and timer changes of one event */
+  ASPEN_LIMIT_DAEMON_TIMERS = 49,        /* timers of one daemon */
+  ASPEN_LIMIT_DAEMON_QUARANTINE = 50     /* quarantined events of one daemon */
 };
 
 /* What a work item asks of a host. */
@@ -1489,7 +1493,30 @@ enum {
   ASPEN_WORK_KIND_RESTORE = 2,  /* load the state in `data`; the answer is empty */
   ASPEN_WORK_KIND_PROCESS = 3,  /* handle the event in `data`; the answer is the reply */
   ASPEN_WORK_KIND_SNAPSHOT = 4, /* the answer is the state */
-  ASPEN_WORK_KIND_DESTROY = 5   /* drop the object for `instance`; needs no answer */
+  ASPEN_WORK_KIND_DESTROY = 5,  /* drop the object for `instance`; needs no answer */
+  ASPEN_WORK_KIND_CONTROL = 6   /* the control event in `event`; may run ahead of waiting items */
+};
+
+/* What an event is. Those from `drain` on are control events: they are not logged and must not change the
+ * state. */
+enum {
+  ASPEN_DAEMON_EVENT_MESSAGE = 0,         /* from a caller, a channel, or the daemon `source` */
+  ASPEN_DAEMON_EVENT_TIMER = 1,           /* the timer `source` is due */
+  ASPEN_DAEMON_EVENT_EXIT = 2,            /* the linked daemon `source` exited; `data` is the reason */
+  ASPEN_DAEMON_EVENT_DOWN = 3,            /* the monitored daemon `source` exited; `data` is the reason */
+  ASPEN_DAEMON_EVENT_DRAIN = 4,           /* the daemon is about to be moved off its host */
+  ASPEN_DAEMON_EVENT_SHUTDOWN = 5,        /* its host is closing */
+  ASPEN_DAEMON_EVENT_BACKPRESSURE_ON = 6, /* its mailbox is over three quarters full */
+  ASPEN_DAEMON_EVENT_BACKPRESSURE_OFF = 7 /* its mailbox is down to a quarter */
+};
+
+/* What an event can ask for. */
+enum {
+  ASPEN_EFFECT_PUBLISH = 1,      /* publish `data` on the channel `name` */
+  ASPEN_EFFECT_SEND = 2,         /* send `data` to the daemon `name` */
+  ASPEN_EFFECT_SET_TIMER = 3,    /* deliver `data` after the delay, then every period unless that is 0 */
+  ASPEN_EFFECT_CANCEL_TIMER = 4, /* cancel the timer `name` */
+  ASPEN_EFFECT_EXIT = 5          /* exit after this event; `name` is empty, or the reason for a failure */
 };
 
 /* One step that a host runs for a daemon. */
@@ -1503,6 +1530,12 @@ typedef struct aspen_daemon_work {
   const char* channel; /* empty unless the event came from a subscription */
   uint64_t position;   /* counts the daemon's events, from 1 */
   uint64_t missed;     /* channel messages that were lost just before this event */
+  int32_t event;       /* ASPEN_DAEMON_EVENT_* */
+  const char* source;  /* a timer's or a daemon's name, or empty */
+  const void* cause;   /* for aspen_daemon_verify; empty unless the event is a daemon's output */
+  size_t cause_size;
+  int64_t time_ns; /* when the host took the event, since 1970; the same in a replay */
+  uint64_t size;   /* of the whole state to restore */
 } aspen_daemon_work_t;
 ASPEN_API const aspen_daemon_work_t* const* aspen_op_daemon_work_list(const aspen_op_t* op, size_t* count);
 
@@ -1512,9 +1545,15 @@ typedef struct aspen_daemon_info {
   const char* kind;
   const char* host;                 /* a node id; empty while the daemon waits for a host */
   uint64_t epoch;                   /* rises with every migration and restart */
-  const char* phase;                /* `running`, `recovering`, or the phase of a migration */
+  const char* phase;                /* `running`, `recovering`, `exited`, or the phase of a migration */
   const char* const* subscriptions; /* channel patterns */
   size_t subscriptions_count;
+  const char* target; /* a node id; where it is migrating to, or empty */
+  uint8_t is_volatile;
+  const char* group;        /* its supervisor or group, or empty */
+  const char* exit_reason;  /* of its latest exit or crash, or empty */
+  const char* parent;       /* the daemon whose state it began with, or empty */
+  uint64_t parent_position; /* the parent's last event in that state */
 } aspen_daemon_info_t;
 ASPEN_API const aspen_daemon_info_t* aspen_op_daemon_info(const aspen_op_t* op);
 ASPEN_API const aspen_daemon_info_t* const* aspen_op_daemon_info_list(const aspen_op_t* op, size_t* count);
@@ -1527,6 +1566,64 @@ typedef struct aspen_migration {
 } aspen_migration_t;
 ASPEN_API const aspen_migration_t* aspen_op_migration(const aspen_op_t* op);
 
+/* What a daemon's host reports. Running totals start again with each epoch. */
+typedef struct aspen_daemon_stats {
+  uint64_t position; /* the last event processed */
+  uint64_t mailbox;  /* unprocessed events */
+  uint64_t mailbox_bytes;
+  uint64_t processed;
+  uint64_t failed;  /* events on which the program raised */
+  uint64_t refused; /* how often a sender had to wait or was rejected */
+  int64_t busy_ns;  /* time spent processing */
+  uint64_t outputs; /* delivered outputs */
+  uint64_t outputs_pending;
+  uint64_t outputs_dropped; /* outputs with no such receiver, or without permission */
+  uint64_t timers;
+  uint64_t log_bytes; /* the log since the checkpoint */
+  uint64_t checkpoint_position;
+  uint64_t state_bytes;       /* the size of the last snapshot */
+  uint64_t quarantined;       /* events set aside since the spawn */
+  const char* snapshot_error; /* empty unless the last snapshot failed */
+} aspen_daemon_stats_t;
+ASPEN_API const aspen_daemon_stats_t* aspen_op_daemon_stats(const aspen_op_t* op);
+
+/* A stored snapshot. It is readable until it is replaced and the store compacts its history. */
+typedef struct aspen_saved_snapshot {
+  const void* id;
+  size_t id_size;
+  uint64_t position; /* the last event that it includes */
+  uint64_t size;
+} aspen_saved_snapshot_t;
+ASPEN_API const aspen_saved_snapshot_t* aspen_op_saved_snapshot(const aspen_op_t* op);
+
+/* An event that was set aside because it crashed its daemon. */
+typedef struct aspen_quarantined_event {
+  uint64_t id;
+  uint64_t position;
+  int32_t event; /* ASPEN_DAEMON_EVENT_* */
+  const char* source;
+  const char* channel;
+  const void* data;
+  size_t data_size;
+  int64_t time_ns; /* when the host took it, since 1970 */
+  uint32_t attempts;
+  const char* reason;
+} aspen_quarantined_event_t;
+ASPEN_API const aspen_quarantined_event_t* const* aspen_op_quarantined_event_list(const aspen_op_t* op,
+                                                                                  size_t* count);
+
+/* Where a verified output came from. */
+typedef struct aspen_causal_link {
+  const char* daemon; /* the daemon that made the output */
+  uint64_t position;  /* the event that it was processing */
+  uint64_t index;     /* counts that event's outputs, from 0 */
+  const char* target; /* a channel or a daemon */
+  const char* hash;
+  const char* previous; /* the hash of its previous output to that target, or empty */
+  const char* parent;   /* the hash of the output that caused this one, or empty */
+} aspen_causal_link_t;
+ASPEN_API const aspen_causal_link_t* const* aspen_op_causal_link_list(const aspen_op_t* op, size_t* count);
+
 /* This node's registration as a host of one kind. When it closes, its daemons restart on other hosts. */
 typedef struct aspen_daemon_host aspen_daemon_host_t;
 ASPEN_API aspen_daemon_host_t* aspen_op_take_daemon_host(aspen_op_t* op);
@@ -1535,7 +1632,8 @@ ASPEN_API void aspen_daemon_host_free(aspen_daemon_host_t* daemon_host);
 
 typedef struct aspen_daemon_register_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;     /* 0: the default */
+  uint8_t stream_restore; /* a restore item has only the first part; read the others */
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -1567,10 +1665,41 @@ ASPEN_API int32_t aspen_daemon_host_answer(aspen_daemon_host_t* daemon_host, uin
 ASPEN_API int32_t aspen_daemon_host_fail(aspen_daemon_host_t* daemon_host, uint64_t work,
                                          const char* message);
 
+/* Adds an effect to an event, before its answer. Effects take place once, however often the event is
+ * replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
+ * request that has ended. `effect`: ASPEN_EFFECT_*. */
+ASPEN_API int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint64_t work, int32_t effect,
+                                         const char* name, const void* data, size_t data_size,
+                                         int64_t delay_ns, int64_t period_ns);
+
+/* Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. Errors:
+ * LIMIT_EXCEEDED, NOT_FOUND. */
+ASPEN_API int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work, const void* part,
+                                          size_t part_size, const aspen_daemon_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns the next part of a streamed restore; empty at the end. Wait for each part before the next.
+ * Result: aspen_op_reply. Errors: NOT_FOUND. */
+ASPEN_API int32_t aspen_daemon_host_read(aspen_daemon_host_t* daemon_host, uint64_t work,
+                                         const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
 typedef struct aspen_spawn_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  const char* on;     /* a node id; the host; empty: any host of the kind */
+  int64_t timeout_ns;             /* 0: the default */
+  const char* on;                 /* a node id; the host; empty: any host of the kind */
+  uint8_t is_volatile;            /* events are not logged; a crash returns to the last checkpoint */
+  uint32_t mailbox;               /* unprocessed events at which senders wait; 0: 4,096 */
+  uint8_t reject_when_full;       /* senders get BACKPRESSURE instead of waiting */
+  uint8_t restart_on_error;       /* a failed event crashes the daemon, which undoes its changes */
+  uint32_t attempts_max;          /* crashes until an event is quarantined; 0: 1 error or 4 host deaths */
+  int64_t checkpoint_interval_ns; /* 0: 5 s if volatile, otherwise by the size of the log */
+  const aspen_bytes_t* snapshot;  /* the initial state, in parts */
+  size_t snapshot_count;
+  const char* parent;      /* a running daemon whose state is the initial state */
+  const char* const* tags; /* tags that its host must have */
+  size_t tags_count;
+  const char* spread; /* KEY: spread the kind over the values of the hosts' tags KEY=VALUE */
 } aspen_spawn_options_t;
 ASPEN_API void aspen_spawn_options_init(aspen_spawn_options_t* options, size_t struct_size);
 
@@ -1633,6 +1762,42 @@ ASPEN_API int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name,
 ASPEN_API int32_t aspen_daemon_stop(aspen_node_t* node, const char* name,
                                     const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op);
+
+/* Asks a daemon's host for its statistics. Works while the daemon is busy. Result: aspen_op_daemon_stats.
+ * Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_statistics(aspen_node_t* node, const char* name,
+                                          const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Stores a snapshot that includes every acknowledged event. Result: aspen_op_saved_snapshot. Errors:
+ * NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR. */
+ASPEN_API int32_t aspen_daemon_snapshot(aspen_node_t* node, const char* name,
+                                        const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Returns the part of a stored snapshot that begins at `offset`; empty at the end. Result:
+ * aspen_op_reply. Errors: COMPACTED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_snapshot_read(aspen_node_t* node, const void* id, size_t id_size,
+                                             uint64_t offset, const aspen_daemon_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. Result:
+ * aspen_op_quarantined_event_list. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_quarantined(aspen_node_t* node, const char* name, uint64_t after,
+                                           const aspen_daemon_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Deletes a quarantined event. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_discard(aspen_node_t* node, const char* name, uint64_t id,
+                                       const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
+
+/* Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
+ * Result: aspen_op_causal_link_list. Errors: CORRUPT. */
+ASPEN_API int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* causes, size_t causes_count,
+                                      const aspen_bytes_t* data, size_t data_count,
+                                      const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
 
 /* ---- Group reads ------------------------------------------------------------------------------------ */
 

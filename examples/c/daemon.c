@@ -45,7 +45,7 @@ static void run(aspen_daemon_host_t* host, const aspen_daemon_work_t* work) {
       *link = counter->next;
       free(counter);
       return;
-    default: /* CREATE: find_counter has made it */
+    default: /* CREATE: find_counter has made it. CONTROL needs only an answer. */
       break;
   }
   aspen_daemon_host_answer(host, work->id, answer, strlen(answer));

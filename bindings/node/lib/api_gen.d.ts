@@ -168,6 +168,48 @@ export const WORK_KIND_SNAPSHOT: 4;
 /** drop the object for `instance`; needs no answer */
 export const WORK_KIND_DESTROY: 5;
 
+/** the control event in `event`; may run ahead of waiting items */
+export const WORK_KIND_CONTROL: 6;
+
+/** from a caller, a channel, or the daemon `source` */
+export const DAEMON_EVENT_MESSAGE: 0;
+
+/** the timer `source` is due */
+export const DAEMON_EVENT_TIMER: 1;
+
+/** the linked daemon `source` exited; `data` is the reason */
+export const DAEMON_EVENT_EXIT: 2;
+
+/** the monitored daemon `source` exited; `data` is the reason */
+export const DAEMON_EVENT_DOWN: 3;
+
+/** the daemon is about to be moved off its host */
+export const DAEMON_EVENT_DRAIN: 4;
+
+/** its host is closing */
+export const DAEMON_EVENT_SHUTDOWN: 5;
+
+/** its mailbox is over three quarters full */
+export const DAEMON_EVENT_BACKPRESSURE_ON: 6;
+
+/** its mailbox is down to a quarter */
+export const DAEMON_EVENT_BACKPRESSURE_OFF: 7;
+
+/** publish `data` on the channel `name` */
+export const EFFECT_PUBLISH: 1;
+
+/** send `data` to the daemon `name` */
+export const EFFECT_SEND: 2;
+
+/** deliver `data` after the delay, then every period unless that is 0 */
+export const EFFECT_SET_TIMER: 3;
+
+/** cancel the timer `name` */
+export const EFFECT_CANCEL_TIMER: 4;
+
+/** exit after this event; `name` is empty, or the reason for a failure */
+export const EFFECT_EXIT: 5;
+
 /** This node's registration as a host of one kind. When it closes, its daemons restart on other hosts. */
 export interface DaemonHostHandle { readonly opaque: 'daemon_host' }
 export function daemonHostClose(handle: DaemonHostHandle): void;
@@ -188,6 +230,15 @@ export interface DaemonWork {
   position: bigint;
   /** channel messages that were lost just before this event */
   missed: bigint;
+  event: number;
+  /** a timer's or a daemon's name, or empty */
+  source: string;
+  /** for aspen_daemon_verify; empty unless the event is a daemon's output */
+  cause: Buffer;
+  /** when the host took the event, since 1970; the same in a replay */
+  timeNs: number;
+  /** of the whole state to restore */
+  size: bigint;
 }
 
 /** A daemon and where it runs. */
@@ -198,10 +249,21 @@ export interface DaemonInfo {
   host: string;
   /** rises with every migration and restart */
   epoch: bigint;
-  /** `running`, `recovering`, or the phase of a migration */
+  /** `running`, `recovering`, `exited`, or the phase of a migration */
   phase: string;
   /** channel patterns */
   subscriptions: string[];
+  /** where it is migrating to, or empty */
+  target: string;
+  isVolatile: boolean;
+  /** its supervisor or group, or empty */
+  group: string;
+  /** of its latest exit or crash, or empty */
+  exitReason: string;
+  /** the daemon whose state it began with, or empty */
+  parent: string;
+  /** the parent's last event in that state */
+  parentPosition: bigint;
 }
 
 /** A completed migration. */
@@ -213,9 +275,79 @@ export interface Migration {
   pauseNs: number;
 }
 
+/** What a daemon's host reports. Running totals start again with each epoch. */
+export interface DaemonStats {
+  /** the last event processed */
+  position: bigint;
+  /** unprocessed events */
+  mailbox: bigint;
+  mailboxBytes: bigint;
+  processed: bigint;
+  /** events on which the program raised */
+  failed: bigint;
+  /** how often a sender had to wait or was rejected */
+  refused: bigint;
+  /** time spent processing */
+  busyNs: number;
+  /** delivered outputs */
+  outputs: bigint;
+  outputsPending: bigint;
+  /** outputs with no such receiver, or without permission */
+  outputsDropped: bigint;
+  timers: bigint;
+  /** the log since the checkpoint */
+  logBytes: bigint;
+  checkpointPosition: bigint;
+  /** the size of the last snapshot */
+  stateBytes: bigint;
+  /** events set aside since the spawn */
+  quarantined: bigint;
+  /** empty unless the last snapshot failed */
+  snapshotError: string;
+}
+
+/** A stored snapshot. It is readable until it is replaced and the store compacts its history. */
+export interface SavedSnapshot {
+  id: Buffer;
+  /** the last event that it includes */
+  position: bigint;
+  size: bigint;
+}
+
+/** An event that was set aside because it crashed its daemon. */
+export interface QuarantinedEvent {
+  id: bigint;
+  position: bigint;
+  event: number;
+  source: string;
+  channel: string;
+  data: Buffer;
+  /** when the host took it, since 1970 */
+  timeNs: number;
+  attempts: number;
+  reason: string;
+}
+
+/** Where a verified output came from. */
+export interface CausalLink {
+  /** the daemon that made the output */
+  daemon: string;
+  /** the event that it was processing */
+  position: bigint;
+  /** counts that event's outputs, from 0 */
+  index: bigint;
+  /** a channel or a daemon */
+  target: string;
+  hash: string;
+  /** the hash of its previous output to that target, or empty */
+  previous: string;
+  /** the hash of the output that caused this one, or empty */
+  parent: string;
+}
+
 /** Makes this node a host of the daemon kind `kind`. */
 export function daemonRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean,
 ): Promise<DaemonHostHandle>;
 
 /** Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
@@ -235,9 +367,26 @@ export function daemonHostFail(
   daemonHost: DaemonHostHandle, work: bigint, message: string,
 ): number;
 
+/** Adds an effect to an event, before its answer. Effects take place once, however often the event is
+ * replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
+ * request that has ended. */
+export function daemonHostEmit(
+  daemonHost: DaemonHostHandle, work: bigint, effect: number, name: string, data: Uint8Array, delayNs: number, periodNs: number,
+): number;
+
+/** Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next. */
+export function daemonHostWrite(
+  daemonHost: DaemonHostHandle, tag: number, timeoutNs: number, work: bigint, part: Uint8Array,
+): Promise<void>;
+
+/** Returns the next part of a streamed restore; empty at the end. Wait for each part before the next. */
+export function daemonHostRead(
+  daemonHost: DaemonHostHandle, tag: number, timeoutNs: number, work: bigint,
+): Promise<Buffer>;
+
 /** Starts the daemon `name` on a host of `kind`. */
 export function daemonSpawn(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string,
 ): Promise<DaemonInfo>;
 
 /** Looks up a daemon. */
@@ -276,6 +425,36 @@ export function daemonMigrate(
 export function daemonStop(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<void>;
+
+/** Asks a daemon's host for its statistics. Works while the daemon is busy. */
+export function daemonStatistics(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<DaemonStats>;
+
+/** Stores a snapshot that includes every acknowledged event. */
+export function daemonSnapshot(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<SavedSnapshot>;
+
+/** Returns the part of a stored snapshot that begins at `offset`; empty at the end. */
+export function daemonSnapshotRead(
+  node: NodeHandle, tag: number, timeoutNs: number, id: Uint8Array, offset: bigint,
+): Promise<Buffer>;
+
+/** Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. */
+export function daemonQuarantined(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, after: bigint,
+): Promise<QuarantinedEvent[]>;
+
+/** Deletes a quarantined event. */
+export function daemonDiscard(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, id: bigint,
+): Promise<void>;
+
+/** Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions. */
+export function daemonVerify(
+  node: NodeHandle, tag: number, timeoutNs: number, causes: readonly Uint8Array[], data: readonly Uint8Array[],
+): Promise<CausalLink[]>;
 
 /** a leader has a quorum and this node has caught up */
 export const GROUP_CONDITION_ONLINE: 0;

@@ -90,7 +90,7 @@ exports.collectionFeedNext = (...args) => native.collectionFeedNext(...args).the
 /** @param {unknown[]} flat */
 function readDaemonWorkList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 8) {
+  for (let at = 0; at < flat.length; at += 13) {
     records.push({
       id: flat[at + 0],
       kind: flat[at + 1],
@@ -100,6 +100,11 @@ function readDaemonWorkList(flat) {
       channel: flat[at + 5],
       position: flat[at + 6],
       missed: flat[at + 7],
+      event: flat[at + 8],
+      source: flat[at + 9],
+      cause: flat[at + 10],
+      timeNs: flat[at + 11],
+      size: flat[at + 12],
     });
   }
   return records;
@@ -108,7 +113,7 @@ function readDaemonWorkList(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 12) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -116,6 +121,12 @@ function readDaemonInfo(flat) {
       epoch: flat[at + 3],
       phase: flat[at + 4],
       subscriptions: flat[at + 5],
+      target: flat[at + 6],
+      isVolatile: flat[at + 7],
+      group: flat[at + 8],
+      exitReason: flat[at + 9],
+      parent: flat[at + 10],
+      parentPosition: flat[at + 11],
     });
   }
   return records[0];
@@ -124,7 +135,7 @@ function readDaemonInfo(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 12) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -132,6 +143,12 @@ function readDaemonInfoList(flat) {
       epoch: flat[at + 3],
       phase: flat[at + 4],
       subscriptions: flat[at + 5],
+      target: flat[at + 6],
+      isVolatile: flat[at + 7],
+      group: flat[at + 8],
+      exitReason: flat[at + 9],
+      parent: flat[at + 10],
+      parentPosition: flat[at + 11],
     });
   }
   return records;
@@ -150,17 +167,109 @@ function readMigration(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readDaemonStats(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 16) {
+    records.push({
+      position: flat[at + 0],
+      mailbox: flat[at + 1],
+      mailboxBytes: flat[at + 2],
+      processed: flat[at + 3],
+      failed: flat[at + 4],
+      refused: flat[at + 5],
+      busyNs: flat[at + 6],
+      outputs: flat[at + 7],
+      outputsPending: flat[at + 8],
+      outputsDropped: flat[at + 9],
+      timers: flat[at + 10],
+      logBytes: flat[at + 11],
+      checkpointPosition: flat[at + 12],
+      stateBytes: flat[at + 13],
+      quarantined: flat[at + 14],
+      snapshotError: flat[at + 15],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readSavedSnapshot(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      id: flat[at + 0],
+      position: flat[at + 1],
+      size: flat[at + 2],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readQuarantinedEventList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 9) {
+    records.push({
+      id: flat[at + 0],
+      position: flat[at + 1],
+      event: flat[at + 2],
+      source: flat[at + 3],
+      channel: flat[at + 4],
+      data: flat[at + 5],
+      timeNs: flat[at + 6],
+      attempts: flat[at + 7],
+      reason: flat[at + 8],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readCausalLinkList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 7) {
+    records.push({
+      daemon: flat[at + 0],
+      position: flat[at + 1],
+      index: flat[at + 2],
+      target: flat[at + 3],
+      hash: flat[at + 4],
+      previous: flat[at + 5],
+      parent: flat[at + 6],
+    });
+  }
+  return records;
+}
+
 exports.WORK_KIND_CREATE = 1;
 exports.WORK_KIND_RESTORE = 2;
 exports.WORK_KIND_PROCESS = 3;
 exports.WORK_KIND_SNAPSHOT = 4;
 exports.WORK_KIND_DESTROY = 5;
+exports.WORK_KIND_CONTROL = 6;
+exports.DAEMON_EVENT_MESSAGE = 0;
+exports.DAEMON_EVENT_TIMER = 1;
+exports.DAEMON_EVENT_EXIT = 2;
+exports.DAEMON_EVENT_DOWN = 3;
+exports.DAEMON_EVENT_DRAIN = 4;
+exports.DAEMON_EVENT_SHUTDOWN = 5;
+exports.DAEMON_EVENT_BACKPRESSURE_ON = 6;
+exports.DAEMON_EVENT_BACKPRESSURE_OFF = 7;
+exports.EFFECT_PUBLISH = 1;
+exports.EFFECT_SEND = 2;
+exports.EFFECT_SET_TIMER = 3;
+exports.EFFECT_CANCEL_TIMER = 4;
+exports.EFFECT_EXIT = 5;
 exports.daemonHostClose = native.daemonHostClose;
 exports.daemonRegister = native.daemonRegister;
 /** @param {unknown[]} args */
 exports.daemonHostNext = (...args) => native.daemonHostNext(...args).then(readDaemonWorkList);
 exports.daemonHostAnswer = native.daemonHostAnswer;
 exports.daemonHostFail = native.daemonHostFail;
+exports.daemonHostEmit = native.daemonHostEmit;
+exports.daemonHostWrite = native.daemonHostWrite;
+exports.daemonHostRead = native.daemonHostRead;
 /** @param {unknown[]} args */
 exports.daemonSpawn = (...args) => native.daemonSpawn(...args).then(readDaemonInfo);
 /** @param {unknown[]} args */
@@ -173,6 +282,16 @@ exports.daemonSubscribe = native.daemonSubscribe;
 /** @param {unknown[]} args */
 exports.daemonMigrate = (...args) => native.daemonMigrate(...args).then(readMigration);
 exports.daemonStop = native.daemonStop;
+/** @param {unknown[]} args */
+exports.daemonStatistics = (...args) => native.daemonStatistics(...args).then(readDaemonStats);
+/** @param {unknown[]} args */
+exports.daemonSnapshot = (...args) => native.daemonSnapshot(...args).then(readSavedSnapshot);
+exports.daemonSnapshotRead = native.daemonSnapshotRead;
+/** @param {unknown[]} args */
+exports.daemonQuarantined = (...args) => native.daemonQuarantined(...args).then(readQuarantinedEventList);
+exports.daemonDiscard = native.daemonDiscard;
+/** @param {unknown[]} args */
+exports.daemonVerify = (...args) => native.daemonVerify(...args).then(readCausalLinkList);
 
 /** @param {unknown[]} flat */
 function readGroupLeader(flat) {

@@ -2,10 +2,11 @@
 'use strict';
 
 const api = require('./api_gen.js');
-const { bytes, text } = require('./call.js');
+const { bytes, count, nanoseconds, text, uint64 } = require('./call.js');
+const { EVENT_KINDS } = require('./daemon_event.js');
 const { DaemonHost } = require('./daemon_host.js');
 const { AspenError } = require('./error.js');
-const { invoke, knownOptions } = require('./operation.js');
+const { invoke, knownOptions, tagList } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -14,7 +15,53 @@ const { invoke, knownOptions } = require('./operation.js');
 class Daemon {}
 
 /** @type {(info: api.DaemonInfo) => aspen.DaemonInfo} */
-const toInfo = (info) => ({ ...info, host: info.host || null });
+const toInfo = ({ isVolatile, ...info }) => ({
+  ...info,
+  host: info.host || null,
+  target: info.target || null,
+  volatile: isVolatile,
+  group: info.group || null,
+  exitReason: info.exitReason || null,
+  parent: info.parent || null,
+});
+
+/** @type {(raw: api.DaemonStats) => aspen.DaemonStatistics} */
+const toStatistics = (raw) => ({
+  position: raw.position,
+  mailbox: Number(raw.mailbox),
+  mailboxBytes: Number(raw.mailboxBytes),
+  processed: Number(raw.processed),
+  failed: Number(raw.failed),
+  refused: Number(raw.refused),
+  busyMs: raw.busyNs / 1e6,
+  outputs: Number(raw.outputs),
+  outputsPending: Number(raw.outputsPending),
+  outputsDropped: Number(raw.outputsDropped),
+  timers: Number(raw.timers),
+  logBytes: Number(raw.logBytes),
+  checkpointPosition: raw.checkpointPosition,
+  stateBytes: Number(raw.stateBytes),
+  quarantined: Number(raw.quarantined),
+  snapshotError: raw.snapshotError,
+});
+
+/** @type {(raw: api.QuarantinedEvent) => aspen.QuarantinedEvent} */
+const toQuarantined = ({ event, timeNs, ...raw }) => ({
+  ...raw,
+  kind: EVENT_KINDS[event] ?? 'message',
+  source: raw.source || null,
+  channel: raw.channel || null,
+  timeMs: timeNs / 1e6,
+});
+
+/** @type {(value: number | undefined, what: string) => number} */
+const setting = (value, what) => Math.min(count(value, what) ?? 0, 2 ** 32 - 1);
+
+const REQUIRED_METHODS = [['process'], ['snapshot', 'snapshotParts'], ['restore', 'restoreFrom']];
+const SPAWN_OPTIONS = [
+  'on', 'volatile', 'mailbox', 'rejectWhenFull', 'restartOnError', 'attemptsMax', 'checkpointIntervalMs', 'snapshot',
+  'parent', 'tags', 'spread',
+];
 
 /** @implements {aspen.DaemonHandle} */
 class DaemonHandle {
@@ -62,6 +109,44 @@ class DaemonHandle {
     return toInfo(await invoke(api.daemonGet, this.#node, options, this.name));
   }
 
+  /** @type {aspen.DaemonHandle['statistics']} */
+  async statistics(options) {
+    return toStatistics(await invoke(api.daemonStatistics, this.#node, options, this.name));
+  }
+
+  /** @type {aspen.DaemonHandle['snapshot']} */
+  async snapshot(options) {
+    const parts = [];
+    for await (const part of this.snapshotParts(options)) parts.push(part);
+    return Buffer.concat(parts);
+  }
+
+  /** @param {aspen.CallOptions} [options] */
+  async *snapshotParts(options) {
+    const { id, size } = await invoke(api.daemonSnapshot, this.#node, options, this.name);
+    for (let offset = 0n; offset < size; ) {
+      const part = await invoke(api.daemonSnapshotRead, this.#node, options, id, offset);
+      offset += BigInt(part.length);
+      yield part;
+    }
+  }
+
+  /** @type {aspen.DaemonHandle['quarantined']} */
+  async quarantined(options) {
+    /** @type {aspen.QuarantinedEvent[]} */
+    const all = [];
+    for (;;) {
+      const page = await invoke(api.daemonQuarantined, this.#node, options, this.name, all.at(-1)?.id ?? 0n);
+      if (page.length === 0) return all;
+      all.push(...page.map(toQuarantined));
+    }
+  }
+
+  /** @type {aspen.DaemonHandle['discard']} */
+  async discard(id, options) {
+    await invoke(api.daemonDiscard, this.#node, options, this.name, uint64(id, 'id') ?? 0n);
+  }
+
   /** @type {aspen.DaemonHandle['stop']} */
   async stop(options) {
     await invoke(api.daemonStop, this.#node, options, this.name);
@@ -88,19 +173,36 @@ class Daemons {
   /** @type {aspen.Daemons['register']} */
   async register(kind, Class, options) {
     if (typeof Class !== 'function' || !Class.prototype) throw new TypeError('a daemon kind must be a class');
-    const missing = ['process', 'snapshot', 'restore'].filter((name) => typeof Class.prototype[name] !== 'function');
+    const lacks = (/** @type {string} */ name) => typeof Class.prototype[name] !== 'function';
+    const missing = REQUIRED_METHODS.filter((choices) => choices.every(lacks)).map(([name]) => name);
     if (missing.length > 0) {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
     }
-    const handle = await invoke(api.daemonRegister, this.#owner.handle, options, text(kind, 'kind'));
+    const handle = await invoke(api.daemonRegister, this.#owner.handle, options, text(kind, 'kind'), true);
     return new DaemonHost(this.#owner, handle, kind, Class);
   }
 
   /** @type {aspen.Daemons['spawn']} */
   async spawn(kind, name, options) {
-    const { on, ...call } = knownOptions(options, 'on');
-    const host = text(on ?? '', 'on');
-    await invoke(api.daemonSpawn, this.#owner.handle, call, text(kind, 'kind'), text(name, 'name'), host);
+    const { timeoutMs, signal, ...given } = knownOptions(options, ...SPAWN_OPTIONS);
+    await invoke(
+      api.daemonSpawn,
+      this.#owner.handle,
+      { timeoutMs, signal },
+      text(kind, 'kind'),
+      text(name, 'name'),
+      text(given.on ?? '', 'on'),
+      Boolean(given.volatile),
+      setting(given.mailbox, 'mailbox'),
+      Boolean(given.rejectWhenFull),
+      Boolean(given.restartOnError),
+      setting(given.attemptsMax, 'attemptsMax'),
+      nanoseconds(given.checkpointIntervalMs, 'checkpointIntervalMs'),
+      given.snapshot === undefined ? [] : [bytes(given.snapshot, 'snapshot')],
+      text(given.parent ?? '', 'parent'),
+      tagList(given.tags),
+      text(given.spread ?? '', 'spread'),
+    );
     return new DaemonHandle(this.#owner, name);
   }
 
@@ -108,6 +210,14 @@ class Daemons {
   async get(name, options) {
     await invoke(api.daemonGet, this.#owner.handle, options, text(name, 'name'));
     return new DaemonHandle(this.#owner, name);
+  }
+
+  /** @type {aspen.Daemons['verify']} */
+  async verify(outputs, options) {
+    const causes = outputs.map((output) => bytes(output.cause, 'a cause'));
+    const data = outputs.map((output) => bytes(output.data, 'data'));
+    const links = await invoke(api.daemonVerify, this.#owner.handle, options, causes, data);
+    return links.map((link) => ({ ...link, index: Number(link.index) }));
   }
 
   /** @type {aspen.Daemons['list']} */

@@ -3,14 +3,15 @@
 
 const api = require('./api_gen.js');
 const { bytes } = require('./call.js');
+const { DaemonEvent, inDaemon } = require('./daemon_event.js');
 const { describe, receive } = require('./inbound.js');
 const { invoke } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 
 /**
- * A hosted daemon. `tail` settles when its last queued item has been answered.
- * @typedef {{ daemon?: aspen.Daemon, tail: Promise<void> }} Instance
+ * A hosted daemon. Control events go ahead of its other work.
+ * @typedef {{ daemon?: aspen.Daemon, controls: api.DaemonWork[], queue: api.DaemonWork[], busy: boolean }} Instance
  */
 
 const EMPTY = new Uint8Array();
@@ -55,16 +56,24 @@ class DaemonHost {
       this.#instances.delete(work.instance);
       return;
     }
-    const instance = this.#instances.get(work.instance) ?? { tail: Promise.resolve() };
+    const instance = this.#instances.get(work.instance) ?? { controls: [], queue: [], busy: false };
     this.#instances.set(work.instance, instance);
-    instance.tail = instance.tail.then(async () => {
+    (work.kind === api.WORK_KIND_CONTROL ? instance.controls : instance.queue).push(work);
+    if (!instance.busy) void inDaemon.run(true, () => this.#workOff(instance));
+  }
+
+  /** @param {Instance} instance */
+  async #workOff(instance) {
+    instance.busy = true;
+    for (let work; (work = instance.controls.shift() ?? instance.queue.shift()); ) {
       if (this.#closed || this.#owner.closed || !this.#instances.has(work.instance)) return;
       try {
         api.daemonHostAnswer(this.#handle, work.id, await this.#perform(instance, work));
       } catch (error) {
         api.daemonHostFail(this.#handle, work.id, describe(error));
       }
-    });
+    }
+    instance.busy = false;
   }
 
   /**
@@ -72,17 +81,55 @@ class DaemonHost {
    * @param {api.DaemonWork} work
    * @returns {Promise<Uint8Array>}
    */
-  async #perform(instance, { kind, name, data, channel, position, missed }) {
+  async #perform(instance, work) {
+    const { kind } = work;
     if (kind === api.WORK_KIND_CREATE) instance.daemon = new this.#Class();
     const { daemon } = instance;
     if (daemon === undefined) throw new Error("the daemon's constructor failed");
-    if (kind === api.WORK_KIND_PROCESS) {
-      const event = { daemon: name, data, channel: channel || null, position, missed: Number(missed) };
-      return bytes((await daemon.process(event)) ?? EMPTY, 'the result of process()');
-    }
-    if (kind === api.WORK_KIND_SNAPSHOT) return bytes(await daemon.snapshot(), 'the result of snapshot()');
-    if (kind === api.WORK_KIND_RESTORE) await daemon.restore(data);
+    if (kind === api.WORK_KIND_PROCESS) return this.#process(daemon, work);
+    if (kind === api.WORK_KIND_SNAPSHOT) return this.#snapshot(daemon, work);
+    if (kind === api.WORK_KIND_RESTORE) await this.#restore(daemon, work);
+    if (kind === api.WORK_KIND_CONTROL) await daemon.onControl?.(new DaemonEvent(work, { host: null }));
     return EMPTY;
+  }
+
+  /** @type {(daemon: aspen.Daemon, work: api.DaemonWork) => Promise<Uint8Array>} */
+  async #process(daemon, work) {
+    /** @type {{ host: api.DaemonHostHandle | null }} */
+    const open = { host: this.#handle };
+    const event = new DaemonEvent(work, open);
+    try {
+      if (work.event <= api.DAEMON_EVENT_TIMER) {
+        return bytes((await daemon.process(event)) ?? EMPTY, 'the result of process()');
+      }
+      await daemon.onExit?.(event);
+      return EMPTY;
+    } finally {
+      open.host = null;
+    }
+  }
+
+  /** @type {(daemon: aspen.Daemon, work: api.DaemonWork) => Promise<Uint8Array>} */
+  async #snapshot(daemon, work) {
+    if (!daemon.snapshotParts) return bytes(await daemon.snapshot?.(), 'the result of snapshot()');
+    for await (const part of daemon.snapshotParts()) {
+      await invoke(api.daemonHostWrite, this.#handle, {}, work.id, bytes(part, 'a part of a snapshot'));
+    }
+    return EMPTY;
+  }
+
+  /** @type {(daemon: aspen.Daemon, work: api.DaemonWork) => Promise<void>} */
+  async #restore(daemon, work) {
+    if (daemon.restoreFrom) return daemon.restoreFrom(this.#stateParts(work));
+    const state = Buffer.alloc(Number(work.size));
+    let offset = 0;
+    for await (const part of this.#stateParts(work)) offset += part.copy(state, offset);
+    return daemon.restore?.(state);
+  }
+
+  /** @param {api.DaemonWork} work */
+  async *#stateParts({ id, data }) {
+    for (let part = data; part.length > 0; part = await invoke(api.daemonHostRead, this.#handle, {}, id)) yield part;
   }
 }
 

@@ -21,6 +21,14 @@ export interface ModuleLimits {
   readonly daemonSubscriptions: number;
   /** daemons on one host */
   readonly daemonInstances: number;
+  /** unprocessed events of one daemon */
+  readonly daemonMailbox: number;
+  /** outputs and timer changes of one event */
+  readonly daemonEffects: number;
+  /** timers of one daemon */
+  readonly daemonTimers: number;
+  /** quarantined events of one daemon */
+  readonly daemonQuarantine: number;
   /** tags of one node */
   readonly meshTags: number;
   /** peers that one node knows */

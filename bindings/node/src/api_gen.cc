@@ -233,6 +233,11 @@ void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
   to.add(from.channel);
   to.add(from.position);
   to.add(from.missed);
+  to.add(from.event);
+  to.add(from.source);
+  to.add(from.cause, from.cause_size);
+  to.add(from.time_ns);
+  to.add(from.size);
 }
 
 void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
@@ -242,6 +247,12 @@ void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
   to.add(from.epoch);
   to.add(from.phase);
   to.add(from.subscriptions, from.subscriptions_count);
+  to.add(from.target);
+  to.add(from.is_volatile);
+  to.add(from.group);
+  to.add(from.exit_reason);
+  to.add(from.parent);
+  to.add(from.parent_position);
 }
 
 void flatten_migration(FlatArray& to, const aspen_migration_t& from) {
@@ -250,16 +261,65 @@ void flatten_migration(FlatArray& to, const aspen_migration_t& from) {
   to.add(from.pause_ns);
 }
 
+void flatten_daemon_stats(FlatArray& to, const aspen_daemon_stats_t& from) {
+  to.add(from.position);
+  to.add(from.mailbox);
+  to.add(from.mailbox_bytes);
+  to.add(from.processed);
+  to.add(from.failed);
+  to.add(from.refused);
+  to.add(from.busy_ns);
+  to.add(from.outputs);
+  to.add(from.outputs_pending);
+  to.add(from.outputs_dropped);
+  to.add(from.timers);
+  to.add(from.log_bytes);
+  to.add(from.checkpoint_position);
+  to.add(from.state_bytes);
+  to.add(from.quarantined);
+  to.add(from.snapshot_error);
+}
+
+void flatten_saved_snapshot(FlatArray& to, const aspen_saved_snapshot_t& from) {
+  to.add(from.id, from.id_size);
+  to.add(from.position);
+  to.add(from.size);
+}
+
+void flatten_quarantined_event(FlatArray& to, const aspen_quarantined_event_t& from) {
+  to.add(from.id);
+  to.add(from.position);
+  to.add(from.event);
+  to.add(from.source);
+  to.add(from.channel);
+  to.add(from.data, from.data_size);
+  to.add(from.time_ns);
+  to.add(from.attempts);
+  to.add(from.reason);
+}
+
+void flatten_causal_link(FlatArray& to, const aspen_causal_link_t& from) {
+  to.add(from.daemon);
+  to.add(from.position);
+  to.add(from.index);
+  to.add(from.target);
+  to.add(from.hash);
+  to.add(from.previous);
+  to.add(from.parent);
+}
+
 Napi::Value daemon_register(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_kind = in.text("kind");
+  const auto c_stream_restore = in.flag("streamRestore");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.stream_restore = c_stream_restore;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };
@@ -302,6 +362,53 @@ Napi::Value daemon_host_fail(Info info) {
   return Napi::Number::New(info.Env(), aspen_daemon_host_fail(handle, c_work, c_message));
 }
 
+Napi::Value daemon_host_emit(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_daemon_host_t>("daemonHost");
+  const auto c_work = in.bigint("work");
+  const auto c_effect = in.number<int32_t>("effect");
+  const auto c_name = in.text("name");
+  const auto c_data = in.bytes("data");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  const auto c_period_ns = in.number<int64_t>("periodNs");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_daemon_host_emit(handle, c_work, c_effect, c_name, c_data.data(),
+                                                              c_data.size(), c_delay_ns, c_period_ns));
+}
+
+Napi::Value daemon_host_write(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_daemon_host_t>("daemonHost");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_work = in.bigint("work");
+  const auto c_part = in.bytes("part");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_host_write(handle, c_work, c_part.data(), c_part.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_host_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_daemon_host_t>("daemonHost");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_work = in.bigint("work");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_host_read(handle, c_work, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_reply, start);
+}
+
 Napi::Value daemon_spawn(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -310,11 +417,33 @@ Napi::Value daemon_spawn(Info info) {
   const auto c_kind = in.text("kind");
   const auto c_name = in.text("name");
   const auto c_on = in.text("on");
+  const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_mailbox = in.number<uint32_t>("mailbox");
+  const auto c_reject_when_full = in.flag("rejectWhenFull");
+  const auto c_restart_on_error = in.flag("restartOnError");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_checkpoint_interval_ns = in.number<int64_t>("checkpointIntervalNs");
+  const auto c_snapshot = in.bytes_list("snapshot");
+  const auto c_parent = in.text("parent");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
   if (!in.valid()) return in.throw_error();
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.on = c_on;
+  options.is_volatile = c_is_volatile;
+  options.mailbox = c_mailbox;
+  options.reject_when_full = c_reject_when_full;
+  options.restart_on_error = c_restart_on_error;
+  options.attempts_max = c_attempts_max;
+  options.checkpoint_interval_ns = c_checkpoint_interval_ns;
+  options.snapshot = c_snapshot.data();
+  options.snapshot_count = c_snapshot.size();
+  options.parent = c_parent;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_spawn(node, c_kind, c_name, &options, queue, tag, op);
   };
@@ -440,6 +569,112 @@ Napi::Value daemon_stop(Info info) {
     return aspen_daemon_stop(node, c_name, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_statistics(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_statistics(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_stats, flatten_daemon_stats>, start);
+}
+
+Napi::Value daemon_snapshot(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_snapshot(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_saved_snapshot, flatten_saved_snapshot>, start);
+}
+
+Napi::Value daemon_snapshot_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.bytes("id");
+  const auto c_offset = in.bigint("offset");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_snapshot_read(node, c_id.data(), c_id.size(), c_offset, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value daemon_quarantined(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_after = in.bigint("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_quarantined(node, c_name, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_quarantined_event_list, flatten_quarantined_event>,
+                  start);
+}
+
+Napi::Value daemon_discard(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_id = in.bigint("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_discard(node, c_name, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_verify(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_causes = in.bytes_list("causes");
+  const auto c_data = in.bytes_list("data");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_verify(node, c_causes.data(), c_causes.size(), c_data.data(), c_data.size(), &options,
+                               queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_causal_link_list, flatten_causal_link>, start);
 }
 
 void flatten_group_leader(FlatArray& to, const aspen_group_leader_t& from) {
@@ -1449,6 +1684,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonHostNext", daemon_host_next);
   add_function(exports, "daemonHostAnswer", daemon_host_answer);
   add_function(exports, "daemonHostFail", daemon_host_fail);
+  add_function(exports, "daemonHostEmit", daemon_host_emit);
+  add_function(exports, "daemonHostWrite", daemon_host_write);
+  add_function(exports, "daemonHostRead", daemon_host_read);
   add_function(exports, "daemonSpawn", daemon_spawn);
   add_function(exports, "daemonGet", daemon_get);
   add_function(exports, "daemonList", daemon_list);
@@ -1457,6 +1695,12 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonSubscribe", daemon_subscribe);
   add_function(exports, "daemonMigrate", daemon_migrate);
   add_function(exports, "daemonStop", daemon_stop);
+  add_function(exports, "daemonStatistics", daemon_statistics);
+  add_function(exports, "daemonSnapshot", daemon_snapshot);
+  add_function(exports, "daemonSnapshotRead", daemon_snapshot_read);
+  add_function(exports, "daemonQuarantined", daemon_quarantined);
+  add_function(exports, "daemonDiscard", daemon_discard);
+  add_function(exports, "daemonVerify", daemon_verify);
   add_function(exports, "daemonHostClose", close_handle<aspen_daemon_host_t, aspen_daemon_host_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);

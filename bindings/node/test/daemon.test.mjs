@@ -18,7 +18,8 @@ everywhere('a daemon takes calls, sends and messages in order', async (host, use
   const visits = await user.daemons.get('visits');
   const [, ...replies] = await Promise.all([visits.send('1'), visits.call('2'), visits.call('3')]);
   assert.deepEqual(replies.map(String), ['3', '6']);
-  assert.deepEqual(events[0], { daemon: 'visits', data: Buffer.from('1'), channel: null, position: 1n, missed: 0 });
+  assert.deepEqual({ ...events[0] },
+    { ...events[0], daemon: 'visits', data: Buffer.from('1'), channel: null, position: 1n, missed: 0 });
   await visits.subscribe('pages/>');
   await user.publish('pages/home', '4');
   assert.equal((await until(() => events[3], 'the message')).channel, 'pages/home');

@@ -42,8 +42,9 @@ from ._collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
-from ._daemon_host import Daemon, DaemonEvent
-from ._daemons import DaemonInfo, Migration
+from ._daemon_event import DaemonEvent
+from ._daemon_host import Daemon
+from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._directory import Directory
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
@@ -179,6 +180,9 @@ _MESSAGING: Sequence[type] = (
     DaemonEvent,
     DaemonHandle,
     DaemonInfo,
+    DaemonStatistics,
+    CausalLink,
+    QuarantinedEvent,
     Daemons,
     Mesh,
     MeshPeer,
@@ -262,6 +266,10 @@ __all__ = [
     "DaemonEvent",
     "DaemonHandle",
     "DaemonInfo",
+    "DaemonStatistics",
+    "CausalLink",
+    "QuarantinedEvent",
+    "SpawnOptions",
     "Daemons",
     "DeadLetter",
     "DeadlineExceeded",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from asyncio import get_running_loop
 from collections.abc import Iterable
+from typing import BinaryIO, Unpack
 
 from . import _channels, _daemon_host, _daemons, _mesh, _revocation
 from ._aio_queue import Queues
@@ -11,7 +12,7 @@ from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
 from ._channels import Message
 from ._daemon_host import Factory
-from ._daemons import DaemonInfo, Migration
+from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import AsyncServing
 from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
@@ -76,6 +77,28 @@ class DaemonHandle(_daemons.Reference, AsyncHandle):
         """As `aspen.DaemonHandle.info`."""
         return await run(_daemons.info(self._node, self.name, timeout))
 
+    async def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
+        """As `aspen.DaemonHandle.statistics`."""
+        return await run(_daemons.statistics(self._node, self.name, timeout))
+
+    async def snapshot(self, *, timeout: float | None = None) -> bytes:
+        """As `aspen.DaemonHandle.snapshot`."""
+        parts = Items(self._node, _daemons.SnapshotParts(self._node, self.name, timeout))
+        return b"".join([part async for part in parts])
+
+    async def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.snapshot_to`."""
+        async for part in Items(self._node, _daemons.SnapshotParts(self._node, self.name, timeout)):
+            file.write(part)
+
+    async def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
+        """As `aspen.DaemonHandle.quarantined`."""
+        return [item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, timeout))]
+
+    async def discard(self, id: int, *, timeout: float | None = None) -> None:
+        """As `aspen.DaemonHandle.discard`."""
+        await run(_daemons.discard(self._node, self.name, id, timeout))
+
     async def stop(self, *, timeout: float | None = None) -> None:
         """As `aspen.DaemonHandle.stop`."""
         await run(_daemons.stop(self._node, self.name, timeout))
@@ -93,14 +116,26 @@ class Daemons:
         return Registration(await run(_daemon_host.register(self._node, kind, factory, get_running_loop(), timeout)))
 
     @opening
-    async def spawn(self, kind: str, name: str, on: str | None = None, *, timeout: float | None = None) -> DaemonHandle:
+    async def spawn(
+        self,
+        kind: str,
+        name: str,
+        on: str | None = None,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> DaemonHandle:
         """As `aspen.Daemons.spawn`."""
-        return DaemonHandle(self._node, await run(_daemons.spawn(self._node, kind, name, on, timeout)))
+        return DaemonHandle(self._node, await run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
 
     @opening
     async def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
         """As `aspen.Daemons.get`."""
         return DaemonHandle(self._node, await run(_daemons.info(self._node, name, timeout)))
+
+    async def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
+        """As `aspen.Daemons.verify`."""
+        return await run(_daemons.verify(self._node, outputs, timeout))
 
     async def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
         """As `aspen.Daemons.list`."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import io
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
@@ -10,12 +11,13 @@ from collections.abc import Awaitable, Callable
 from concurrent.futures import CancelledError, Future
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, BinaryIO, NamedTuple
 
 from . import _native
 from ._arguments import to_name
 from ._calls import Call, to_nanoseconds
-from ._dispatcher import Dispatcher, Loop, check_function, describe, log
+from ._daemon_event import EVENT_KINDS, PART_BYTES, DaemonEvent, Effect, StateReader, StateWriter, in_daemon
+from ._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from ._keys import to_bytes
 from ._lifetime import NodeBase
 from ._pool import Pool
@@ -24,42 +26,50 @@ from ._types import Bytes
 KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
 
 
-class DaemonEvent(NamedTuple):
-    """An input of a daemon."""
-
-    data: bytes
-    channel: str | None
-    """None unless the event came from a subscription."""
-    position: int
-    """Counts the daemon's events, from 1."""
-    missed: int
-    """How many channel messages were lost just before this event."""
-    daemon: str
-    """The daemon's name."""
-
-
 class Daemon(ABC):
     """The base class of a daemon kind: `node.daemons.register("counter", Counter)`.
 
-    An instance runs one method at a time, not always on the same thread. With `aspen.aio`, any of the three may be
-    `async def`. Events are replayed after a crash and during a migration, so `process` must be deterministic, and its
-    side effects can repeat.
+    A kind defines `process`, `snapshot` or `snapshot_to`, and `restore` or `restore_from`. An instance runs one method
+    at a time, not always on the same thread. With `aspen.aio`, those without a file may be `async def`. Events are
+    replayed after a crash and during a migration, so `process` must be deterministic, and its side effects can repeat.
     """
 
     @abstractmethod
     def process(self, event: DaemonEvent) -> Bytes | None | Awaitable[Bytes | None]:
-        """Handles one event and returns the reply.
+        """Handles a message or a timer and returns the reply.
 
         If it raises, the caller gets RemoteError and the daemon keeps running. Changes made before that stay.
         """
 
-    @abstractmethod
     def snapshot(self) -> Bytes | Awaitable[Bytes]:
         """Returns the whole state, in a format that every host of the kind can restore."""
+        raise NotImplementedError
 
-    @abstractmethod
     def restore(self, state: bytes) -> None | Awaitable[None]:
         """Loads a snapshot into a new instance."""
+        raise NotImplementedError
+
+    def snapshot_to(self, file: BinaryIO) -> None:
+        """Replaces `snapshot` for a large state: writes it to a file that streams to the store."""
+        raise NotImplementedError
+
+    def restore_from(self, file: BinaryIO) -> None:
+        """Replaces `restore` for a large state: reads it from a file that streams from the store."""
+        raise NotImplementedError
+
+    def on_exit(self, event: DaemonEvent) -> None | Awaitable[None]:
+        """The daemon `event.source` exited with the reason in `event.data`. Replayed like `process`.
+
+        `event.kind` is "exit" for a trapped link and "down" for a monitor.
+        """
+        return None
+
+    def on_control(self, event: DaemonEvent) -> None | Awaitable[None]:
+        """A notice from the host. It is not replayed, so it must not change the state.
+
+        `event.kind` is "drain", "shutdown", "backpressure_on" or "backpressure_off".
+        """
+        return None
 
 
 Factory = Callable[[], Daemon]
@@ -74,24 +84,47 @@ class _Work(NamedTuple):
     channel: str
     position: int
     missed: int
+    event: int
+    source: str
+    cause: bytes
+    time_ns: int
+    size: int
 
 
 @dataclass
 class _Instance:
     daemon: Daemon | None = None
     queue: deque[_Work] = field(default_factory=deque)
+    controls: int = 0  # at the front of the queue
+    event: DaemonEvent | None = None  # that is being processed
     scheduled: bool = False  # a job in the pool will empty the queue
     destroyed: bool = False
     warned: bool = False
     task: Future[None] | None = None
 
+    def end_event(self) -> list[Effect]:
+        event, self.event = self.event, None
+        if event is None:
+            return []
+        effects, event._effects = event._effects, None
+        return effects or []
+
+
+def _defines(daemon: object, method: str) -> bool:
+    function = getattr(daemon, method, None)
+    return function is not None and getattr(function, "__func__", function) is not getattr(Daemon, method)
+
 
 def _check_methods(daemon: object, name: str, loop: Loop) -> None:
-    for method in ("process", "snapshot", "restore"):
-        function = getattr(daemon, method, None)
-        if function is None or getattr(function, "__isabstractmethod__", False):
-            raise TypeError(f"{name} has no {method}(); a daemon needs process, snapshot and restore")
-        check_function(function, f"{name}.{method}", loop)
+    for choices in (["process"], ["snapshot", "snapshot_to"], ["restore", "restore_from"]):
+        if not any(_defines(daemon, method) for method in choices):
+            raise TypeError(f"{name} has no {choices[0]}(); a daemon needs process, snapshot and restore")
+    for method in ("process", "snapshot", "restore", "on_exit", "on_control"):
+        if _defines(daemon, method):
+            check_function(getattr(daemon, method), f"{name}.{method}", loop)
+    for method in ("snapshot_to", "restore_from"):
+        if is_async(getattr(daemon, method, None)):
+            raise TypeError(f"{name}.{method} is async; its file blocks, so it must be a plain function")
 
 
 class Host(Dispatcher):
@@ -116,7 +149,11 @@ class Host(Dispatcher):
                 self._instances[work.instance] = _Instance()
             instance = self._instances[work.instance]
             with self._lock:
-                instance.queue.append(work)
+                if work.kind == _native.WORK_KIND_CONTROL:
+                    instance.queue.insert(instance.controls, work)
+                    instance.controls += 1
+                else:
+                    instance.queue.append(work)
                 scheduled, instance.scheduled = instance.scheduled, True
             if not scheduled:
                 self._pool.submit(work.instance, partial(self._work_off, instance))
@@ -138,15 +175,17 @@ class Host(Dispatcher):
                 instance.task.cancel()
 
     def _work_off(self, instance: _Instance) -> None:
+        in_daemon.set(True)
         while True:
             with self._lock:
                 if instance.destroyed or not instance.queue:
                     instance.scheduled = False
                     return
                 work = instance.queue.popleft()
+                instance.controls -= work.kind == _native.WORK_KIND_CONTROL
             try:
                 result = self._invoke(instance, work)
-                if inspect.isawaitable(result):
+                if not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
                     self._answer_from_loop(instance, work, result)
                 else:
                     self._answer(instance, work, result)
@@ -159,11 +198,32 @@ class Host(Dispatcher):
         if instance.daemon is None:
             raise RuntimeError("the daemon's constructor failed")
         if work.kind == _native.WORK_KIND_RESTORE:
-            return instance.daemon.restore(work.data)
+            return self._restore(instance.daemon, work)
         if work.kind == _native.WORK_KIND_SNAPSHOT:
-            return instance.daemon.snapshot()
-        event = DaemonEvent(work.data, work.channel or None, work.position, work.missed, work.name)
-        return instance.daemon.process(event)
+            return self._snapshot(instance.daemon, work)
+        details = EVENT_KINDS[work.event], work.source or None, work.cause, work.time_ns / 1e9
+        event = DaemonEvent(work.data, work.channel or None, work.position, work.missed, work.name, *details)
+        if work.kind == _native.WORK_KIND_CONTROL:
+            event._effects = None
+            return instance.daemon.on_control(event) if _defines(instance.daemon, "on_control") else None
+        instance.event = event
+        if work.event <= _native.DAEMON_EVENT_TIMER:
+            return instance.daemon.process(event)
+        return instance.daemon.on_exit(event) if _defines(instance.daemon, "on_exit") else None
+
+    def _restore(self, daemon: Daemon, work: _Work) -> object:
+        with io.BufferedReader(StateReader(self._handle, work.id, work.data, work.size)) as file:
+            if not _defines(daemon, "restore_from"):
+                return daemon.restore(file.read(work.size))
+            daemon.restore_from(file)
+        return None
+
+    def _snapshot(self, daemon: Daemon, work: _Work) -> object:
+        if not _defines(daemon, "snapshot_to"):
+            return daemon.snapshot()
+        with io.BufferedWriter(StateWriter(self._handle, work.id), PART_BYTES) as file:
+            daemon.snapshot_to(file)
+        return b""
 
     def _answer_from_loop(self, instance: _Instance, work: _Work, result: Awaitable[object]) -> None:
         async def answer() -> None:
@@ -189,9 +249,12 @@ class Host(Dispatcher):
             answer = to_bytes(result, "the result of snapshot()")
         elif work.kind == _native.WORK_KIND_PROCESS and result is not None:
             answer = to_bytes(result, "the result of process()")
+        for effect in instance.end_event():
+            _native.daemon_host_emit(self._handle, work.id, *effect)
         _native.daemon_host_answer(self._handle, work.id, answer)
 
     def _fail(self, instance: _Instance, work: _Work, error: BaseException) -> None:
+        instance.end_event()
         message = describe(error)
         if not instance.warned and not self.node.closed:
             # No caller sees the failure of a checkpoint, a sent event or a channel message.
@@ -208,6 +271,6 @@ def register(node: NodeBase, kind: str, factory: Factory, loop: Loop, timeout: f
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__, loop)
     return Call(
-        partial(_native.daemon_register, node._native, to_name(kind, "kind"), to_nanoseconds(timeout)),
+        partial(_native.daemon_register, node._native, to_name(kind, "kind"), True, to_nanoseconds(timeout)),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )

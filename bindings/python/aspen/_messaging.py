@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import BinaryIO, Unpack
 
 from . import _channels, _daemon_host, _daemons, _mesh, _revocation
 from ._channels import Message
 from ._daemon_host import Factory
-from ._daemons import DaemonInfo, Migration
+from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import Serving
 from ._handles import Handle
 from ._lifetime import NodeBase
@@ -86,6 +87,27 @@ class DaemonHandle(_daemons.Reference, Handle):
         """The daemon's current host, epoch, phase and subscriptions."""
         return run(_daemons.info(self._node, self.name, timeout))
 
+    def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
+        """Asks the daemon's host for its statistics. Works while the daemon is busy."""
+        return run(_daemons.statistics(self._node, self.name, timeout))
+
+    def snapshot(self, *, timeout: float | None = None) -> bytes:
+        """Takes a checkpoint and returns the state, for `spawn(..., snapshot=)`. Errors: RemoteError."""
+        return b"".join(list(walk(_daemons.SnapshotParts(self._node, self.name, timeout))))
+
+    def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
+        """Like `snapshot`, but streams the state to a buffered binary file."""
+        for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):
+            file.write(part)
+
+    def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
+        """The events that were set aside because they crashed the daemon, oldest first."""
+        return list(walk(_daemons.Quarantine(self._node, self.name, timeout)))
+
+    def discard(self, id: int, *, timeout: float | None = None) -> None:
+        """Deletes a quarantined event."""
+        run(_daemons.discard(self._node, self.name, id, timeout))
+
     def stop(self, *, timeout: float | None = None) -> None:
         """Stops the daemon and deletes its state."""
         run(_daemons.stop(self._node, self.name, timeout))
@@ -104,16 +126,28 @@ class Daemons:
         """
         return Registration(run(_daemon_host.register(self._node, kind, factory, None, timeout)))
 
-    def spawn(self, kind: str, name: str, on: str | None = None, *, timeout: float | None = None) -> DaemonHandle:
-        """Starts a daemon on the node with id `on`, or on any host of `kind`.
+    def spawn(
+        self,
+        kind: str,
+        name: str,
+        on: str | None = None,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> DaemonHandle:
+        """Starts a daemon on the node with id `on`, or on any host of `kind`. See SpawnOptions.
 
         Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
         """
-        return DaemonHandle(self._node, run(_daemons.spawn(self._node, kind, name, on, timeout)))
+        return DaemonHandle(self._node, run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
 
     def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
         """A handle to an existing daemon. Errors: NotFound."""
         return DaemonHandle(self._node, run(_daemons.info(self._node, name, timeout)))
+
+    def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
+        """Checks daemons' outputs, in order of arrival. Raises Corrupt if one is changed, missing or repeated."""
+        return run(_daemons.verify(self._node, outputs, timeout))
 
     def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
         """All daemons, sorted by name."""

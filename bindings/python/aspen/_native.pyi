@@ -482,6 +482,20 @@ WORK_KIND_RESTORE: int
 WORK_KIND_PROCESS: int
 WORK_KIND_SNAPSHOT: int
 WORK_KIND_DESTROY: int
+WORK_KIND_CONTROL: int
+DAEMON_EVENT_MESSAGE: int
+DAEMON_EVENT_TIMER: int
+DAEMON_EVENT_EXIT: int
+DAEMON_EVENT_DOWN: int
+DAEMON_EVENT_DRAIN: int
+DAEMON_EVENT_SHUTDOWN: int
+DAEMON_EVENT_BACKPRESSURE_ON: int
+DAEMON_EVENT_BACKPRESSURE_OFF: int
+EFFECT_PUBLISH: int
+EFFECT_SEND: int
+EFFECT_SET_TIMER: int
+EFFECT_CANCEL_TIMER: int
+EFFECT_EXIT: int
 
 class DaemonHost:
     """This node's registration as a host of one kind. When it closes, its daemons restart on other
@@ -491,20 +505,35 @@ class DaemonHost:
 
 def take_daemon_host(op: Op, /) -> DaemonHost: ...
 
-def read_daemon_work_list(op: Op, /) -> list[tuple[int, int, int, str, bytes, str, int, int]]:
-    """(id, kind, instance, name, data, channel, position, missed)"""
+def read_daemon_work_list(op: Op, /) -> list[tuple[int, int, int, str, bytes, str, int, int, int, str, bytes, int, int]]:
+    """(id, kind, instance, name, data, channel, position, missed, event, source, cause, time_ns, size)"""
 
-def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str]]:
-    """(name, kind, host, epoch, phase, subscriptions)"""
+def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int]:
+    """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
+    parent_position)"""
 
-def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str]]]:
-    """(name, kind, host, epoch, phase, subscriptions)"""
+def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int]]:
+    """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
+    parent_position)"""
 
 def read_migration(op: Op, /) -> tuple[str, int, int]:
     """(host, epoch, pause_ns)"""
 
+def read_daemon_stats(op: Op, /) -> tuple[int, int, int, int, int, int, int, int, int, int, int, int, int, int, int, str]:
+    """(position, mailbox, mailbox_bytes, processed, failed, refused, busy_ns, outputs, outputs_pending,
+    outputs_dropped, timers, log_bytes, checkpoint_position, state_bytes, quarantined, snapshot_error)"""
+
+def read_saved_snapshot(op: Op, /) -> tuple[bytes, int, int]:
+    """(id, position, size)"""
+
+def read_quarantined_event_list(op: Op, /) -> list[tuple[int, int, int, str, str, bytes, int, int, str]]:
+    """(id, position, event, source, channel, data, time_ns, attempts, reason)"""
+
+def read_causal_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str, str]]:
+    """(daemon, position, index, target, hash, previous, parent)"""
+
 def daemon_register(
-    node: Node, kind: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, stream_restore: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the daemon kind `kind`. Result: take_daemon_host."""
 
@@ -525,8 +554,26 @@ def daemon_host_fail(
     """Fails a work item. For an event, the caller gets REMOTE_ERROR with `message` and the daemon keeps
     running. Does not wait, and ignores a request that has ended."""
 
+def daemon_host_emit(
+    daemon_host: DaemonHost, work: int, effect: int, name: str, data: bytes, delay_ns: int, period_ns: int, /
+) -> int:
+    """Adds an effect to an event, before its answer. Effects take place once, however often the event is
+    replayed, and not at all if it fails. An invalid effect fails the event. Does not wait, and ignores a
+    request that has ended."""
+
+def daemon_host_write(
+    daemon_host: DaemonHost, work: int, part: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds a part to a snapshot, whose answer is the last part. Wait for each part before the next."""
+
+def daemon_host_read(
+    daemon_host: DaemonHost, work: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the next part of a streamed restore; empty at the end. Wait for each part before the next.
+    Result: Op.reply."""
+
 def daemon_spawn(
-    node: Node, kind: str, name: str, on: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, on: str, is_volatile: bool, mailbox: int, reject_when_full: bool, restart_on_error: bool, attempts_max: int, checkpoint_interval_ns: int, snapshot: list[bytes], parent: str, tags: list[str], spread: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts the daemon `name` on a host of `kind`. Result: read_daemon_info."""
 
@@ -567,6 +614,40 @@ def daemon_stop(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Stops a daemon and deletes its state."""
+
+def daemon_statistics(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks a daemon's host for its statistics. Works while the daemon is busy. Result:
+    read_daemon_stats."""
+
+def daemon_snapshot(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Stores a snapshot that includes every acknowledged event. Result: read_saved_snapshot."""
+
+def daemon_snapshot_read(
+    node: Node, id: bytes, offset: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the part of a stored snapshot that begins at `offset`; empty at the end. Result:
+    Op.reply."""
+
+def daemon_quarantined(
+    node: Node, name: str, after: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. Result:
+    read_quarantined_event_list."""
+
+def daemon_discard(
+    node: Node, name: str, id: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a quarantined event."""
+
+def daemon_verify(
+    node: Node, causes: list[bytes], data: list[bytes], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
+    Result: read_causal_link_list."""
 
 GROUP_CONDITION_ONLINE: int
 GROUP_CONDITION_LEADER: int

@@ -182,25 +182,57 @@ using DaemonHost = Handle<aspen_daemon_host_t, aspen_daemon_host_free>;
 py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.kind), to_python(from.instance),
                         to_python(from.name), to_python(from.data, from.data_size), to_python(from.channel),
-                        to_python(from.position), to_python(from.missed));
+                        to_python(from.position), to_python(from.missed), to_python(from.event),
+                        to_python(from.source), to_python(from.cause, from.cause_size),
+                        to_python(from.time_ns), to_python(from.size));
 }
 
 py::tuple daemon_info_tuple(const aspen_daemon_info_t& from) {
   return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.host),
                         to_python(from.epoch), to_python(from.phase),
-                        to_python(from.subscriptions, from.subscriptions_count));
+                        to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
+                        to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason),
+                        to_python(from.parent), to_python(from.parent_position));
 }
 
 py::tuple migration_tuple(const aspen_migration_t& from) {
   return py::make_tuple(to_python(from.host), to_python(from.epoch), to_python(from.pause_ns));
 }
 
-Op daemon_register(Node& node, const py::str& kind, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+py::tuple daemon_stats_tuple(const aspen_daemon_stats_t& from) {
+  return py::make_tuple(to_python(from.position), to_python(from.mailbox), to_python(from.mailbox_bytes),
+                        to_python(from.processed), to_python(from.failed), to_python(from.refused),
+                        to_python(from.busy_ns), to_python(from.outputs), to_python(from.outputs_pending),
+                        to_python(from.outputs_dropped), to_python(from.timers), to_python(from.log_bytes),
+                        to_python(from.checkpoint_position), to_python(from.state_bytes),
+                        to_python(from.quarantined), to_python(from.snapshot_error));
+}
+
+py::tuple saved_snapshot_tuple(const aspen_saved_snapshot_t& from) {
+  return py::make_tuple(to_python(from.id, from.id_size), to_python(from.position), to_python(from.size));
+}
+
+py::tuple quarantined_event_tuple(const aspen_quarantined_event_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.position), to_python(from.event),
+                        to_python(from.source), to_python(from.channel), to_python(from.data, from.data_size),
+                        to_python(from.time_ns), to_python(from.attempts), to_python(from.reason));
+}
+
+py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
+  return py::make_tuple(to_python(from.daemon), to_python(from.position), to_python(from.index),
+                        to_python(from.target), to_python(from.hash), to_python(from.previous),
+                        to_python(from.parent));
+}
+
+Op daemon_register(Node& node, const py::str& kind, bool stream_restore, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
+  const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.stream_restore = c_stream_restore;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -230,16 +262,79 @@ int32_t daemon_host_fail(DaemonHost& daemon_host, uint64_t work, const py::str& 
   return aspen_daemon_host_fail(daemon_host.get(), c_work, c_message);
 }
 
-Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::str& on, int64_t timeout_ns,
-                Queue* queue, uint64_t tag) {
+int32_t daemon_host_emit(DaemonHost& daemon_host, uint64_t work, int32_t effect, const py::str& name,
+                         const py::bytes& data, int64_t delay_ns, int64_t period_ns) {
+  const auto c_work = work;
+  const auto c_effect = effect;
+  const auto c_name = c_text("name", name);
+  const auto c_data = std::string_view(data);
+  const auto c_delay_ns = delay_ns;
+  const auto c_period_ns = period_ns;
+  return aspen_daemon_host_emit(daemon_host.get(), c_work, c_effect, c_name, c_data.data(), c_data.size(),
+                                c_delay_ns, c_period_ns);
+}
+
+Op daemon_host_write(DaemonHost& daemon_host, uint64_t work, const py::bytes& part, int64_t timeout_ns,
+                     Queue* queue, uint64_t tag) {
+  const auto c_work = work;
+  const auto c_part = std::string_view(part);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_host_write(daemon_host.get(), c_work, c_part.data(), c_part.size(),
+                                                 &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_host_write");
+}
+
+Op daemon_host_read(DaemonHost& daemon_host, uint64_t work, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_work = work;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_host_read(daemon_host.get(), c_work, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_host_read");
+}
+
+Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::str& on, bool is_volatile,
+                uint32_t mailbox, bool reject_when_full, bool restart_on_error, uint32_t attempts_max,
+                int64_t checkpoint_interval_ns, const std::vector<py::bytes>& snapshot, const py::str& parent,
+                const std::vector<py::str>& tags, const py::str& spread, int64_t timeout_ns, Queue* queue,
+                uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_on = c_text("on", on);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_mailbox = mailbox;
+  const auto c_reject_when_full = static_cast<uint8_t>(reject_when_full);
+  const auto c_restart_on_error = static_cast<uint8_t>(restart_on_error);
+  const auto c_attempts_max = attempts_max;
+  const auto c_checkpoint_interval_ns = checkpoint_interval_ns;
+  const auto c_snapshot = c_bytes_list(snapshot);
+  const auto c_parent = c_text("parent", parent);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
   const auto c_timeout_ns = timeout_ns;
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.on = c_on;
+  options.is_volatile = c_is_volatile;
+  options.mailbox = c_mailbox;
+  options.reject_when_full = c_reject_when_full;
+  options.restart_on_error = c_restart_on_error;
+  options.attempts_max = c_attempts_max;
+  options.checkpoint_interval_ns = c_checkpoint_interval_ns;
+  options.snapshot = c_snapshot.data();
+  options.snapshot_count = c_snapshot.size();
+  options.parent = c_parent;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_spawn(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -335,6 +430,86 @@ Op daemon_stop(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_stop(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_stop");
+}
+
+Op daemon_statistics(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_statistics(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_statistics");
+}
+
+Op daemon_snapshot(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_snapshot(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_snapshot");
+}
+
+Op daemon_snapshot_read(Node& node, const py::bytes& id, uint64_t offset, int64_t timeout_ns, Queue* queue,
+                        uint64_t tag) {
+  const auto c_id = std::string_view(id);
+  const auto c_offset = offset;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_snapshot_read(node.handle(), c_id.data(), c_id.size(), c_offset,
+                                                    &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_snapshot_read");
+}
+
+Op daemon_quarantined(Node& node, const py::str& name, uint64_t after, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_after = after;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_quarantined(node.handle(), c_name, c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_quarantined");
+}
+
+Op daemon_discard(Node& node, const py::str& name, uint64_t id, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_id = id;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_discard(node.handle(), c_name, c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_discard");
+}
+
+Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::vector<py::bytes>& data,
+                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_causes = c_bytes_list(causes);
+  const auto c_data = c_bytes_list(data);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_options_t options;
+  aspen_daemon_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_verify(node.handle(), c_causes.data(), c_causes.size(), c_data.data(),
+                                             c_data.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_verify");
 }
 
 py::tuple group_leader_tuple(const aspen_group_leader_t& from) {
@@ -1157,16 +1332,38 @@ void bind_api(py::module_& module) {
   module.attr("WORK_KIND_PROCESS") = 3;
   module.attr("WORK_KIND_SNAPSHOT") = 4;
   module.attr("WORK_KIND_DESTROY") = 5;
+  module.attr("WORK_KIND_CONTROL") = 6;
+  module.attr("DAEMON_EVENT_MESSAGE") = 0;
+  module.attr("DAEMON_EVENT_TIMER") = 1;
+  module.attr("DAEMON_EVENT_EXIT") = 2;
+  module.attr("DAEMON_EVENT_DOWN") = 3;
+  module.attr("DAEMON_EVENT_DRAIN") = 4;
+  module.attr("DAEMON_EVENT_SHUTDOWN") = 5;
+  module.attr("DAEMON_EVENT_BACKPRESSURE_ON") = 6;
+  module.attr("DAEMON_EVENT_BACKPRESSURE_OFF") = 7;
+  module.attr("EFFECT_PUBLISH") = 1;
+  module.attr("EFFECT_SEND") = 2;
+  module.attr("EFFECT_SET_TIMER") = 3;
+  module.attr("EFFECT_CANCEL_TIMER") = 4;
+  module.attr("EFFECT_EXIT") = 5;
   bind_handle<DaemonHost, aspen_op_take_daemon_host, aspen_daemon_host_close>(module, "DaemonHost",
                                                                               "take_daemon_host");
   module.def("read_daemon_work_list", &read_records<aspen_op_daemon_work_list, daemon_work_tuple>);
   module.def("read_daemon_info", &read_record<aspen_op_daemon_info, daemon_info_tuple>);
   module.def("read_daemon_info_list", &read_records<aspen_op_daemon_info_list, daemon_info_tuple>);
   module.def("read_migration", &read_record<aspen_op_migration, migration_tuple>);
+  module.def("read_daemon_stats", &read_record<aspen_op_daemon_stats, daemon_stats_tuple>);
+  module.def("read_saved_snapshot", &read_record<aspen_op_saved_snapshot, saved_snapshot_tuple>);
+  module.def("read_quarantined_event_list",
+             &read_records<aspen_op_quarantined_event_list, quarantined_event_tuple>);
+  module.def("read_causal_link_list", &read_records<aspen_op_causal_link_list, causal_link_tuple>);
   module.def("daemon_register", &daemon_register);
   module.def("daemon_host_next", &daemon_host_next);
   module.def("daemon_host_answer", &daemon_host_answer);
   module.def("daemon_host_fail", &daemon_host_fail);
+  module.def("daemon_host_emit", &daemon_host_emit);
+  module.def("daemon_host_write", &daemon_host_write);
+  module.def("daemon_host_read", &daemon_host_read);
   module.def("daemon_spawn", &daemon_spawn);
   module.def("daemon_get", &daemon_get);
   module.def("daemon_list", &daemon_list);
@@ -1175,6 +1372,12 @@ void bind_api(py::module_& module) {
   module.def("daemon_subscribe", &daemon_subscribe);
   module.def("daemon_migrate", &daemon_migrate);
   module.def("daemon_stop", &daemon_stop);
+  module.def("daemon_statistics", &daemon_statistics);
+  module.def("daemon_snapshot", &daemon_snapshot);
+  module.def("daemon_snapshot_read", &daemon_snapshot_read);
+  module.def("daemon_quarantined", &daemon_quarantined);
+  module.def("daemon_discard", &daemon_discard);
+  module.def("daemon_verify", &daemon_verify);
   module.attr("GROUP_CONDITION_ONLINE") = 0;
   module.attr("GROUP_CONDITION_LEADER") = 1;
   module.attr("GROUP_CONDITION_LEADER_CHANGED") = 2;

@@ -25,7 +25,7 @@ def test_lifecycle(node):
     visits.subscribe("pages/>")
     node.publish("pages/home", "4")
     wait_until(lambda: visits.call("0") == b"7")
-    assert events[0] == aspen.DaemonEvent(data=b"1", channel=None, position=1, missed=0, daemon="visits")
+    assert events[0] == aspen.DaemonEvent(b"1", None, position=1, missed=0, daemon="visits", time=events[0].time)
     assert [event.channel for event in events if event.data == b"4"] == ["pages/home"]
     info = visits.info()
     assert (info.host, info.kind, info.subscriptions) == (node.id, "counter", ["pages/>"])

@@ -1,7 +1,14 @@
 import type { Bytes, CallOptions } from '../index.js';
 import type { Handle } from './handle.js';
 
-/** One input of a daemon. */
+/** `process` gets the first two, `onExit` the next two, and `onControl` the others. */
+export type DaemonEventKind =
+  'message' | 'timer' | 'exit' | 'down' | 'drain' | 'shutdown' | 'backpressure_on' | 'backpressure_off';
+
+/**
+ * One input of a daemon. What its methods ask for takes place when the handler returns: once, however often the event
+ * is replayed, and not at all if the handler throws.
+ */
 export interface DaemonEvent {
   /** The name of the daemon that receives it. */
   readonly daemon: string;
@@ -12,6 +19,22 @@ export interface DaemonEvent {
   readonly position: bigint;
   /** How many channel messages were lost just before this one. */
   readonly missed: number;
+  readonly kind: DaemonEventKind;
+  /** The name of the timer, or of the daemon that sent the event or exited. */
+  readonly source: string | null;
+  /** For `Daemons.verify`. Empty unless the event is a daemon's output. */
+  readonly cause: Buffer;
+  /** When the host took the event, like Date.now(). The same in a replay. */
+  readonly timeMs: number;
+  /** Publishes an output on a channel. */
+  publish(channel: string, data?: Bytes): void;
+  /** Sends an output to the daemon of that name. */
+  send(daemon: string, data?: Bytes): void;
+  /** Sets or replaces a timer. It is due `delayMs` after `timeMs`, and then every `everyMs`. */
+  setTimer(name: string, delayMs: number, options?: { data?: Bytes | undefined; everyMs?: number | undefined }): void;
+  cancelTimer(name: string): void;
+  /** Ends the daemon after this event and keeps its state. With a reason, the exit is a failure. */
+  exit(reason?: string): void;
 }
 
 /** A stateful event processor. The methods of one instance run one at a time, also when they are async. */
@@ -22,9 +45,98 @@ export abstract class Daemon {
    */
   abstract process(event: DaemonEvent): Bytes | null | void | Promise<Bytes | null | void>;
   /** Returns the whole state, in a format that every host of the kind can restore. */
-  abstract snapshot(): Bytes | Promise<Bytes>;
+  snapshot?(): Bytes | Promise<Bytes>;
   /** Loads a snapshot into a new instance. */
-  abstract restore(state: Buffer): void | Promise<void>;
+  restore?(state: Buffer): void | Promise<void>;
+  /** Streams a large state, best in parts of about 1 MiB. A daemon needs this or `snapshot`. */
+  snapshotParts?(): Iterable<Bytes> | AsyncIterable<Bytes>;
+  /** Loads a large state, from parts of any size. A daemon needs this or `restore`. */
+  restoreFrom?(parts: AsyncIterable<Buffer>): Promise<void>;
+  /** The linked or monitored daemon `event.source` exited with the reason in `event.data`. Replayed like `process`. */
+  onExit?(event: DaemonEvent): void | Promise<void>;
+  /** A notice from the host. It is not replayed, so it must not change the state. */
+  onControl?(event: DaemonEvent): void | Promise<void>;
+}
+
+export interface SpawnOptions extends CallOptions {
+  /** The first host's node id. */
+  on?: string | undefined;
+  /** Events are not logged, so a crash returns to the last checkpoint. */
+  volatile?: boolean | undefined;
+  /** Unprocessed events at which senders wait: up to 4,096, the default. */
+  mailbox?: number | undefined;
+  /** Senders get BACKPRESSURE instead of waiting. */
+  rejectWhenFull?: boolean | undefined;
+  /** An exception crashes the daemon, which undoes the event's changes. */
+  restartOnError?: boolean | undefined;
+  /** Crashes until an event is quarantined. The default is 1 exception or 4 deaths of the host. */
+  attemptsMax?: number | undefined;
+  /** From an event to the next checkpoint. The default is 5,000 for a volatile daemon. */
+  checkpointIntervalMs?: number | undefined;
+  /** The initial state. */
+  snapshot?: Bytes | undefined;
+  /** A running daemon whose state is the initial state. */
+  parent?: string | undefined;
+  /** Tags that its host must have. */
+  tags?: readonly string[] | undefined;
+  /** KEY: spreads the kind over the values of the hosts' tags KEY=VALUE. */
+  spread?: string | undefined;
+}
+
+/** What a daemon's host reports. Running totals start again with each epoch. */
+export interface DaemonStatistics {
+  /** The last event processed. */
+  readonly position: bigint;
+  /** Unprocessed events. */
+  readonly mailbox: number;
+  readonly mailboxBytes: number;
+  readonly processed: number;
+  /** Events on which the program raised. */
+  readonly failed: number;
+  /** How often a sender had to wait or was rejected. */
+  readonly refused: number;
+  /** Time spent processing. */
+  readonly busyMs: number;
+  /** Delivered outputs. */
+  readonly outputs: number;
+  readonly outputsPending: number;
+  /** Outputs with no such receiver, or without permission. */
+  readonly outputsDropped: number;
+  readonly timers: number;
+  /** The log since the checkpoint. */
+  readonly logBytes: number;
+  readonly checkpointPosition: bigint;
+  /** The size of the last snapshot. */
+  readonly stateBytes: number;
+  /** Events set aside since the spawn. */
+  readonly quarantined: number;
+  /** Empty unless the last snapshot failed. */
+  readonly snapshotError: string;
+}
+
+/** An event that was set aside because it crashed its daemon. */
+export interface QuarantinedEvent
+  extends Pick<DaemonEvent, 'position' | 'kind' | 'source' | 'channel' | 'data' | 'timeMs'> {
+  readonly id: bigint;
+  readonly attempts: number;
+  readonly reason: string;
+}
+
+/** Where a verified output came from. */
+export interface CausalLink {
+  /** The daemon that made the output. */
+  readonly daemon: string;
+  /** The event that it was processing. */
+  readonly position: bigint;
+  /** Counts that event's outputs, from 0. */
+  readonly index: number;
+  /** A channel or a daemon. */
+  readonly target: string;
+  readonly hash: string;
+  /** The hash of its previous output to that target, or empty. */
+  readonly previous: string;
+  /** The hash of the output that caused this one, or empty. */
+  readonly parent: string;
 }
 
 /** A daemon and where it runs. */
@@ -35,9 +147,19 @@ export interface DaemonInfo {
   readonly host: string | null;
   /** Rises with every migration and restart. */
   readonly epoch: bigint;
-  /** "running", "recovering", or the phase of a migration. */
+  /** "running", "recovering", "exited", or the phase of a migration. */
   readonly phase: string;
   readonly subscriptions: readonly string[];
+  /** The node that it is migrating to. */
+  readonly target: string | null;
+  readonly volatile: boolean;
+  /** Its supervisor or group. */
+  readonly group: string | null;
+  /** Why it last exited or crashed. */
+  readonly exitReason: string | null;
+  /** The daemon whose state it began with, and the parent's last event in that state. */
+  readonly parent: string | null;
+  readonly parentPosition: bigint;
 }
 
 /** A completed migration. */
@@ -60,6 +182,16 @@ export interface DaemonHandle extends Handle {
   /** Moves the daemon to the node `to`, or to any other host. After a failure it keeps running where it was. */
   migrate(options?: CallOptions & { to?: string | undefined }): Promise<Migration>;
   info(options?: CallOptions): Promise<DaemonInfo>;
+  /** Works while the daemon is busy. */
+  statistics(options?: CallOptions): Promise<DaemonStatistics>;
+  /** Takes a checkpoint and resolves with the state, for `SpawnOptions.snapshot`. */
+  snapshot(options?: CallOptions): Promise<Buffer>;
+  /** Like `snapshot`, but streams the state. */
+  snapshotParts(options?: CallOptions): AsyncIterable<Buffer>;
+  /** The events that were set aside because they crashed the daemon, oldest first. */
+  quarantined(options?: CallOptions): Promise<QuarantinedEvent[]>;
+  /** Deletes a quarantined event. */
+  discard(id: bigint, options?: CallOptions): Promise<void>;
   /** Ends the daemon and deletes its state. */
   stop(options?: CallOptions): Promise<void>;
 }
@@ -74,9 +206,11 @@ export interface Daemons {
   /** Hosts `kind`, and keeps the process running, until the registration or the node is closed. */
   register(kind: string, Class: new () => Daemon, options?: CallOptions): Promise<DaemonHost>;
   /** Starts a daemon on the node `on`, or on any host. Fails with NOT_FOUND (no host), ALREADY_EXISTS, REMOTE_ERROR. */
-  spawn(kind: string, name: string, options?: CallOptions & { on?: string | undefined }): Promise<DaemonHandle>;
+  spawn(kind: string, name: string, options?: SpawnOptions): Promise<DaemonHandle>;
   /** Looks up a daemon. Fails with NOT_FOUND. */
   get(name: string, options?: CallOptions): Promise<DaemonHandle>;
+  /** Checks daemons' outputs, in order of arrival. Fails with CORRUPT if one is changed, missing or repeated. */
+  verify(outputs: readonly { cause: Uint8Array; data: Bytes }[], options?: CallOptions): Promise<CausalLink[]>;
   /** All daemons, by name. */
   list(options?: CallOptions): Promise<DaemonInfo[]>;
 }

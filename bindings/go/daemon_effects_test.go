@@ -1,0 +1,58 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+type controlledCounter struct {
+	counter
+	controls chan DaemonEventKind
+}
+
+func (c *controlledCounter) OnControl(_ context.Context, event DaemonEvent) { c.controls <- event.Kind }
+
+func TestDaemonEffects(t *testing.T) {
+	ctx := background(t)
+	host, user := memberAndClient(t)
+	daemons := user.Daemons()
+	outputs, controls, proceed := make(chan DaemonOutput, 8), make(chan DaemonEventKind, 8), make(chan struct{})
+	observe := func(_ context.Context, event DaemonEvent) {
+		switch {
+		case event.Daemon == "slow":
+			<-proceed
+		case event.Source == "ticker":
+			outputs <- DaemonOutput{event.Cause, event.Data}
+		case event.Kind == DaemonTimer:
+			wantEqual(t, event.Send("sink", event.Data), nil)
+			wantEqual(t, event.Send("sink", event.Data), nil)
+			wantEqual(t, event.CancelTimer(event.Source), nil)
+		case event.Daemon == "ticker":
+			wantEqual(t, event.SetTimer("tick", 0, time.Hour, event.Data), nil)
+		}
+	}
+	must(host.Daemons().Register(ctx, "k", func() Daemon { return &controlledCounter{counter{observe: observe}, controls} }))
+
+	sink := must(daemons.Spawn(ctx, "k", "sink", FromSnapshot([]byte("5")), RestartOnError(), QuarantineAfter(2)))
+	wantFailure(t, errorOf(sink.Call(ctx, []byte("x"))), ErrRemote, "quarantine")
+	event := must(sink.Quarantined(ctx))[0]
+	wantEqual(t, event.Attempts, 2)
+	wantEqual(t, sink.Discard(ctx, event.ID), nil)
+
+	ticker := must(daemons.Spawn(ctx, "k", "ticker", Volatile()))
+	wantTotal(t, ticker, 1, 1)
+	first, second := <-outputs, <-outputs
+	wantEqual(t, must(daemons.Verify(ctx, first, second))[1].Index, uint64(1))
+	wantFailure(t, errorOf(daemons.Verify(ctx, second, first)), ErrCorrupt, "order")
+	wantEqual(t, must(ticker.Statistics(ctx)).Timers, uint64(0))
+	wantEqual(t, string(must(sink.Snapshot(ctx))), "7")
+
+	slow := must(daemons.Spawn(ctx, "k", "slow", Mailbox(1), RejectWhenFull()))
+	wantEqual(t, slow.Send(ctx, []byte("1")), nil)
+	wantFailure(t, slow.Send(ctx, []byte("1")), ErrBackpressure, "mailbox")
+	close(proceed)
+	wantEqual(t, <-controls, DaemonBackpressureOn)
+}
