@@ -1,0 +1,135 @@
+"""The hosts and callers of bench/daemons. usage: daemon_load.py host | pause MIB | calls SECONDS | idle COUNT"""
+
+import asyncio
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from statistics import median
+
+import aspen
+from aspen import aio
+
+WAIT = 300
+MIGRATIONS = 7
+EVENT = bytes(32)
+
+Figures = dict[str, float]
+
+
+class Counter(aspen.Daemon):
+    total = 0
+    ballast = b""
+
+    def process(self, event: aspen.DaemonEvent) -> bytes:
+        self.total += 1
+        return event.data
+
+    def snapshot(self) -> bytes:
+        return self.ballast
+
+    def restore(self, state: bytes) -> None:
+        self.ballast = state
+
+
+@contextmanager
+def host() -> Iterator[int]:
+    with subprocess.Popen([sys.executable, __file__, "host"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdout is not None
+        try:
+            process.stdout.readline()
+            yield process.pid
+        finally:
+            process.kill()
+
+
+def milliseconds(function: Callable[..., object], *arguments: object) -> float:
+    began = time.perf_counter()
+    function(*arguments)
+    return (time.perf_counter() - began) * 1000
+
+
+def pause(node: aspen.Node, large_mib: int) -> Figures:
+    """The pause is the engine's. The slowest call also includes the snapshot and writes that wait behind its chunks."""
+    figures = {"large_mib": large_mib, "put_ms": median(milliseconds(node.kv.put, "k", EVENT) for _ in range(300))}
+    with host(), host(), ThreadPoolExecutor() as pool:
+        for name, mib in (("small", 1), ("large", large_mib)):
+            daemon = node.daemons.spawn("counter", name, snapshot=os.urandom(mib << 20), timeout=WAIT)
+            pauses, slowest = [], []
+            for _ in range(MIGRATIONS):
+                migration, latencies = pool.submit(daemon.migrate, timeout=WAIT), [0.0]
+                while not migration.done():
+                    latencies.append(milliseconds(daemon.call, EVENT))
+                pauses.append(migration.result().pause * 1000)
+                slowest.append(max(latencies))
+            figures |= {f"{name}_pause_ms": median(pauses), f"{name}_slowest_call_ms": median(slowest)}
+    return figures
+
+
+def calls(node: aspen.Node, seconds: float) -> Figures:
+    async def pipelined() -> float:
+        async with await aio.connect() as other:
+            counter = await other.daemons.get("calls")
+            await counter.call(EVENT)
+
+            async def caller() -> int:
+                count = 0
+                while time.perf_counter() - began < seconds:
+                    await counter.call(EVENT)
+                    count += 1
+                return count
+
+            began = time.perf_counter()
+            return sum(await asyncio.gather(*(caller() for _ in range(128)))) / (time.perf_counter() - began)
+
+    with host():
+        daemon = node.daemons.spawn("counter", "calls", volatile=True)
+        daemon.call(EVENT)
+        count, began = 0, time.perf_counter()
+        while (elapsed := time.perf_counter() - began) < seconds:
+            daemon.call(EVENT)
+            count += 1
+        return {"calls_per_s_1": count / elapsed, "calls_per_s_128": asyncio.run(pipelined())}
+
+
+def usage(pid: int) -> tuple[int, float]:
+    """Anonymous memory in bytes, and CPU time in seconds."""
+    kib = Path(f"/proc/{pid}/status").read_text().split("RssAnon:")[1].split()[0]
+    fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+    return int(kib) << 10, (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def idle(node: aspen.Node, count: int) -> Figures:
+    def start(number: int) -> None:
+        node.daemons.spawn("counter", f"idle-{number}", timeout=WAIT).call(EVENT, timeout=WAIT)
+
+    seconds = count / 1000
+    with host() as pid, ThreadPoolExecutor(32) as pool:
+        empty, _ = usage(pid)
+        list(pool.map(start, range(count)))
+        time.sleep(seconds / 5)
+        _, before = usage(pid)
+        time.sleep(seconds)
+        full, after = usage(pid)
+    return {"daemons": count, "bytes_each": (full - empty) / count, "cpu_percent": 100 * (after - before) / seconds}
+
+
+def main(part: str, size: str = "") -> None:
+    with aspen.connect() as node:
+        if part == "host":
+            node.daemons.register("counter", Counter)
+            print(flush=True)
+            sys.stdin.read()
+        elif part == "calls":
+            print(json.dumps(calls(node, float(size))))
+        else:
+            print(json.dumps({"pause": pause, "idle": idle}[part](node, int(size))))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
