@@ -29,7 +29,7 @@
   X(COLLECTION_KEY_BYTES, aspen::collections::kKeyBytesMax) \
   X(COLLECTION_VALUE_BYTES, aspen::collections::kValueBytesMax) \
   X(COLLECTION_BATCH_ITEMS, aspen::collections::kBatchItemsMax) \
-  X(REGISTRY_ENDPOINTS, aspen::collections::kEndpointsMax)
+  X(REGISTRY_ENDPOINTS, aspen::collections::kEndpointsMax) \
   X(DAEMON_MAILBOX, aspen::daemon::kBacklogEventsMax) \
   X(DAEMON_EFFECTS, aspen::daemon::kEffectsMax) \
   X(DAEMON_TIMERS, aspen::daemon::kTimersMax) \

@@ -17,6 +17,10 @@ type ModuleLimits struct {
 	DaemonStateBytes     uint64 // size of a snapshot
 	DaemonSubscriptions  uint64 // subscriptions of one daemon
 	DaemonInstances      uint64 // daemons on one host
+	DaemonMailbox        uint64 // unprocessed events of one daemon
+	DaemonEffects        uint64 // outputs and timer changes of one event
+	DaemonTimers         uint64 // timers of one daemon
+	DaemonQuarantine     uint64 // quarantined events of one daemon
 	MeshTags             uint64 // tags of one node
 	MeshPeers            uint64 // peers that one node knows
 	MeshWatches          uint64 // open watches on one node
@@ -27,24 +31,6 @@ type ModuleLimits struct {
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
 	RPCServiceCalls      uint64 // queued and running calls per service and node
-	ChannelMessageBytes uint64 // size of one message
-	ChannelPublishBytes uint64 // size of one batch, with a small overhead per message
-	ChannelWindowBytes  uint64 // unread bytes per subscription and publisher
-	DaemonEventBytes    uint64 // size of an event or a reply
-	DaemonStateBytes    uint64 // size of a snapshot
-	DaemonSubscriptions uint64 // subscriptions of one daemon
-	DaemonInstances     uint64 // daemons on one host
-	DaemonMailbox       uint64 // unprocessed events of one daemon
-	DaemonEffects       uint64 // outputs and timer changes of one event
-	DaemonTimers        uint64 // timers of one daemon
-	DaemonQuarantine    uint64 // quarantined events of one daemon
-	MeshTags            uint64 // tags of one node
-	MeshPeers           uint64 // peers that one node knows
-	MeshWatches         uint64 // open watches on one node
-	RPCBodyBytes        uint64 // size of a request, a reply or a part
-	RPCMethods          uint64 // methods of one service
-	RPCServices         uint64 // services that one node provides
-	RPCServiceCalls     uint64 // queued and running calls per service and node
 }
 
 func moduleLimits() (limits ModuleLimits) {

@@ -1481,10 +1481,10 @@ enum {
   ASPEN_LIMIT_DAEMON_STATE_BYTES = 44,   /* size of a snapshot */
   ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS = 45, /* subscriptions of one daemon */
   ASPEN_LIMIT_DAEMON_INSTANCES = 46,     /* daemons on one host */
-  ASPEN_LIMIT_DAEMON_MAILBOX = 47,       /* unprocessed events of one daemon */
-  ASPEN_LIMIT_DAEMON_EFFECTS = 48,       /* outputs and timer changes of one event */
-  ASPEN_LIMIT_DAEMON_TIMERS = 49,        /* timers of one daemon */
-  ASPEN_LIMIT_DAEMON_QUARANTINE = 50     /* quarantined events of one daemon */
+  ASPEN_LIMIT_DAEMON_MAILBOX = 53,       /* unprocessed events of one daemon */
+  ASPEN_LIMIT_DAEMON_EFFECTS = 54,       /* outputs and timer changes of one event */
+  ASPEN_LIMIT_DAEMON_TIMERS = 55,        /* timers of one daemon */
+  ASPEN_LIMIT_DAEMON_QUARANTINE = 56     /* quarantined events of one daemon */
 };
 
 /* What a work item asks of a host. */
