@@ -24,6 +24,7 @@ def main(seconds: float) -> None:
     figures = {}
     # Ray's API server contacts cloud metadata services even with usage statistics off. Actors do not need it.
     with mock.patch("ray._private.node.Node.start_api_server"), tempfile.TemporaryDirectory() as directory:
+        os.environ["HOME"] = directory  # Ray stores a token there
         ray.init("local", num_gpus=0, resources={"TPU": 0}, include_dashboard=False, _temp_dir=directory)
         try:
             actor = ray.remote(Counter).remote()
