@@ -6,7 +6,6 @@
 #include "capi/kv_call.h"
 #include "capi/limits_gen.h"
 #include "core/base/limits.h"
-#include "core/base/log.h"
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
@@ -79,20 +78,6 @@ const Limit* find_limit(int32_t limit) {
   return limit >= 1 && limit <= aspen_limit_count() ? &kLimits[limit - 1] : nullptr;
 }
 
-void write_log(aspen::LogLevel level, std::string_view line, void* context);
-
-struct LogTarget {
-  aspen_log_fn function = nullptr;
-  void* context = nullptr;
-};
-
-// Written only by aspen_log_set while the sink is off.
-LogTarget log_target;
-
-void write_log(aspen::LogLevel level, std::string_view line, void*) {
-  log_target.function(static_cast<int32_t>(level), line.data(), line.size(), log_target.context);
-}
-
 }  // namespace
 
 const char* aspen_version(void) {
@@ -144,14 +129,6 @@ uint64_t aspen_limit_get(int32_t limit) {
 }
 const char* aspen_limit_name(int32_t limit) {
   return find_limit(limit) != nullptr ? find_limit(limit)->name : "UNKNOWN";
-}
-
-void aspen_log_set(aspen_log_fn function, void* context, int32_t level) {
-  // Turning the sink off waits for a line that is being written.
-  aspen::set_log_sink(nullptr, nullptr, aspen::LogLevel::off);
-  log_target = {function, context};
-  if (function == nullptr || level < ASPEN_LOG_DEBUG || level >= ASPEN_LOG_OFF) return;
-  aspen::set_log_sink(write_log, nullptr, static_cast<aspen::LogLevel>(level));
 }
 
 void aspen_node_id_format(const uint8_t id[32], char text[53]) {

@@ -6,6 +6,7 @@
 #include "core/coord/queue/limits.h"
 #include "core/daemon/limits.h"
 #include "core/mesh/limits.h"
+#include "core/monitor/limits.h"
 #include "core/rpc/limits.h"
 
 // clang-format off
@@ -34,4 +35,7 @@
   X(DAEMON_EFFECTS, aspen::daemon::kEffectsMax) \
   X(DAEMON_TIMERS, aspen::daemon::kTimersMax) \
   X(DAEMON_QUARANTINE, aspen::daemon::kQuarantineEventsMax)
+  X(QUEUE_BATCH_ITEMS, aspen::coord::queue::kBatchItemsMax)
+  X(METRIC_SERIES, aspen::module::kSeriesMax) \
+  X(METRIC_NODES, aspen::monitor::kNodesMax)
 // clang-format on

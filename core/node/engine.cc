@@ -8,9 +8,11 @@
 #include "core/daemon/row_access.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
+#include "core/monitor/monitor.h"
 #include "core/net/address.h"
 #include "core/node/group_reads.h"
 #include "core/node/modules.h"
+#include "core/node/monitor_host.h"
 #include "core/node/revocation_host.h"
 
 namespace aspen::node {
@@ -193,7 +195,10 @@ Result<> Engine::make_modules() {
   revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
   modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
   router_->may_retry = [this] { return check_grant(); };
-  return add_modules(*modules_, context, options_);
+  ASPEN_CHECK(add_modules(*modules_, context, options_));
+  // Last, so that it reports only on modules that run.
+  modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
+  return {};
 }
 
 Result<> Engine::open_endpoint() {

@@ -42,6 +42,14 @@ nlohmann::ordered_json describe(const Group& group) {
   return json;
 }
 
+// Labelled series (core/module/series.h) hold names that not every ticket may see.
+std::map<std::string, module::Counters> unlabelled(const module::ModuleSet& modules) {
+  std::map<std::string, module::Counters> all = modules.status();
+  for (auto& [name, counters] : all)
+    std::erase_if(counters, [](const auto& one) { return one.first.contains(' '); });
+  return all;
+}
+
 const char* mode_name(Mode mode) {
   switch (mode) {
     case Mode::embedded:
@@ -108,7 +116,7 @@ std::string Engine::member_status() const {
                                  {"cluster_version", replica_->machine().cluster_version()},
                                  {"members", nlohmann::ordered_json::array()},
                                  {"groups", nlohmann::ordered_json::array()},
-                                 {"modules", modules_->status()}};
+                                 {"modules", unlabelled(*modules_)}};
   for (const Group* group : groups_->all()) json["groups"].push_back(describe(*group));
   for (const raft::Member& member : status.config.members) {
     json["members"].push_back(describe_member(member, status));
@@ -124,7 +132,7 @@ rt::Task<Result<std::string>> Engine::status(rt::Cx& cx) {
   json["node_id"] = key_->id().to_string();
   json["mode"] = json["role"] = "client";
   json["address"] = address_;
-  json["modules"] = modules_->status();
+  json["modules"] = unlabelled(*modules_);
   co_return json.dump();
 }
 

@@ -41,6 +41,10 @@ export interface ModuleLimits {
   readonly queueBatchItems: number;
   /** endpoints of one service, and registered by one node */
   readonly registryEndpoints: number;
+  /** label values of one metric on one node */
+  readonly metricSeries: number;
+  /** nodes that one call asks for metrics */
+  readonly metricNodes: number;
   /** size of a request, a reply or a part */
   readonly rpcBodyBytes: number;
   /** methods of one service */

@@ -1,0 +1,28 @@
+// Makes this node's report.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/monitor/host.h"
+
+namespace aspen::monitor {
+
+class Reporter {
+ public:
+  Reporter(const module::Context& context, Host& host)
+      : context_(context), host_(host), opened_(context.executor.now()) {}
+
+  // `with_names`: the asker may see the names of channels, services, queues and daemons.
+  rt::Task<Result<Report>> report(rt::Cx& cx, Ask ask, bool with_names);
+
+ private:
+  rt::Task<Result<>> confirm_quorum(rt::Cx& cx);
+  rt::Task<Result<Vitals>> examine(rt::Cx& cx, Ask ask);
+  std::vector<Sample> measure(bool with_names) const;
+
+  module::Context context_;
+  Host& host_;
+  TimeNs opened_;
+};
+
+}  // namespace aspen::monitor
