@@ -17,6 +17,7 @@
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
 #include "core/lab/workloads/group_load.h"
+#include "core/lab/workloads/health_load.h"
 #include "core/lab/workloads/history_load.h"
 #include "core/lab/workloads/index_lab.h"
 #include "core/lab/workloads/lease_load.h"
@@ -333,6 +334,13 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 200 * kMillisecond,
        .load = load<DaemonLoad>},
+      {.info = {"health", "nodes ask for health and metrics; a frozen majority is reported at once"},
+       .clients = 1,
+       .duration = 4 * kSecond,
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 400 * kMillisecond,
+       .load = load<HealthLoad>},
       {.info = {"daemon-matrix", "source, target or leader is killed or cut off in each migration phase"},
        .clients = 1,
        .faults = FaultSet::none(),

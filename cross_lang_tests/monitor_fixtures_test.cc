@@ -1,0 +1,10 @@
+#include "core/monitor/protocol.h"
+#include "cross_lang_tests/message_fixture.h"
+
+namespace aspen::monitor {
+
+TEST(MonitorFixture, Messages) {
+  check_message_fixture<Frame>("monitor", "frame");
+}
+
+}  // namespace aspen::monitor
