@@ -27,6 +27,7 @@ import type { Daemons } from './types/daemon.js';
 import type * as collections from './types/collections.js';
 import type { Registry } from './types/registry.js';
 import type { Mesh } from './types/mesh.js';
+import type { MonitorMethods } from './types/monitor.js';
 import type { QueueMethods } from './types/queue.js';
 import type { RevocationMethods } from './types/revocation.js';
 import type { RpcMethods } from './types/rpc.js';
@@ -50,6 +51,7 @@ export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/registry.js';
 export * from './types/mesh.js';
+export * from './types/monitor.js';
 export * from './types/queue.js';
 export * from './types/revocation.js';
 export * from './types/rpc.js';
@@ -416,7 +418,7 @@ export class Node {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface Node extends ChannelMethods, QueueMethods, RevocationMethods, RpcMethods {
+export interface Node extends ChannelMethods, MonitorMethods, QueueMethods, RevocationMethods, RpcMethods {
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

@@ -16,6 +16,7 @@ const { verify } = require('./keeping.js');
 const { tuple, Subspace } = require('./tuple.js');
 const { parseNodeId, formatNodeId, inspectTicket } = require('./identifiers.js');
 const { logToStderr } = require('./log.js');
+const { logToCallback } = require('./monitor.js');
 
 // KEY_BYTES -> keyBytes
 const camel = (name) => name.toLowerCase().replace(/_([a-z])/g, (_, letter) => letter.toUpperCase());
@@ -52,6 +53,7 @@ exports.errors = errors;
 exports.parseNodeId = parseNodeId;
 exports.formatNodeId = formatNodeId;
 exports.inspectTicket = inspectTicket;
+exports.logToCallback = logToCallback;
 exports.logToStderr = logToStderr;
 exports.limits = limits;
 exports.version = version;

@@ -3,7 +3,7 @@ import aspen from './index.js';
 
 export const {
   open, found, join, connect, Node, KV, Batch, Branch, Transaction, Watch, tuple, Subspace, AspenError, ConflictError,
-  errors, parseNodeId, formatNodeId, inspectTicket, logToStderr, limits, version,
+  errors, parseNodeId, formatNodeId, inspectTicket, logToCallback, logToStderr, limits, version,
   Lease,
   Directory,
   Group,

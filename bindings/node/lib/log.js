@@ -5,11 +5,15 @@ const { AspenError } = require('./error.js');
 
 const LEVELS = ['debug', 'info', 'warn', 'error', 'off'];
 
-function logToStderr(level = 'info') {
+function levelNumber(level) {
   if (!LEVELS.includes(level)) {
     throw AspenError.local('INVALID_ARGUMENT', `log level is ${String(level)}; it is one of ${LEVELS.join(', ')}`);
   }
-  native.logToStderr(LEVELS.indexOf(level));
+  return LEVELS.indexOf(level);
 }
 
-module.exports = { logToStderr };
+function logToStderr(level = 'info') {
+  native.logToStderr(levelNumber(level));
+}
+
+module.exports = { LEVELS, levelNumber, logToStderr };

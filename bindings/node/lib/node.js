@@ -11,6 +11,7 @@ const { collections } = require('./collections.js');
 const { Registry } = require('./registry.js');
 const { Mesh } = require('./mesh.js');
 const { knownOptions, tagList } = require('./operation.js');
+const monitor = require('./monitor.js');
 const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
 const { drainServices, serve } = require('./service.js');
@@ -134,6 +135,22 @@ class Node {
   async removeMember(nodeId, options) {
     warnUnknown('node.removeMember', options);
     return removeMember(this.#handle, nodeId, options);
+  }
+
+  async health(options) {
+    return monitor.health(this.#owner, options);
+  }
+
+  async checkReady(options) {
+    return monitor.checkReady(this.#owner, options);
+  }
+
+  async diagnose(options) {
+    return monitor.diagnose(this.#owner, options);
+  }
+
+  async metrics(options) {
+    return monitor.metrics(this.#owner, options);
   }
 
   async revoke(target, options) {

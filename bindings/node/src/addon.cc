@@ -298,6 +298,11 @@ void write_line(int32_t, const char* line, size_t size, void*) {
   [[maybe_unused]] ssize_t written = writev(STDERR_FILENO, parts, 2);  // a lost log line harms nothing
 }
 
+// logPipe(level): a descriptor, or -1
+Napi::Value log_pipe(Info info) {
+  return Napi::Number::New(info.Env(), aspen_log_pipe(static_cast<int32_t>(get_integer(info[0]))));
+}
+
 // logToStderr(level)
 Napi::Value log_to_stderr(Info info) {
   aspen_log_set(write_line, nullptr, static_cast<int32_t>(get_integer(info[0])));
@@ -343,6 +348,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add("parseNodeId", parse_node_id);
   add("formatNodeId", format_node_id);
   add("inspectTicket", inspect_ticket);
+  add("logPipe", log_pipe);
   add("logToStderr", log_to_stderr);
   add("limits", limits);
   exports.Set("version", aspen_version());

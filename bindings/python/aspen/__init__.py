@@ -53,9 +53,11 @@ from ._keeping import Problem, Verification
 from ._keys import KeyRange
 from ._lease import Lease
 from ._leases import LeaseInfo
+from ._log import log_to_logging
 from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Subscription
+from ._monitor import Finding, Health
 from ._queue import Queue, QueueItem, Worker
 from ._queue_calls import DeadLetter, QueueInfo
 from ._revocation import Revocation, RevokedMember
@@ -184,6 +186,8 @@ _MESSAGING: Sequence[type] = (
     CausalLink,
     QuarantinedEvent,
     Daemons,
+    Finding,
+    Health,
     Mesh,
     MeshPeer,
     Revocation,
@@ -284,9 +288,11 @@ __all__ = [
     "Expectation",
     "Fenced",
     "GrantExpired",
+    "Finding",
     "Group",
     "GroupLeader",
     "GroupStatus",
+    "Health",
     "InUse",
     "IndexEntry",
     "IndexInfo",
@@ -367,6 +373,7 @@ __all__ = [
     "found",
     "inspect_ticket",
     "join",
+    "log_to_logging",
     "log_to_stderr",
     "open",
     "parse_node_id",

@@ -6,7 +6,7 @@ from asyncio import get_running_loop
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _channels, _daemon_host, _daemons, _mesh, _revocation
+from . import _channels, _daemon_host, _daemons, _mesh, _monitor, _revocation
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
@@ -17,6 +17,7 @@ from ._dispatcher import AsyncServing
 from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
+from ._monitor import Finding, Health
 from ._reader import AsyncReader
 from ._revocation import Revocation, RevokedMember
 from ._types import Bytes
@@ -154,6 +155,22 @@ class Messaging(Queues, RpcMethods):
     def daemons(self) -> Daemons:
         """The daemons of the network."""
         return Daemons(self)
+
+    async def health(self, *, timeout: float | None = None) -> Health:
+        """As `aspen.Node.health`."""
+        return await run(_monitor.health(self, timeout))
+
+    async def check_ready(self, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.check_ready`."""
+        return await run(_monitor.check_ready(self, timeout))
+
+    async def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
+        """As `aspen.Node.diagnose`."""
+        return await run(_monitor.diagnose(self, timeout))
+
+    async def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
+        """As `aspen.Node.metrics`."""
+        return await run(_monitor.metrics(self, of, timeout))
 
     async def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
         """As `aspen.Node.revoke`."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _channels, _daemon_host, _daemons, _mesh, _revocation
+from . import _channels, _daemon_host, _daemons, _mesh, _monitor, _revocation
 from ._channels import Message
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
@@ -13,6 +13,7 @@ from ._dispatcher import Serving
 from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
+from ._monitor import Finding, Health
 from ._queue import Queues
 from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
@@ -166,6 +167,22 @@ class Messaging(Queues, RpcMethods):
     def daemons(self) -> Daemons:
         """The daemons of the network."""
         return Daemons(self)
+
+    def health(self, *, timeout: float | None = None) -> Health:
+        """Asks every member to confirm the quorum. An unreachable member is a result, not an error."""
+        return run(_monitor.health(self, timeout))
+
+    def check_ready(self, *, timeout: float | None = None) -> None:
+        """Raises `Unavailable` with the cause unless this node can use the store now."""
+        return run(_monitor.check_ready(self, timeout))
+
+    def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
+        """Runs the checks of `aspen doctor`."""
+        return run(_monitor.diagnose(self, timeout))
+
+    def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
+        """Metrics in Prometheus's text format, of "self", "members", "peers" (all other nodes) or a node id."""
+        return run(_monitor.metrics(self, of, timeout))
 
     def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
         """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.

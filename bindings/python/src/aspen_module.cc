@@ -327,6 +327,7 @@ PYBIND11_MODULE(_native, module) {
   module.def("errors", &errors);
   module.def("begin_exit", &GilReleased::begin_exit);
   module.def("log_to_fd", &log_to_fd);
+  module.def("log_pipe", &aspen_log_pipe);
   module.def("node_id_format", &node_id_format);
   module.def("node_id_parse", &node_id_parse);
 }
