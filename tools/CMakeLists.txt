@@ -10,13 +10,15 @@ if(NOT ASPEN_TOOLS)
 endif()
 
 find_package(CLI11 REQUIRED)
+pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd tomlplusplus)
 
-file(GLOB sources CONFIGURE_DEPENDS *.cc)
+file(GLOB sources CONFIGURE_DEPENDS *.cc operator/*.cc)
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main|/sim|/sim_main)\\.cc$")
 
 add_library(aspen_tools STATIC ${sources})
 target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
+target_link_libraries(aspen_tools PRIVATE PkgConfig::operator_libraries)
 aspen_engine_options(aspen_tools)
 aspen_file_local(aspen_tools kExamples kFooter kCreateExamples kListExamples kRemoveExamples)
 

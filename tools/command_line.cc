@@ -40,9 +40,11 @@ constexpr std::string_view kGlobalOptions[] = {"--ticket", "--timeout", "--outpu
 
 // Other tools' names for our commands and options.
 constexpr std::pair<std::string_view, std::string_view> kSynonyms[] = {
-    {"set", "put"},      {"rm", "del"},   {"rm", "remove"},  {"delete", "remove"},   {"delete", "drop"},
-    {"ls", "list"},      {"ls", "range"}, {"list", "range"}, {"--json", "--output"}, {"--format", "--output"},
-    {"--ttl", "--valid"}};
+    {"set", "put"},           {"rm", "del"},        {"rm", "remove"},
+    {"delete", "remove"},     {"delete", "drop"},   {"ls", "list"},
+    {"ls", "range"},          {"list", "range"},    {"--json", "--output"},
+    {"--format", "--output"}, {"--ttl", "--valid"}, {"--ticket", "--join"},
+    {"--data-dir", "--dir"}};
 
 std::vector<const CLI::App*> commands_in(const CLI::App& app) {
   return app.get_subcommands([](const CLI::App*) { return true; });

@@ -8,6 +8,10 @@
 #include <cstring>
 #include <filesystem>
 
+#include "tools/mesh_client.h"
+#include "tools/operator/log.h"
+#include "tools/operator/metrics_server.h"
+#include "tools/operator/settings.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/serve.h"
@@ -23,19 +27,23 @@ current members, and --ticket-file is rewritten when they change.
 If --dir already contains a node, that node restarts with its identity and data, so the same command
 line starts and restarts it. SIGTERM or Ctrl-C stops it. It exits with 1 if its disk fails, its data
 is corrupt or it is removed from the cluster.
+Every option is also a variable and a key of the --config file: --cache-bytes, ASPEN_CACHE_BYTES,
+cache_bytes. A flag overrides a variable, and a variable overrides the file.
 
 Examples:
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001 --bootstrap --ticket-file cluster.ticket
   aspen node --dir /var/lib/b --listen 127.0.0.1:7002 --join @cluster.ticket
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001              restart
+  aspen node --config /etc/aspen/aspen.toml --metrics-listen 127.0.0.1:9464
   aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --timeout 10m
   aspen node --dir /var/lib/c --listen 0.0.0.0:7003 --advertise c.example.net:7003 --join @cluster.ticket)";
 
 struct NodeArguments {
-  std::string dir, listen, advertise, join, ticket_file, restore_from;
+  std::string dir, listen, advertise, join, ticket_file, restore_from, config, metrics_listen;
   std::vector<std::string> tags;
   bool bootstrap = false;
   bool no_print_ticket = false;
+  bool check = false;
   NodeOptions options;  // those that need no second thought
 };
 
@@ -100,12 +108,13 @@ Result<> save_ticket(const NodeArguments& arguments, const std::string& ticket) 
     const std::string kept = fmt::format("{}.{:.8}", path, before);
     TOOLS_TRY(const std::string old, read_ticket("@" + path));
     TOOLS_CHECK(write_ticket(kept, old));
-    log_line("aspen: the previous network's ticket is now in " + kept);
+    log_event(ASPEN_LOG_WARN, "aspen: the previous network's ticket is now in " + kept);
     return write_ticket(path, ticket);
   }
   const std::string beside = fmt::format("{}.{:.8}", path, network);
   TOOLS_CHECK(write_ticket(beside, ticket));
-  log_line(
+  log_event(
+      ASPEN_LOG_WARN,
       fmt::format("aspen: warning: {0} holds the ticket of another network ({1:.8}) and was kept; this "
                   "node's ticket is in {2}. To rejoin that network, start with an empty --dir and --join "
                   "@{0}. If that network is gone, move {2} to {0}.",
@@ -122,12 +131,14 @@ Result<> announce(const Node& node, const NodeArguments& arguments, aspen_cq_t* 
     if (!ticket) return std::unexpected(std::move(ticket).error());
     TOOLS_CHECK(save_ticket(arguments, *ticket));
   }
-  print_json({{"event", "ready"},
-              {"node_id", aspen_node_id(node.get())},
-              {"listen", aspen_node_address(node.get())},
-              {"ticket", ticket && !arguments.no_print_ticket ? Json(*ticket) : Json(nullptr)}});
+  Json ready = {{"event", "ready"},
+                {"node_id", aspen_node_id(node.get())},
+                {"listen", aspen_node_address(node.get())},
+                {"ticket", ticket && !arguments.no_print_ticket ? Json(*ticket) : Json(nullptr)}};
+  if (!arguments.metrics_listen.empty()) ready["metrics_listen"] = arguments.metrics_listen;
+  print_json(ready);
   if (const Result<> flushed = flush_answer(); !flushed)
-    log_line("aspen: serving, but " + flushed.error().message);
+    log_event(ASPEN_LOG_WARN, "aspen: serving, but " + flushed.error().message);
   return {};
 }
 
@@ -173,7 +184,8 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
     const Result<> written =
         ticket ? save_ticket(arguments, *ticket) : Result<>(std::unexpected(ticket.error()));
     if (written) members = members_of(*status);
-    if (!written && !told) log_line("aspen: the ticket file is old: " + written.error().message);
+    if (!written && !told)
+      log_event(ASPEN_LOG_WARN, "aspen: the ticket file is old: " + written.error().message);
     told = !written;
   }
   return {};
@@ -186,14 +198,18 @@ void warn_of_end(const std::string& ticket) {
   const Op op(raw);
   const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
   if (!document.is_object() || document.value("not_after_unix_ns", int64_t{0}) == 0) return;
-  fmt::print(stderr,
-             "aspen: this ticket ends, and with it this node's membership; start the node with --join and a "
-             "later ticket before (`aspen ticket inspect` says when)\n");
+  log_event(ASPEN_LOG_WARN,
+            "aspen: this ticket ends, and with it this node's membership; start the node with --join and a "
+            "later ticket before (`aspen ticket inspect` says when)");
 }
 
-Result<int> run_node(const Common& common, const NodeArguments& arguments) {
+Result<int> run_node(const Common& common, NodeArguments arguments) {
   TOOLS_TRY(const NodeOptions options, node_options(common, arguments));
   Signals signals;
+  MetricsServer metrics;  // before the node, so that probes are answered during a long start
+  if (!arguments.metrics_listen.empty()) {
+    TOOLS_TRY(arguments.metrics_listen, metrics.listen(arguments.metrics_listen));
+  }
   aspen_cq_t* raw_queue = nullptr;
   if (const int32_t status = aspen_cq_new(&raw_queue); status != ASPEN_OK) {
     return std::unexpected(refused(status));
@@ -213,11 +229,26 @@ Result<int> run_node(const Common& common, const NodeArguments& arguments) {
   warn_of_end(options.ticket);
   TOOLS_TRY(const Json status, status_of(nodes.front()));
   TOOLS_CHECK(check_serves(status));
-  TOOLS_CHECK(announce(nodes.front(), arguments, queue.get(), signals));
-  Result<> served = serve(nodes.front(), arguments, members_of(status), queue.get(), signals);
-  log_line("aspen: closing");
+  metrics.attach(nodes.front().get());
+  Result<> served = announce(nodes.front(), arguments, queue.get(), signals);
+  const bool announced = served.has_value();
+  if (announced) served = serve(nodes.front(), arguments, members_of(status), queue.get(), signals);
+  metrics.attach(nullptr);
+  if (announced) log_event(ASPEN_LOG_INFO, "aspen: closing");
   close_nodes(nodes, signals);
   if (!served) return std::unexpected(std::move(served).error());
+  return kExitOk;
+}
+
+// Applying the settings changes `common` and `arguments`, to which the options are bound.
+Result<int> configure_and_run(Program& program, const Common& common, const NodeArguments& arguments) {
+  CLI::App& command = *program.root()->get_subcommand("node");
+  TOOLS_TRY(const Json settings, apply_settings(command, arguments.config));
+  for (const char* option : {"--dir", "--listen"}) {
+    if (command.count(option) == 0) return fail(kUsage, "{} is required", option);
+  }
+  if (!arguments.check) return run_node(common, arguments);
+  print_rows(program.common().format, "settings", settings, {"setting", "value", "source"});
   return kExitOk;
 }
 
@@ -227,12 +258,15 @@ void add_node(Program& program) {
   auto arguments = std::make_shared<NodeArguments>();
   auto common = std::make_shared<Common>();
   common->timeout_ns = 30'000'000'000;
-  CLI::App* command = program.command(program.root(), "node", "run one node of a network", kExamples,
-                                      [common, arguments] { return run_node(*common, *arguments); });
-  command->add_option("--dir", arguments->dir, "data directory")->option_text("DIR")->required();
+  CLI::App* command = program.command(
+      program.root(), "node", "run one node of a network", kExamples,
+      [&program, common, arguments] { return configure_and_run(program, *common, *arguments); });
+  command->add_option("--config", arguments->config, "read settings from this TOML file")
+      ->option_text("FILE");
+  command->add_flag("--check", arguments->check, "print the settings and their sources instead of starting");
+  command->add_option("--dir", arguments->dir, "data directory")->option_text("DIR");
   command->add_option("--listen", arguments->listen, "address to serve on, HOST:PORT; port 0: any")
-      ->option_text("ADDRESS")
-      ->required();
+      ->option_text("ADDRESS");
   command->add_option("--tag", arguments->tags, "a label that peers can search for; may be repeated")
       ->option_text("TAG");
   command
@@ -274,6 +308,10 @@ void add_node(Program& program) {
                     "enable leader leases, for reads that request them");
   command->add_flag("--member-reads", options.member_reads,
                     "serve linearizable reads on this member even as a follower");
+  command
+      ->add_option("--metrics-listen", arguments->metrics_listen,
+                   "serve /metrics, /healthz and /readyz over HTTP, without authentication")
+      ->option_text("ADDRESS");
   program.add_timeout(command, common->timeout_ns, "startup time limit (default: 30s)");
   program.add_log(command);
   program.add_output(command);

@@ -11,6 +11,7 @@
 
 #include "tools/bytes_text.h"
 #include "tools/command_line.h"
+#include "tools/operator/log.h"
 #include "tools/sim_launcher.h"
 #include "tools/streams.h"
 
@@ -47,8 +48,8 @@ Format format_of(int argc, char** argv) {
   return Format::TABLE;
 }
 
-void log_to_stderr(int32_t, const char* line, size_t size, void*) {
-  log_line({line, size});
+void log_to_stderr(int32_t level, const char* line, size_t size, void*) {
+  log_event(level, {line, size});
 }
 
 // Help as CLI11 makes it, but with a title set apart from the usage, and one empty line between parts.
@@ -90,6 +91,8 @@ Program::Program(void (*add_sim_command)(Program&))
   add_up(*this);
   add_node(*this);
   add_status(*this);
+  add_health(*this);
+  add_top(*this);
   add_member(*this);
   add_peers(*this);
   add_channel(*this);
@@ -171,14 +174,19 @@ void Program::add_log(CLI::App* command) {
       ->add_option_function<std::string>(
           "--log",
           [](const std::string& level) {
-            constexpr std::string_view kLevels[] = {"debug", "info", "warn", "error", "off"};
             for (int32_t i = 0; i < 5; ++i) {
-              if (level == kLevels[i]) aspen_log_set(log_to_stderr, nullptr, i);
+              if (level == kLogLevels[i]) aspen_log_set(log_to_stderr, nullptr, i);
             }
           },
           "log level: debug, info, warn (the default), error, off")
       ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}))
       ->option_text("LEVEL");
+  command
+      ->add_option_function<std::string>(
+          "--log-format", [](const std::string& format) { set_json_log(format == "json"); },
+          "log format (default: text)")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->option_text("text|json");
 }
 
 CLI::Validator Program::whole_number() {
@@ -269,7 +277,11 @@ int Program::run(int argc, char** argv) {
   if (Result<> flushed = flush_answer(); result && !flushed) result = std::unexpected(flushed.error());
   if (result) return *result;
   if (result.error().code == kUsage && result.error().hint.empty()) result.error().hint = usage_hint();
-  print_failure(result.error(), common_.format);
+  if (const Failure& failure = result.error(); is_json_log() && common_.format != Format::JSON) {
+    log_event(ASPEN_LOG_ERROR, failure.message + (failure.hint.empty() ? "" : "; ") + failure.hint);
+  } else {
+    print_failure(failure, common_.format);
+  }
   return result.error().exit_code();
 }
 

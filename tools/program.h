@@ -62,6 +62,8 @@ class Program {
 void add_up(Program& program);
 void add_node(Program& program);
 void add_status(Program& program);
+void add_health(Program& program);
+void add_top(Program& program);
 void add_member(Program& program);
 void add_member_list(Program& program, CLI::App* member);
 void add_ticket(Program& program);

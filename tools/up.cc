@@ -10,6 +10,7 @@
 #include <optional>
 
 #include "tools/bytes_text.h"
+#include "tools/operator/log.h"
 #include "tools/output.h"
 #include "tools/program.h"
 #include "tools/serve.h"
@@ -220,7 +221,7 @@ Result<int> run_up(const Common& common, const UpArguments& arguments) {
   announce(up, common, !temporary);
   TOOLS_CHECK(flush_answer());  // nobody could use the network without its ticket
   while (!signals.wait(nullptr, -1)) continue;
-  log_line("aspen: closing");
+  log_event(ASPEN_LOG_INFO, "aspen: closing");
   close_nodes(up.nodes, signals);
   return kExitOk;
 }

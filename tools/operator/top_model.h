@@ -1,0 +1,73 @@
+// What `aspen top` shows: tables that are computed from successive samples of every node's metrics.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "capi/include/aspen.h"
+
+namespace aspen::tools {
+
+inline constexpr size_t kTrendLength = 12;
+
+struct TopColumn {
+  const char* title;
+  size_t width;
+  bool text = false;
+};
+
+struct TopRow {
+  std::string name;
+  std::vector<std::variant<std::string, double>> cells;
+  double rate = 0;
+  bool alarm = false;
+  std::deque<double> trend = {};  // the latest rates
+};
+
+struct TopTable {
+  const char* title;
+  std::vector<TopColumn> columns;  // after the name; the trend follows the last one
+  std::vector<TopRow> rows = {};
+};
+
+class TopModel {
+ public:
+  void set_peers(std::span<const aspen_peer_t* const> peers, std::string_view self);
+  void update(std::span<const aspen_metric_sample_t* const> samples);
+
+  std::string summary = "waiting for the first sample";
+  bool alarm = false;
+  std::vector<TopTable> tables;
+
+ private:
+  struct Reading {
+    double value = 0, rate = 0;
+  };
+  using Series = std::map<std::string, Reading>;  // by label value
+  using Metrics = std::map<std::string, Series>;
+  struct Peer {
+    int32_t state = ASPEN_PEER_STATE_ALIVE;
+    std::string address, tags;
+  };
+
+  static Reading sum(const Series& series);
+  // Added up over the nodes.
+  Series total(const std::string& metric);
+  double nodes_with(const std::string& metric, const std::string& name);
+  TopTable members();
+  TopTable peers();
+  TopTable channels();
+  TopTable services();
+  TopTable queues();
+  TopTable daemons();
+  TopTable migrations();
+
+  std::map<std::string, Metrics> nodes_;
+  std::map<std::string, Peer> peers_;
+};
+
+}  // namespace aspen::tools
