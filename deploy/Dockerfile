@@ -1,0 +1,19 @@
+# make packages && docker build -f deploy/Dockerfile -t aspen:0.1.0 dist
+FROM debian:13-slim
+
+COPY aspen_*.deb /tmp/
+RUN dpkg --install /tmp/aspen_*.deb && rm /tmp/aspen_*.deb \
+ && install -d -o 10001 -g 10001 -m 0700 /var/lib/aspen
+
+USER 10001:10001
+ENV ASPEN_DIR=/var/lib/aspen/data \
+    ASPEN_LISTEN=0.0.0.0:7000 \
+    ASPEN_TICKET_FILE=/var/lib/aspen/cluster.ticket \
+    ASPEN_TICKET=@/var/lib/aspen/cluster.ticket \
+    ASPEN_NO_PRINT_TICKET=true \
+    ASPEN_LOG=info
+VOLUME /var/lib/aspen
+EXPOSE 7000/udp
+
+ENTRYPOINT ["aspen"]
+CMD ["node"]

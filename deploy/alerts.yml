@@ -1,0 +1,74 @@
+# Prometheus alert rules. AspenDown expects the scrape job to be named aspen.
+groups:
+  - name: aspen
+    rules:
+      - alert: AspenDown
+        expr: up{job="aspen"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} does not answer scrapes. Check its process."}
+      - alert: AspenNoQuorum
+        expr: aspen_raft_has_leader == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.node_id }} has no leader. Run aspen health."}
+      - alert: AspenMemberUnreachable
+        expr: aspen_raft_member_active == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.member }} does not answer the leader. Start or remove it."}
+      - alert: AspenMemberLagging
+        expr: aspen_raft_member_lag_entries > 100000
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.member }} is far behind. Check its disk and network."}
+      - alert: AspenFrequentElections
+        expr: changes(aspen_raft_term[15m]) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.node_id }} sees frequent elections. Run aspen doctor."}
+      - alert: AspenDiskTrouble
+        expr: aspen_disk_trouble == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The disk of {{ $labels.node_id }} is full or stalled. Free space or replace it."}
+      - alert: AspenLowDiskSpace
+        expr: aspen_disk_free_bytes / aspen_disk_size_bytes < 0.2
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.node_id }} has under 20% free space. Enlarge the disk or delete data."}
+      - alert: AspenSlowSync
+        expr: histogram_quantile(0.99, rate(aspen_disk_sync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Syncs on {{ $labels.node_id }} take over 100 ms. Move it to a faster disk."}
+      - alert: AspenTicketExpiring
+        expr: aspen_node_ticket_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The ticket of {{ $labels.node_id }} expires within a week. Restart it with a new one."}
+      - alert: AspenMessagesMissed
+        expr: rate(aspen_channels_missed_total[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Subscribers on {{ $labels.node_id }} keep losing messages. Read faster or publish less."}
+      - alert: AspenCallsFailing
+        expr: rate(aspen_rpc_calls_failed_total[5m]) / rate(aspen_rpc_calls_started_total[5m]) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Over 5% of the calls from {{ $labels.node_id }} fail. See aspen top."}
+      - alert: AspenDeadLetters
+        expr: max without (instance, node_id) (aspen_queues_dead) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Queue {{ $labels.queue }} has dead letters. Inspect them."}
+      - alert: AspenDaemonRestarts
+        expr: increase(aspen_daemon_restarts_total[15m]) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.node_id }} keeps restarting daemons. Check their exit reasons."}
+      - alert: AspenEventQuarantined
+        expr: increase(aspen_daemon_quarantined_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "An event kept crashing a daemon on {{ $labels.node_id }} and was set aside. Inspect it."}

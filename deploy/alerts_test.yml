@@ -1,0 +1,26 @@
+# For `promtool test rules`: every series is healthy for 20 minutes and then goes wrong.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'aspen_channels_missed_total', values: '0x20 0+9x20'}
+      - {series: 'aspen_daemon_quarantined_total', values: '0x20 1x20'}
+      - {series: 'aspen_daemon_restarts_total', values: '0x20 0+3x20'}
+      - {series: 'aspen_disk_free_bytes', values: '50x20 10x20'}
+      - {series: 'aspen_disk_size_bytes', values: '100x41'}
+      - {series: 'aspen_disk_sync_seconds_bucket{le="+Inf"}', values: '0+9x41'}
+      - {series: 'aspen_disk_sync_seconds_bucket{le="0.001"}', values: '0+9x20 180x20'}
+      - {series: 'aspen_disk_sync_seconds_bucket{le="0.256"}', values: '0+9x41'}
+      - {series: 'aspen_disk_trouble', values: '0x20 1x20'}
+      - {series: 'aspen_node_ticket_expiry_timestamp_seconds', values: '606100x41'}
+      - {series: 'aspen_queues_dead', values: '0x20 1x20'}
+      - {series: 'aspen_raft_has_leader', values: '1x20 0x20'}
+      - {series: 'aspen_raft_member_active', values: '1x20 0x20'}
+      - {series: 'aspen_raft_member_lag_entries', values: '50x20 200000x20'}
+      - {series: 'aspen_raft_term', values: '1x20 2+1x20'}
+      - {series: 'aspen_rpc_calls_failed_total', values: '0+1x20 20+9x20'}
+      - {series: 'aspen_rpc_calls_started_total', values: '0+100x41'}
+      - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 14}]}

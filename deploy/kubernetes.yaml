@@ -1,0 +1,108 @@
+# Three members, from the image of deploy/Dockerfile. docs/deployment.md has the steps.
+apiVersion: v1
+kind: Service
+metadata:
+  name: aspen
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # members must find each other to become ready
+  selector: {app: aspen}
+  ports:
+    - {name: mesh, port: 7000, protocol: UDP}
+    - {name: metrics, port: 9464}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: aspen
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: aspen}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: aspen
+spec:
+  serviceName: aspen
+  replicas: 3
+  podManagementPolicy: Parallel  # after a full stop, no member is ready until a majority runs
+  selector:
+    matchLabels: {app: aspen}
+  template:
+    metadata:
+      labels: {app: aspen}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9464"}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app: aspen}
+      containers:
+        - name: aspen
+          image: aspen:0.1.0
+          command:
+            - sh
+            - -c
+            - |
+              # Once the secret exists, even the first pod joins: a lost volume must not found a second network.
+              trap 'exit 0' TERM
+              until [ -s "$JOIN_FILE" ]; do
+                [ "${POD##*-}" != 0 ] || exec aspen node --bootstrap
+                echo "waiting for the secret aspen-join" >&2
+                sleep 1
+              done
+              exec aspen node --join "@$JOIN_FILE"
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: JOIN_FILE, value: "/etc/aspen/ticket"}
+            - {name: ASPEN_ADVERTISE, value: "$(POD).aspen.$(NAMESPACE).svc:7000"}
+            - {name: ASPEN_METRICS_LISTEN, value: "0.0.0.0:9464"}
+            - {name: ASPEN_LOG_FORMAT, value: "json"}
+            - {name: ASPEN_TIMEOUT, value: "5m"}
+          ports:
+            - {name: mesh, containerPort: 7000, protocol: UDP}
+            - {name: metrics, containerPort: 9464}
+          startupProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            timeoutSeconds: 3
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 3
+          resources:
+            requests: {cpu: 500m, memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/aspen}
+            - {name: join, mountPath: /etc/aspen, readOnly: true}
+      volumes:
+        - name: join
+          secret: {secretName: aspen-join, optional: true}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}
