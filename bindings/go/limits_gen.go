@@ -41,10 +41,10 @@ type ModuleLimits struct {
 	MeshTags            uint64 // tags of one node
 	MeshPeers           uint64 // peers that one node knows
 	MeshWatches         uint64 // open watches on one node
-	QueueItemBytes      uint64 // size of one item, and of one batch
-	QueueBatchItems     uint64 // items in one put, take or ack, and a worker's concurrency
 	MetricSeries        uint64 // label values of one metric on one node
 	MetricNodes         uint64 // nodes that one call asks for metrics
+	QueueItemBytes      uint64 // size of one item, and of one batch
+	QueueBatchItems     uint64 // items in one put, take or ack, and a worker's concurrency
 	RPCBodyBytes        uint64 // size of a request, a reply or a part
 	RPCMethods          uint64 // methods of one service
 	RPCServices         uint64 // services that one node provides
@@ -74,6 +74,8 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.RegistryEndpoints = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_REGISTRY_ENDPOINTS))
 	limits.MetricSeries = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_SERIES))
 	limits.MetricNodes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_NODES))
+	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
+	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
 	limits.RPCBodyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_BODY_BYTES))
 	limits.RPCMethods = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_METHODS))
 	limits.RPCServices = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICES))

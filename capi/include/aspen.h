@@ -1914,6 +1914,96 @@ ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_opt
 ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Monitoring ------------------------------------------------------------------------------------- */
+
+/* Health, diagnostics and metrics. They work without a quorum, and with any ticket. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_METRIC_SERIES = 49, /* label values of one metric on one node */
+  ASPEN_LIMIT_METRIC_NODES = 50   /* nodes that one call asks for metrics */
+};
+
+/* Whether the store works. */
+enum {
+  ASPEN_HEALTH_STATE_HEALTHY = 0,  /* every member works */
+  ASPEN_HEALTH_STATE_DEGRADED = 1, /* the store works, but a member needs attention */
+  ASPEN_HEALTH_STATE_UNHEALTHY = 2 /* there is no quorum, or it cannot store data */
+};
+
+/* The outcome of a diagnostic check. */
+enum {
+  ASPEN_VERDICT_OK = 0,      /* nothing to do */
+  ASPEN_VERDICT_WARNING = 1, /* works, but is slow or at risk */
+  ASPEN_VERDICT_FAILURE = 2  /* does not work */
+};
+
+/* The health of the cluster. */
+typedef struct aspen_health {
+  int32_t state;               /* ASPEN_HEALTH_STATE_* */
+  const char* const* problems; /* the cause of an unhealthy state comes first */
+  size_t problems_count;
+} aspen_health_t;
+ASPEN_API const aspen_health_t* aspen_op_health(const aspen_op_t* op);
+
+/* A result of a diagnostic check. */
+typedef struct aspen_finding {
+  const char* check;
+  int32_t verdict;  /* ASPEN_VERDICT_* */
+  const char* node; /* a node id; the member concerned, or empty */
+  const char* detail;
+  const char* remedy; /* empty if the verdict is ok */
+} aspen_finding_t;
+ASPEN_API const aspen_finding_t* const* aspen_op_finding_list(const aspen_op_t* op, size_t* count);
+
+/* One value of a metric. */
+typedef struct aspen_metric_sample {
+  const char* node;  /* a node id */
+  const char* name;  /* without aspen_, and with _ns in place of _seconds */
+  const char* label; /* may be empty */
+  const char* label_value;
+  uint64_t value;
+} aspen_metric_sample_t;
+ASPEN_API const aspen_metric_sample_t* const* aspen_op_metric_sample_list(const aspen_op_t* op,
+                                                                          size_t* count);
+
+typedef struct aspen_health_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_health_options_t;
+ASPEN_API void aspen_health_options_init(aspen_health_options_t* options, size_t struct_size);
+
+/* Asks every member to confirm the quorum. An unreachable member is a result, not an error. Result:
+ * aspen_op_health. */
+ASPEN_API int32_t aspen_health_check(aspen_node_t* node, const aspen_health_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Fails with the cause unless this node can use the store now. A member waits for no other member's
+ * report. Errors: UNAVAILABLE. */
+ASPEN_API int32_t aspen_health_ready(aspen_node_t* node, const aspen_health_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry.
+ * Result: aspen_op_finding_list. */
+ASPEN_API int32_t aspen_health_diagnose(aspen_node_t* node, const aspen_health_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_metrics_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const char* of;     /* self (the default), members, peers (all other nodes) or a node id */
+} aspen_metrics_options_t;
+ASPEN_API void aspen_metrics_options_init(aspen_metrics_options_t* options, size_t struct_size);
+
+/* Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
+ * daemons only to a ticket with the admin permission. Result: aspen_op_reply. Errors: UNAVAILABLE. */
+ASPEN_API int32_t aspen_metrics_text(aspen_node_t* node, const aspen_metrics_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns the same metrics as records. Result: aspen_op_metric_sample_list. Errors: UNAVAILABLE. */
+ASPEN_API int32_t aspen_metrics_samples(aspen_node_t* node, const aspen_metrics_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Queues ----------------------------------------------------------------------------------------- */
 
 /* Durable work queues with at-least-once delivery. The first put or take creates a queue. An option
@@ -2096,95 +2186,6 @@ ASPEN_API int32_t aspen_worker_finish(aspen_worker_t* worker, uint64_t token);
 
 /* Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has ended. */
 ASPEN_API int32_t aspen_worker_fail(aspen_worker_t* worker, uint64_t token, const char* reason);
-/* ---- Monitoring ------------------------------------------------------------------------------------- */
-
-/* Health, diagnostics and metrics. They work without a quorum, and with any ticket. */
-
-/* For aspen_limit_get. */
-enum {
-  ASPEN_LIMIT_METRIC_SERIES = 47, /* label values of one metric on one node */
-  ASPEN_LIMIT_METRIC_NODES = 48   /* nodes that one call asks for metrics */
-};
-
-/* Whether the store works. */
-enum {
-  ASPEN_HEALTH_STATE_HEALTHY = 0,  /* every member works */
-  ASPEN_HEALTH_STATE_DEGRADED = 1, /* the store works, but a member needs attention */
-  ASPEN_HEALTH_STATE_UNHEALTHY = 2 /* there is no quorum, or it cannot store data */
-};
-
-/* The outcome of a diagnostic check. */
-enum {
-  ASPEN_VERDICT_OK = 0,      /* nothing to do */
-  ASPEN_VERDICT_WARNING = 1, /* works, but is slow or at risk */
-  ASPEN_VERDICT_FAILURE = 2  /* does not work */
-};
-
-/* The health of the cluster. */
-typedef struct aspen_health {
-  int32_t state;               /* ASPEN_HEALTH_STATE_* */
-  const char* const* problems; /* the cause of an unhealthy state comes first */
-  size_t problems_count;
-} aspen_health_t;
-ASPEN_API const aspen_health_t* aspen_op_health(const aspen_op_t* op);
-
-/* A result of a diagnostic check. */
-typedef struct aspen_finding {
-  const char* check;
-  int32_t verdict;  /* ASPEN_VERDICT_* */
-  const char* node; /* a node id; the member concerned, or empty */
-  const char* detail;
-  const char* remedy; /* empty if the verdict is ok */
-} aspen_finding_t;
-ASPEN_API const aspen_finding_t* const* aspen_op_finding_list(const aspen_op_t* op, size_t* count);
-
-/* One value of a metric. */
-typedef struct aspen_metric_sample {
-  const char* node;  /* a node id */
-  const char* name;  /* without aspen_, and with _ns in place of _seconds */
-  const char* label; /* may be empty */
-  const char* label_value;
-  uint64_t value;
-} aspen_metric_sample_t;
-ASPEN_API const aspen_metric_sample_t* const* aspen_op_metric_sample_list(const aspen_op_t* op,
-                                                                          size_t* count);
-
-typedef struct aspen_health_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-} aspen_health_options_t;
-ASPEN_API void aspen_health_options_init(aspen_health_options_t* options, size_t struct_size);
-
-/* Asks every member to confirm the quorum. An unreachable member is a result, not an error. Result:
- * aspen_op_health. */
-ASPEN_API int32_t aspen_health_check(aspen_node_t* node, const aspen_health_options_t* options,
-                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-/* Fails with the cause unless this node can use the store now. A member waits for no other member's
- * report. Errors: UNAVAILABLE. */
-ASPEN_API int32_t aspen_health_ready(aspen_node_t* node, const aspen_health_options_t* options,
-                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-/* Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry.
- * Result: aspen_op_finding_list. */
-ASPEN_API int32_t aspen_health_diagnose(aspen_node_t* node, const aspen_health_options_t* options,
-                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-typedef struct aspen_metrics_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  const char* of;     /* self (the default), members, peers (all other nodes) or a node id */
-} aspen_metrics_options_t;
-ASPEN_API void aspen_metrics_options_init(aspen_metrics_options_t* options, size_t struct_size);
-
-/* Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
- * daemons only to a ticket with the admin permission. Result: aspen_op_reply. Errors: UNAVAILABLE. */
-ASPEN_API int32_t aspen_metrics_text(aspen_node_t* node, const aspen_metrics_options_t* options,
-                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-/* Returns the same metrics as records. Result: aspen_op_metric_sample_list. Errors: UNAVAILABLE. */
-ASPEN_API int32_t aspen_metrics_samples(aspen_node_t* node, const aspen_metrics_options_t* options,
-                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Service registry ------------------------------------------------------------------------------- */
 

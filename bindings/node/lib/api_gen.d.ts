@@ -527,6 +527,80 @@ export function meshWatchNext(
   meshWatch: MeshWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Peer[]>;
 
+/** every member works */
+export const HEALTH_STATE_HEALTHY: 0;
+
+/** the store works, but a member needs attention */
+export const HEALTH_STATE_DEGRADED: 1;
+
+/** there is no quorum, or it cannot store data */
+export const HEALTH_STATE_UNHEALTHY: 2;
+
+/** nothing to do */
+export const VERDICT_OK: 0;
+
+/** works, but is slow or at risk */
+export const VERDICT_WARNING: 1;
+
+/** does not work */
+export const VERDICT_FAILURE: 2;
+
+/** The health of the cluster. */
+export interface Health {
+  state: number;
+  /** the cause of an unhealthy state comes first */
+  problems: string[];
+}
+
+/** A result of a diagnostic check. */
+export interface Finding {
+  check: string;
+  verdict: number;
+  /** the member concerned, or empty */
+  node: string;
+  detail: string;
+  /** empty if the verdict is ok */
+  remedy: string;
+}
+
+/** One value of a metric. */
+export interface MetricSample {
+  node: string;
+  /** without aspen_, and with _ns in place of _seconds */
+  name: string;
+  /** may be empty */
+  label: string;
+  labelValue: string;
+  value: bigint;
+}
+
+/** Asks every member to confirm the quorum. An unreachable member is a result, not an error. */
+export function healthCheck(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<Health>;
+
+/** Fails with the cause unless this node can use the store now. A member waits for no other member's
+ * report. */
+export function healthReady(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry. */
+export function healthDiagnose(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<Finding[]>;
+
+/** Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
+ * daemons only to a ticket with the admin permission. */
+export function metricsText(
+  node: NodeHandle, tag: number, timeoutNs: number, of: string,
+): Promise<Buffer>;
+
+/** Returns the same metrics as records. */
+export function metricsSamples(
+  node: NodeHandle, tag: number, timeoutNs: number, of: string,
+): Promise<MetricSample[]>;
+
 /** deliver it again after a delay, unless this was its last attempt */
 export const NACK_ACTION_RETRY: 0;
 
@@ -661,79 +735,6 @@ export function workerFinish(
 export function workerFail(
   worker: WorkerHandle, token: bigint, reason: string,
 ): number;
-/** every member works */
-export const HEALTH_STATE_HEALTHY: 0;
-
-/** the store works, but a member needs attention */
-export const HEALTH_STATE_DEGRADED: 1;
-
-/** there is no quorum, or it cannot store data */
-export const HEALTH_STATE_UNHEALTHY: 2;
-
-/** nothing to do */
-export const VERDICT_OK: 0;
-
-/** works, but is slow or at risk */
-export const VERDICT_WARNING: 1;
-
-/** does not work */
-export const VERDICT_FAILURE: 2;
-
-/** The health of the cluster. */
-export interface Health {
-  state: number;
-  /** the cause of an unhealthy state comes first */
-  problems: string[];
-}
-
-/** A result of a diagnostic check. */
-export interface Finding {
-  check: string;
-  verdict: number;
-  /** the member concerned, or empty */
-  node: string;
-  detail: string;
-  /** empty if the verdict is ok */
-  remedy: string;
-}
-
-/** One value of a metric. */
-export interface MetricSample {
-  node: string;
-  /** without aspen_, and with _ns in place of _seconds */
-  name: string;
-  /** may be empty */
-  label: string;
-  labelValue: string;
-  value: bigint;
-}
-
-/** Asks every member to confirm the quorum. An unreachable member is a result, not an error. */
-export function healthCheck(
-  node: NodeHandle, tag: number, timeoutNs: number,
-): Promise<Health>;
-
-/** Fails with the cause unless this node can use the store now. A member waits for no other member's
- * report. */
-export function healthReady(
-  node: NodeHandle, tag: number, timeoutNs: number,
-): Promise<void>;
-
-/** Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry. */
-export function healthDiagnose(
-  node: NodeHandle, tag: number, timeoutNs: number,
-): Promise<Finding[]>;
-
-/** Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
- * daemons only to a ticket with the admin permission. */
-export function metricsText(
-  node: NodeHandle, tag: number, timeoutNs: number, of: string,
-): Promise<Buffer>;
-
-/** Returns the same metrics as records. */
-export function metricsSamples(
-  node: NodeHandle, tag: number, timeoutNs: number, of: string,
-): Promise<MetricSample[]>;
 
 /** A stream of a service's endpoints. */
 export interface RegistryWatchHandle { readonly opaque: 'registry_watch' }

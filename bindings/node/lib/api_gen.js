@@ -340,18 +340,69 @@ exports.meshWatchOpen = native.meshWatchOpen;
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);
 
 /** @param {unknown[]} flat */
-function readQueueChange(flat) {
-  const records = [];
-  for (let at = 0; at < flat.length; at += 2) {
-    records.push({
-      firstId: flat[at + 0],
-      items: flat[at + 1],
 function readHealth(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 2) {
     records.push({
       state: flat[at + 0],
       problems: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readFindingList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      check: flat[at + 0],
+      verdict: flat[at + 1],
+      node: flat[at + 2],
+      detail: flat[at + 3],
+      remedy: flat[at + 4],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readMetricSampleList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      node: flat[at + 0],
+      name: flat[at + 1],
+      label: flat[at + 2],
+      labelValue: flat[at + 3],
+      value: flat[at + 4],
+    });
+  }
+  return records;
+}
+
+exports.HEALTH_STATE_HEALTHY = 0;
+exports.HEALTH_STATE_DEGRADED = 1;
+exports.HEALTH_STATE_UNHEALTHY = 2;
+exports.VERDICT_OK = 0;
+exports.VERDICT_WARNING = 1;
+exports.VERDICT_FAILURE = 2;
+/** @param {unknown[]} args */
+exports.healthCheck = (...args) => native.healthCheck(...args).then(readHealth);
+exports.healthReady = native.healthReady;
+/** @param {unknown[]} args */
+exports.healthDiagnose = (...args) => native.healthDiagnose(...args).then(readFindingList);
+exports.metricsText = native.metricsText;
+/** @param {unknown[]} args */
+exports.metricsSamples = (...args) => native.metricsSamples(...args).then(readMetricSampleList);
+
+/** @param {unknown[]} flat */
+function readQueueChange(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      firstId: flat[at + 0],
+      items: flat[at + 1],
     });
   }
   return records[0];
@@ -369,15 +420,6 @@ function readQueueItemList(flat) {
       token: flat[at + 4],
       receipt: flat[at + 5],
       reason: flat[at + 6],
-function readFindingList(flat) {
-  const records = [];
-  for (let at = 0; at < flat.length; at += 5) {
-    records.push({
-      check: flat[at + 0],
-      verdict: flat[at + 1],
-      node: flat[at + 2],
-      detail: flat[at + 3],
-      remedy: flat[at + 4],
     });
   }
   return records;
@@ -422,15 +464,6 @@ function readQueueInfoList(flat) {
       acked: flat[at + 9],
       attemptsMax: flat[at + 10],
       itemsMax: flat[at + 11],
-function readMetricSampleList(flat) {
-  const records = [];
-  for (let at = 0; at < flat.length; at += 5) {
-    records.push({
-      node: flat[at + 0],
-      name: flat[at + 1],
-      label: flat[at + 2],
-      labelValue: flat[at + 3],
-      value: flat[at + 4],
     });
   }
   return records;
@@ -464,20 +497,6 @@ exports.queueWork = native.queueWork;
 exports.workerNext = (...args) => native.workerNext(...args).then(readQueueItemList);
 exports.workerFinish = native.workerFinish;
 exports.workerFail = native.workerFail;
-exports.HEALTH_STATE_HEALTHY = 0;
-exports.HEALTH_STATE_DEGRADED = 1;
-exports.HEALTH_STATE_UNHEALTHY = 2;
-exports.VERDICT_OK = 0;
-exports.VERDICT_WARNING = 1;
-exports.VERDICT_FAILURE = 2;
-/** @param {unknown[]} args */
-exports.healthCheck = (...args) => native.healthCheck(...args).then(readHealth);
-exports.healthReady = native.healthReady;
-/** @param {unknown[]} args */
-exports.healthDiagnose = (...args) => native.healthDiagnose(...args).then(readFindingList);
-exports.metricsText = native.metricsText;
-/** @param {unknown[]} args */
-exports.metricsSamples = (...args) => native.metricsSamples(...args).then(readMetricSampleList);
 
 /** @param {unknown[]} flat */
 function readEndpointList(flat) {

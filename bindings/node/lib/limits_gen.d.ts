@@ -45,6 +45,10 @@ export interface ModuleLimits {
   readonly metricSeries: number;
   /** nodes that one call asks for metrics */
   readonly metricNodes: number;
+  /** size of one item, and of one batch */
+  readonly queueItemBytes: number;
+  /** items in one put, take or ack, and a worker's concurrency */
+  readonly queueBatchItems: number;
   /** size of a request, a reply or a part */
   readonly rpcBodyBytes: number;
   /** methods of one service */

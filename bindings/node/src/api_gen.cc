@@ -791,6 +791,109 @@ Napi::Value mesh_watch_next(Info info) {
   return Instance::of(info.Env()).promise(c_tag, convert_records<aspen_op_peer_list, flatten_peer>, start);
 }
 
+void flatten_health(FlatArray& to, const aspen_health_t& from) {
+  to.add(from.state);
+  to.add(from.problems, from.problems_count);
+}
+
+void flatten_finding(FlatArray& to, const aspen_finding_t& from) {
+  to.add(from.check);
+  to.add(from.verdict);
+  to.add(from.node);
+  to.add(from.detail);
+  to.add(from.remedy);
+}
+
+void flatten_metric_sample(FlatArray& to, const aspen_metric_sample_t& from) {
+  to.add(from.node);
+  to.add(from.name);
+  to.add(from.label);
+  to.add(from.label_value);
+  to.add(from.value);
+}
+
+Napi::Value health_check(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_health_check(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_health, flatten_health>, start);
+}
+
+Napi::Value health_ready(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_health_ready(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value health_diagnose(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_health_diagnose(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_finding_list, flatten_finding>, start);
+}
+
+Napi::Value metrics_text(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_of = in.text("of");
+  if (!in.valid()) return in.throw_error();
+  aspen_metrics_options_t options;
+  aspen_metrics_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_metrics_text(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value metrics_samples(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_of = in.text("of");
+  if (!in.valid()) return in.throw_error();
+  aspen_metrics_options_t options;
+  aspen_metrics_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_metrics_samples(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_metric_sample_list, flatten_metric_sample>, start);
+}
+
 void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
   to.add(from.id);
   to.add(from.data, from.data_size);
@@ -822,28 +925,6 @@ void flatten_queue_info(FlatArray& to, const aspen_queue_info_t& from) {
 }
 
 Napi::Value queue_put(Info info) {
-void flatten_health(FlatArray& to, const aspen_health_t& from) {
-  to.add(from.state);
-  to.add(from.problems, from.problems_count);
-}
-
-void flatten_finding(FlatArray& to, const aspen_finding_t& from) {
-  to.add(from.check);
-  to.add(from.verdict);
-  to.add(from.node);
-  to.add(from.detail);
-  to.add(from.remedy);
-}
-
-void flatten_metric_sample(FlatArray& to, const aspen_metric_sample_t& from) {
-  to.add(from.node);
-  to.add(from.name);
-  to.add(from.label);
-  to.add(from.label_value);
-  to.add(from.value);
-}
-
-Napi::Value health_check(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -876,18 +957,6 @@ Napi::Value health_check(Info info) {
 }
 
 Napi::Value queue_take(Info info) {
-  if (!in.valid()) return in.throw_error();
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_health_check(node, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_record<aspen_op_health, flatten_health>, start);
-}
-
-Napi::Value health_ready(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -958,18 +1027,11 @@ Napi::Value queue_ack(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_queue_ack(node, c_name, c_receipts.data(), c_receipts.size(), &options, queue, tag, op);
-  if (!in.valid()) return in.throw_error();
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_health_ready(node, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 Napi::Value queue_nack(Info info) {
-Napi::Value health_diagnose(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1010,18 +1072,6 @@ Napi::Value queue_dead_letters(Info info) {
 }
 
 Napi::Value queue_redrive(Info info) {
-  if (!in.valid()) return in.throw_error();
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_health_diagnose(node, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_records<aspen_op_finding_list, flatten_finding>, start);
-}
-
-Napi::Value metrics_text(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1040,19 +1090,6 @@ Napi::Value metrics_text(Info info) {
 }
 
 Napi::Value queue_discard(Info info) {
-  const auto c_of = in.text("of");
-  if (!in.valid()) return in.throw_error();
-  aspen_metrics_options_t options;
-  aspen_metrics_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.of = c_of;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_metrics_text(node, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
-}
-
-Napi::Value metrics_samples(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1180,17 +1217,6 @@ Napi::Value worker_fail(Info info) {
   const auto c_reason = in.error_text("reason");
   if (!in.valid()) return in.throw_error();
   return Napi::Number::New(info.Env(), aspen_worker_fail(handle, c_token, c_reason));
-  const auto c_of = in.text("of");
-  if (!in.valid()) return in.throw_error();
-  aspen_metrics_options_t options;
-  aspen_metrics_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.of = c_of;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_metrics_samples(node, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_records<aspen_op_metric_sample_list, flatten_metric_sample>, start);
 }
 
 void flatten_endpoint(FlatArray& to, const aspen_endpoint_t& from) {
@@ -1786,6 +1812,11 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "meshWatchOpen", mesh_watch_open);
   add_function(exports, "meshWatchNext", mesh_watch_next);
   add_function(exports, "meshWatchClose", close_handle<aspen_mesh_watch_t, aspen_mesh_watch_close>);
+  add_function(exports, "healthCheck", health_check);
+  add_function(exports, "healthReady", health_ready);
+  add_function(exports, "healthDiagnose", health_diagnose);
+  add_function(exports, "metricsText", metrics_text);
+  add_function(exports, "metricsSamples", metrics_samples);
   add_function(exports, "queuePut", queue_put);
   add_function(exports, "queueTake", queue_take);
   add_function(exports, "queueTryTake", queue_try_take);

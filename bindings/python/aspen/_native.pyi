@@ -704,6 +704,51 @@ def mesh_watch_next(
     """Waits for peers that changed. A reader that is behind gets only the latest state of each. An empty
     batch is the end of the stream. Result: read_peer_list."""
 
+HEALTH_STATE_HEALTHY: int
+HEALTH_STATE_DEGRADED: int
+HEALTH_STATE_UNHEALTHY: int
+VERDICT_OK: int
+VERDICT_WARNING: int
+VERDICT_FAILURE: int
+
+def read_health(op: Op, /) -> tuple[int, list[str]]:
+    """(state, problems)"""
+
+def read_finding_list(op: Op, /) -> list[tuple[str, int, str, str, str]]:
+    """(check, verdict, node, detail, remedy)"""
+
+def read_metric_sample_list(op: Op, /) -> list[tuple[str, str, str, str, int]]:
+    """(node, name, label, label_value, value)"""
+
+def health_check(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks every member to confirm the quorum. An unreachable member is a result, not an error. Result:
+    read_health."""
+
+def health_ready(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Fails with the cause unless this node can use the store now. A member waits for no other member's
+    report."""
+
+def health_diagnose(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket
+    expiry. Result: read_finding_list."""
+
+def metrics_text(
+    node: Node, of: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
+    daemons only to a ticket with the admin permission. Result: Op.reply."""
+
+def metrics_samples(
+    node: Node, of: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the same metrics as records. Result: read_metric_sample_list."""
+
 NACK_ACTION_RETRY: int
 NACK_ACTION_REJECT: int
 NACK_ACTION_RELEASE: int
@@ -811,50 +856,6 @@ def worker_fail(
 ) -> int:
     """Returns an item for a retry and frees its slot. Does not wait, and ignores a request that has
     ended."""
-HEALTH_STATE_HEALTHY: int
-HEALTH_STATE_DEGRADED: int
-HEALTH_STATE_UNHEALTHY: int
-VERDICT_OK: int
-VERDICT_WARNING: int
-VERDICT_FAILURE: int
-
-def read_health(op: Op, /) -> tuple[int, list[str]]:
-    """(state, problems)"""
-
-def read_finding_list(op: Op, /) -> list[tuple[str, int, str, str, str]]:
-    """(check, verdict, node, detail, remedy)"""
-
-def read_metric_sample_list(op: Op, /) -> list[tuple[str, str, str, str, int]]:
-    """(node, name, label, label_value, value)"""
-
-def health_check(
-    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Asks every member to confirm the quorum. An unreachable member is a result, not an error. Result:
-    read_health."""
-
-def health_ready(
-    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Fails with the cause unless this node can use the store now. A member waits for no other member's
-    report."""
-
-def health_diagnose(
-    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket
-    expiry. Result: read_finding_list."""
-
-def metrics_text(
-    node: Node, of: str, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Returns metrics in Prometheus's text format. Other nodes name their channels, services, queues and
-    daemons only to a ticket with the admin permission. Result: Op.reply."""
-
-def metrics_samples(
-    node: Node, of: str, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Returns the same metrics as records. Result: read_metric_sample_list."""
 
 class RegistryWatch:
     """A stream of a service's endpoints."""

@@ -596,6 +596,74 @@ Op mesh_watch_next(MeshWatch& mesh_watch, int64_t timeout_ns, Queue* queue, uint
   return made(status, op, "aspen_mesh_watch_next");
 }
 
+py::tuple health_tuple(const aspen_health_t& from) {
+  return py::make_tuple(to_python(from.state), to_python(from.problems, from.problems_count));
+}
+
+py::tuple finding_tuple(const aspen_finding_t& from) {
+  return py::make_tuple(to_python(from.check), to_python(from.verdict), to_python(from.node),
+                        to_python(from.detail), to_python(from.remedy));
+}
+
+py::tuple metric_sample_tuple(const aspen_metric_sample_t& from) {
+  return py::make_tuple(to_python(from.node), to_python(from.name), to_python(from.label),
+                        to_python(from.label_value), to_python(from.value));
+}
+
+Op health_check(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_health_check(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_health_check");
+}
+
+Op health_ready(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_health_ready(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_health_ready");
+}
+
+Op health_diagnose(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_health_options_t options;
+  aspen_health_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_health_diagnose(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_health_diagnose");
+}
+
+Op metrics_text(Node& node, const py::str& of, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_of = c_text("of", of);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_metrics_options_t options;
+  aspen_metrics_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_metrics_text(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_metrics_text");
+}
+
+Op metrics_samples(Node& node, const py::str& of, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_of = c_text("of", of);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_metrics_options_t options;
+  aspen_metrics_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.of = c_of;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_metrics_samples(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_metrics_samples");
+}
+
 using Worker = Handle<aspen_worker_t, aspen_worker_free>;
 
 py::tuple queue_item_tuple(const aspen_queue_item_t& from) {
@@ -847,72 +915,6 @@ int32_t worker_fail(Worker& worker, uint64_t token, const py::str& reason) {
   const auto c_token = token;
   const auto c_reason = ErrorText(reason);
   return aspen_worker_fail(worker.get(), c_token, c_reason);
-py::tuple health_tuple(const aspen_health_t& from) {
-  return py::make_tuple(to_python(from.state), to_python(from.problems, from.problems_count));
-}
-
-py::tuple finding_tuple(const aspen_finding_t& from) {
-  return py::make_tuple(to_python(from.check), to_python(from.verdict), to_python(from.node),
-                        to_python(from.detail), to_python(from.remedy));
-}
-
-py::tuple metric_sample_tuple(const aspen_metric_sample_t& from) {
-  return py::make_tuple(to_python(from.node), to_python(from.name), to_python(from.label),
-                        to_python(from.label_value), to_python(from.value));
-}
-
-Op health_check(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_timeout_ns = timeout_ns;
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_health_check(node.handle(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_health_check");
-}
-
-Op health_ready(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_timeout_ns = timeout_ns;
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_health_ready(node.handle(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_health_ready");
-}
-
-Op health_diagnose(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_timeout_ns = timeout_ns;
-  aspen_health_options_t options;
-  aspen_health_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_health_diagnose(node.handle(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_health_diagnose");
-}
-
-Op metrics_text(Node& node, const py::str& of, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_of = c_text("of", of);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_metrics_options_t options;
-  aspen_metrics_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.of = c_of;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_metrics_text(node.handle(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_metrics_text");
-}
-
-Op metrics_samples(Node& node, const py::str& of, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_of = c_text("of", of);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_metrics_options_t options;
-  aspen_metrics_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.of = c_of;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_metrics_samples(node.handle(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_metrics_samples");
 }
 
 using RegistryWatch = Handle<aspen_registry_watch_t, aspen_registry_watch_free>;
@@ -1461,6 +1463,20 @@ void bind_api(py::module_& module) {
   module.def("mesh_find", &mesh_find);
   module.def("mesh_watch_open", &mesh_watch_open);
   module.def("mesh_watch_next", &mesh_watch_next);
+  module.attr("HEALTH_STATE_HEALTHY") = 0;
+  module.attr("HEALTH_STATE_DEGRADED") = 1;
+  module.attr("HEALTH_STATE_UNHEALTHY") = 2;
+  module.attr("VERDICT_OK") = 0;
+  module.attr("VERDICT_WARNING") = 1;
+  module.attr("VERDICT_FAILURE") = 2;
+  module.def("read_health", &read_record<aspen_op_health, health_tuple>);
+  module.def("read_finding_list", &read_records<aspen_op_finding_list, finding_tuple>);
+  module.def("read_metric_sample_list", &read_records<aspen_op_metric_sample_list, metric_sample_tuple>);
+  module.def("health_check", &health_check);
+  module.def("health_ready", &health_ready);
+  module.def("health_diagnose", &health_diagnose);
+  module.def("metrics_text", &metrics_text);
+  module.def("metrics_samples", &metrics_samples);
   module.attr("NACK_ACTION_RETRY") = 0;
   module.attr("NACK_ACTION_REJECT") = 1;
   module.attr("NACK_ACTION_RELEASE") = 2;
