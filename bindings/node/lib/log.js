@@ -16,4 +16,10 @@ function logToStderr(level = 'info') {
   native.logToStderr(levelNumber(level));
 }
 
-module.exports = { LEVELS, levelNumber, logToStderr };
+function logPipe(level) {
+  const fd = native.logPipe(levelNumber(level));
+  if (fd < 0) throw AspenError.local('IO', "cannot open the log's pipe: the process is out of file descriptors");
+  return fd;
+}
+
+module.exports = { LEVELS, logPipe, logToStderr };

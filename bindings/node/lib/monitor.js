@@ -5,10 +5,8 @@ const { Socket } = require('node:net');
 const { createInterface } = require('node:readline');
 
 const api = require('./api_gen.js');
-const native = require('./native.js');
 const { text } = require('./call.js');
-const { AspenError } = require('./error.js');
-const { LEVELS, levelNumber } = require('./log.js');
+const { LEVELS, logPipe } = require('./log.js');
 const { invoke, knownOptions } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
@@ -41,9 +39,7 @@ async function metrics(owner, options) {
 /** @type {typeof aspen.logToCallback} */
 function logToCallback(callback, level = 'info') {
   if (typeof callback !== 'function') throw new TypeError('callback must be a function');
-  const fd = native.logPipe(levelNumber(level));
-  if (fd < 0) throw AspenError.local('IO', "cannot open the log's pipe: the process is out of file descriptors");
-  const input = new Socket({ fd, readable: true, writable: false }).unref();
+  const input = new Socket({ fd: logPipe(level), readable: true, writable: false }).unref();
   createInterface({ input }).on('line', async (line) => {
     const [head, number, timeNs] = /^(\d) (\d+) /.exec(line) ?? [];
     if (head === undefined) return;
