@@ -179,13 +179,13 @@ void Program::add_log(CLI::App* command) {
             }
           },
           "log level: debug, info, warn (the default), error, off")
-      ->check(CLI::IsMember({"debug", "info", "warn", "error", "off"}))
+      ->transform(CLI::IsMember({"debug", "info", "warn", "error", "off"}, CLI::ignore_case))
       ->option_text("LEVEL");
   command
       ->add_option_function<std::string>(
           "--log-format", [](const std::string& format) { set_json_log(format == "json"); },
           "log format (default: text)")
-      ->check(CLI::IsMember({"text", "json"}))
+      ->transform(CLI::IsMember({"text", "json"}, CLI::ignore_case))
       ->option_text("text|json");
 }
 

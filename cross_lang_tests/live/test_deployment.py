@@ -29,7 +29,7 @@ class Pod:
     def start(self):
         script = textwrap.dedent(re.search(r"- \|\n(.*?)\n +env:", MANIFEST, re.DOTALL)[1])
         with open(self.volume / "log", "w") as log:
-            self.process = subprocess.Popen(["sh", "-c", script], env=self.variables, stdout=subprocess.PIPE, stderr=log)
+            self.process = subprocess.Popen(script, shell=True, env=self.variables, stdout=subprocess.PIPE, stderr=log)
 
     def wait(self):
         ready = json.loads(self.process.stdout.readline())

@@ -16,7 +16,7 @@ def test_flags_override_variables_and_variables_override_the_file(tmp_path, enco
     file = tmp_path / "aspen.toml"
     text = 'dir = "dätä"\nlisten = "file"\nlog = "off"\nbootstrap = true\ncache-bytes = "1MiB"\ntags = ["a", "b"]\n'
     file.write_text(text, encoding, newline="\r\n")
-    variables = {"ASPEN_LISTEN": "variable", "ASPEN_LOG": "info", "ASPEN_BOOTSTRAP": "false", "ASPEN_PORT": "7"}
+    variables = {"ASPEN_LISTEN": "variable", "ASPEN_LOG": "INFO", "ASPEN_BOOTSTRAP": "false", "ASPEN_PORT": "7"}
     expected = {"dir": "dätä", "listen": "flag", "log": "info", "cache_bytes": "1048576", "tags": "a,b"}
     assert settings("--config", file, "--listen", "flag", **variables) == expected
     assert settings(ASPEN_CONFIG=str(file), ASPEN_TAGS="x, y")["tags"] == "x,y"

@@ -93,6 +93,7 @@ TopTable TopModel::members() {
                {role, lags[node.substr(0, 8)].value, "-", rate},
                rate,
                down || role == "disk fault"};
+    if (leader.empty()) row.cells[1] = "-";
     if (syncs > 0) row.cells[2] = sum(metrics["disk_sync_ns_sum"]).rate / syncs / 1e6;
     table.rows.push_back(row);
     up += down ? 0 : 1;
