@@ -34,8 +34,7 @@
   X(DAEMON_MAILBOX, aspen::daemon::kBacklogEventsMax) \
   X(DAEMON_EFFECTS, aspen::daemon::kEffectsMax) \
   X(DAEMON_TIMERS, aspen::daemon::kTimersMax) \
-  X(DAEMON_QUARANTINE, aspen::daemon::kQuarantineEventsMax)
-  X(QUEUE_BATCH_ITEMS, aspen::coord::queue::kBatchItemsMax)
+  X(DAEMON_QUARANTINE, aspen::daemon::kQuarantineEventsMax) \
   X(METRIC_SERIES, aspen::module::kSeriesMax) \
   X(METRIC_NODES, aspen::monitor::kNodesMax)
 // clang-format on

@@ -63,7 +63,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Queue {{ $labels.queue }} has dead letters. Inspect them."}
       - alert: AspenDaemonRestarts
-        expr: increase(aspen_daemon_restarts_total[15m]) > 10
+        expr: increase(aspen_fleet_restarts_total[15m]) > 10
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.node_id }} keeps restarting daemons. Check their exit reasons."}

@@ -5,7 +5,7 @@ tests:
     input_series:
       - {series: 'aspen_channels_missed_total', values: '0x20 0+9x20'}
       - {series: 'aspen_daemon_quarantined_total', values: '0x20 1x20'}
-      - {series: 'aspen_daemon_restarts_total', values: '0x20 0+3x20'}
+      - {series: 'aspen_fleet_restarts_total', values: '0x20 0+3x20'}
       - {series: 'aspen_disk_free_bytes', values: '50x20 10x20'}
       - {series: 'aspen_disk_size_bytes', values: '100x41'}
       - {series: 'aspen_disk_sync_seconds_bucket{le="+Inf"}', values: '0+9x41'}

@@ -24,6 +24,8 @@ type ModuleLimits struct {
 	MeshTags             uint64 // tags of one node
 	MeshPeers            uint64 // peers that one node knows
 	MeshWatches          uint64 // open watches on one node
+	MetricSeries         uint64 // label values of one metric on one node
+	MetricNodes          uint64 // nodes that one call asks for metrics
 	QueueItemBytes       uint64 // size of one item, and of one batch
 	QueueBatchItems      uint64 // items in one put, take or ack, and a worker's concurrency
 	RegistryEndpoints    uint64 // endpoints of one service, and registered by one node
@@ -31,24 +33,6 @@ type ModuleLimits struct {
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
 	RPCServiceCalls      uint64 // queued and running calls per service and node
-	ChannelMessageBytes uint64 // size of one message
-	ChannelPublishBytes uint64 // size of one batch, with a small overhead per message
-	ChannelWindowBytes  uint64 // unread bytes per subscription and publisher
-	DaemonEventBytes    uint64 // size of an event or a reply
-	DaemonStateBytes    uint64 // size of a snapshot
-	DaemonSubscriptions uint64 // subscriptions of one daemon
-	DaemonInstances     uint64 // daemons on one host
-	MeshTags            uint64 // tags of one node
-	MeshPeers           uint64 // peers that one node knows
-	MeshWatches         uint64 // open watches on one node
-	MetricSeries        uint64 // label values of one metric on one node
-	MetricNodes         uint64 // nodes that one call asks for metrics
-	QueueItemBytes      uint64 // size of one item, and of one batch
-	QueueBatchItems     uint64 // items in one put, take or ack, and a worker's concurrency
-	RPCBodyBytes        uint64 // size of a request, a reply or a part
-	RPCMethods          uint64 // methods of one service
-	RPCServices         uint64 // services that one node provides
-	RPCServiceCalls     uint64 // queued and running calls per service and node
 }
 
 func moduleLimits() (limits ModuleLimits) {
@@ -69,13 +53,11 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.MeshTags = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_TAGS))
 	limits.MeshPeers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_PEERS))
 	limits.MeshWatches = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_WATCHES))
-	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
-	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
-	limits.RegistryEndpoints = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_REGISTRY_ENDPOINTS))
 	limits.MetricSeries = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_SERIES))
 	limits.MetricNodes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_NODES))
 	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
 	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
+	limits.RegistryEndpoints = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_REGISTRY_ENDPOINTS))
 	limits.RPCBodyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_BODY_BYTES))
 	limits.RPCMethods = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_METHODS))
 	limits.RPCServices = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICES))

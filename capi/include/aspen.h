@@ -1920,8 +1920,8 @@ ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const as
 
 /* For aspen_limit_get. */
 enum {
-  ASPEN_LIMIT_METRIC_SERIES = 49, /* label values of one metric on one node */
-  ASPEN_LIMIT_METRIC_NODES = 50   /* nodes that one call asks for metrics */
+  ASPEN_LIMIT_METRIC_SERIES = 57, /* label values of one metric on one node */
+  ASPEN_LIMIT_METRIC_NODES = 58   /* nodes that one call asks for metrics */
 };
 
 /* Whether the store works. */

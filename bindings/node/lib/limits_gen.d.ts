@@ -35,12 +35,6 @@ export interface ModuleLimits {
   readonly meshPeers: number;
   /** open watches on one node */
   readonly meshWatches: number;
-  /** size of one item, and of one batch */
-  readonly queueItemBytes: number;
-  /** items in one put, take or ack, and a worker's concurrency */
-  readonly queueBatchItems: number;
-  /** endpoints of one service, and registered by one node */
-  readonly registryEndpoints: number;
   /** label values of one metric on one node */
   readonly metricSeries: number;
   /** nodes that one call asks for metrics */
@@ -49,6 +43,8 @@ export interface ModuleLimits {
   readonly queueItemBytes: number;
   /** items in one put, take or ack, and a worker's concurrency */
   readonly queueBatchItems: number;
+  /** endpoints of one service, and registered by one node */
+  readonly registryEndpoints: number;
   /** size of a request, a reply or a part */
   readonly rpcBodyBytes: number;
   /** methods of one service */

@@ -1840,11 +1840,6 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "registryWatchNext", registry_watch_next);
   add_function(exports, "registryWatchClose",
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
-  add_function(exports, "healthCheck", health_check);
-  add_function(exports, "healthReady", health_ready);
-  add_function(exports, "healthDiagnose", health_diagnose);
-  add_function(exports, "metricsText", metrics_text);
-  add_function(exports, "metricsSamples", metrics_samples);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);
