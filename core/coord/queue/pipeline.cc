@@ -93,6 +93,7 @@ void Pipeline::release(const std::vector<Item>& items) {
 }
 
 void Pipeline::close_takers() {
+  std::erase_if(takers_, [](const auto& taker) { return taker.second->lost(); });
   for (const auto& [visibility, taker] : takers_) enqueue(Close{taker->id()}, visibility);
 }
 
