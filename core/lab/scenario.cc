@@ -22,6 +22,7 @@
 #include "core/lab/workloads/index_lab.h"
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/mesh_load.h"
+#include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
 #include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scripts.h"
@@ -356,6 +357,14 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 250 * kMillisecond,
        .load = load<MeshLoad>},
+      {.info = {"queue", "producers, takers and workers fail; no item is lost and keys keep their order"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .every = 100 * kMillisecond,
+       .load = load<QueueLoad>},
       {.info = {"channel", "fast, slow and frozen subscribers; order holds and every loss is reported"},
        .clients = 1,
        .duration = 12 * kSecond,
