@@ -65,7 +65,7 @@ void StepService::tick_when_due() {
   if (ticking_ || !leads() || machine.cluster_version() < kv::kClusterVersionSteps) return;
   const Result<WallNs> due = machine.next_due();
   if (!due) return replica_.driver().storage_failed(due.error());
-  if (const WallNs now = executor_.env().wall_now(); *due > std::max(now, machine.last_time())) {
+  if (const WallNs now = replica_.driver().stamp(); *due > now) {
     // run() looks again for what is due later, and so follows a wall clock that jumps.
     if (*due - now < kSecond) due_.arm(executor_.now() + std::max(*due - now, kMillisecond));
     return;
@@ -82,6 +82,7 @@ void StepService::tick_when_due() {
 }
 
 rt::Task<Result<>> StepService::run(rt::Cx& cx) {
+  replica_.driver().use_log_clock();
   replica_.machine().on_signals([this](const std::vector<Bytes>& keys) {
     for (const Bytes& key : keys) answer(key);
     if (leads() && std::ranges::any_of(keys, &Bytes::empty)) due_.arm(executor_.now());

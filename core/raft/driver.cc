@@ -95,6 +95,11 @@ bool Driver::empty() const {
   return core_.config().members.empty() && core_.term() == 0 && core_.commit() == 0;
 }
 
+WallNs Driver::stamp() {
+  const WallNs wall = executor_.env().wall_now();
+  return log_clock_ ? log_clock_->read(core_.log().last_time(), wall, executor_.now()) : wall;
+}
+
 void Driver::bootstrap(const Member& self) {
   core_.bootstrap(self, executor_.env().wall_now(), executor_.now());
   wake();
@@ -328,7 +333,7 @@ void Driver::propose_queued() {
     commands.push_back(std::move(command));
   }
   proposals_bytes_ -= bytes;
-  auto first = core_.propose(std::move(commands), executor_.env().wall_now(), executor_.now());
+  auto first = core_.propose(std::move(commands), stamp(), executor_.now());
   if (first) uncommitted_bytes_ += bytes;
   Index index = first.value_or(0);
   for (auto& [command, reply] : replies) {

@@ -48,6 +48,7 @@
 #include <memory>
 
 #include "core/raft/core.h"
+#include "core/raft/log_clock.h"
 #include "core/raft/log_store.h"
 #include "core/raft/state_machine.h"
 #include "core/raft/unfinished_snapshots.h"
@@ -132,6 +133,10 @@ class Driver {
 
   Status status() const;
   const Core& core() const { return core_; }
+  // From now on, commands are stamped by a LogClock instead of the wall clock.
+  void use_log_clock() { log_clock_.emplace(); }
+  // The time with which a command would be proposed now.
+  WallNs stamp();
   // The leader as this member knows it; nobody once it has failed and hears nothing any more.
   PeerId leader() const { return failure_ ? kNobody : core_.leader(); }
   const std::optional<Error>& failure() const { return failure_; }
@@ -211,6 +216,7 @@ class Driver {
   rt::Deferred apply_later_{[this] { wake(); }};
   rt::Timer timer_;
 
+  std::optional<LogClock> log_clock_;
   std::deque<std::pair<Bytes, Reply>> proposals_;  // not yet given to the core
   size_t proposals_bytes_ = 0;
   size_t uncommitted_bytes_ = 0;    // of those that this leader has given to the core
