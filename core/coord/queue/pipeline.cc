@@ -54,7 +54,11 @@ rt::Task<Result<Outcome>> Pipeline::await(rt::Cx& cx, CallPtr call) {
   }
   Outcome outcome = std::exchange(*call->outcome, {});
   if (!outcome.refusal) co_return outcome;
-  if (outcome.refusal->code == Code::DEADLINE_EXCEEDED) std::ignore = co_await cx.sleep(kDiagnosisTime);
+  if (outcome.refusal->code == Code::DEADLINE_EXCEEDED) {
+    std::string& message = outcome.refusal->message;  // rt::timeout's words, a comma and the diagnosis
+    if (message.starts_with("it took")) message.replace(0, message.find(','), "the deadline passed");
+    std::ignore = co_await cx.sleep(kDiagnosisTime);
+  }
   co_return std::unexpected(*outcome.refusal);
 }
 
