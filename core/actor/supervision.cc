@@ -97,7 +97,7 @@ void Supervision::on(const Exited& exited) {
   bool expected = was == State::stopping || child->recycle || child->goal != Goal::up;
   if (expected) return went_down(*child);
   if (was == State::starting) return start_failed(*child, exited.reason);
-  ended(*child, exited.reason);
+  ended(*child, exited);
 }
 
 void Supervision::on(const Add& add) {
@@ -191,21 +191,22 @@ void Supervision::start_failed(Child& child, const ExitReason& reason) {
   }
 }
 
-void Supervision::ended(Child& child, const ExitReason& reason) {
+void Supervision::ended(Child& child, const Exited& exited) {
+  const ExitReason& reason = exited.reason;
   bool ran_long = now_ - child.up_since >= options_.period;
   if (ran_long && !ASPEN_MUTANT("actor-backoff-not-forgotten")) child.attempts = 0;
   Restart policy = child.policy.restart;
   bool failed = reason.failure() || ASPEN_MUTANT("actor-transient-always-restarted");
   bool again = policy == Restart::permanent || (policy == Restart::transient && failed) ||
                ASPEN_MUTANT("actor-temporary-restarted");
-  if (again) return restart(child, reason);
+  if (again) return restart(child, reason, exited.counts, exited.backs_off);
   child.goal = Goal::done;
   if (policy == Restart::temporary) forget(child);
 }
 
-void Supervision::restart(Child& child, const ExitReason& reason) {
-  restarts_.push_back(now_);
-  while (now_ - restarts_.front() >= options_.period) restarts_.pop_front();
+void Supervision::restart(Child& child, const ExitReason& reason, bool counts, bool backs_off) {
+  if (counts) restarts_.push_back(now_);
+  while (!restarts_.empty() && now_ - restarts_.front() >= options_.period) restarts_.pop_front();
   if (restarts_.size() > options_.restarts_max && !ASPEN_MUTANT("actor-intensity-unlimited")) {
     std::string text = fmt::format("{} restarts within {} ms, at most {}; the last of child {}: {}",
                                    restarts_.size(), options_.period / kMillisecond, options_.restarts_max,
@@ -213,7 +214,7 @@ void Supervision::restart(Child& child, const ExitReason& reason) {
     return finish(ExitReason::error(Error(Code::LIMIT_EXCEEDED, std::move(text))));
   }
   ++child.restarts;
-  child.due = after(now_, backoff(child));
+  child.due = backs_off ? after(now_, backoff(child)) : now_;
   if (!grouped()) return;
   for (auto& [key, sibling] : children_) {
     bool all = options_.strategy == Strategy::one_for_all ? !ASPEN_MUTANT("actor-one-for-all-spares-older")

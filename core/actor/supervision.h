@@ -95,6 +95,8 @@ class Supervision {
   struct Exited {
     Key key;
     ExitReason reason;
+    bool counts = true;     // towards restarts_max
+    bool backs_off = true;  // otherwise the restart is immediate
   };
   struct Add {  // a child after all others. Requires: `key` is greater than every one before.
     Key key;
@@ -193,8 +195,8 @@ class Supervision {
   void went_down(Child& child);
   void no_longer_initial(Child& child);
   void start_failed(Child& child, const ExitReason& reason);
-  void ended(Child& child, const ExitReason& reason);
-  void restart(Child& child, const ExitReason& reason);
+  void ended(Child& child, const Exited& exited);
+  void restart(Child& child, const ExitReason& reason, bool counts = true, bool backs_off = true);
   void restart_with(Child& sibling, TimeNs due);
   void finish(ExitReason reason);
 
