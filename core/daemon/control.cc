@@ -1,8 +1,7 @@
 #include "core/daemon/control.h"
 
-#include "core/base/utf8.h"
 #include "core/channel/pattern.h"
-#include "core/daemon/row_access.h"
+#include "core/daemon/fleet/placer.h"
 #include "core/daemon/sender.h"
 
 namespace aspen::daemon {
@@ -12,11 +11,6 @@ namespace {
 DurationNs time_for_host(const rt::Cx& cx) {
   const DurationNs left = std::clamp<DurationNs>(cx.deadline() - cx.now(), 0, kControlTimeMax);
   return left - std::min(left / 4, kSecond);
-}
-
-Result<> can_host(const mesh::Peer& peer, const std::string& name, const Record& record) {
-  ASPEN_CHECK(check_daemon(peer.membership, name));
-  return authorize_subscriptions(peer.membership, record.subscriptions);
 }
 
 // Losing a race against another writer means: read again.
@@ -54,12 +48,7 @@ Result<> check_spawn(const Record& record) {
     return fail(Code::LIMIT_EXCEEDED, "attempts_max is {}; at most {}", settings.attempts_max, kAttemptsMax);
   if (settings.checkpoint_interval > kTimerDelayMax)
     return fail(Code::LIMIT_EXCEEDED, "the checkpoint interval is over 10 years");
-  const Placement& placement = record.policy.placement;
-  if (placement.tags.size() > kRequiredTagsMax)
-    return fail(Code::LIMIT_EXCEEDED, "a daemon requires {} tags; at most {}", placement.tags.size(),
-                kRequiredTagsMax);
-  for (const std::string& tag : placement.tags) ASPEN_CHECK(module::check_name("tag", tag));
-  return placement.spread.empty() ? Result<>() : module::check_name("spread key", placement.spread);
+  return check_placement(record.policy.placement);
 }
 
 rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<NodeId> on) {
@@ -72,7 +61,7 @@ rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<N
       co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
     if (stored.life != 0 && !stored.owner)
       ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
-    ASPEN_CO_TRY(const NodeId host, overall(co_await choose_host(cx, record, on)));
+    ASPEN_CO_TRY(const NodeId host, overall(co_await services_.placer->choose(cx, name_, record, on)));
     ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{record, time_for_host(cx)}));
     if (const auto* started = std::get_if<Moved>(&answer)) {
       services_.senders.stall(name_);  // it knows the host of a former life
@@ -115,7 +104,7 @@ rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to
     ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
     NodeId target = stored.record.host;
     if (to != target) {
-      ASPEN_CO_TRY(target, overall(co_await choose_host(cx, stored.record, to)));
+      ASPEN_CO_TRY(target, overall(co_await services_.placer->choose(cx, name_, stored.record, to)));
     }
     to = target;  // a retry must not move the daemon a second time
     ASPEN_CO_TRY(const Answer answer,
@@ -133,6 +122,7 @@ rt::Task<Result<>> Control::stop(rt::Cx& cx) {
     const bool marked =
         std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping && !stored.owner;
     stored.record.subscriptions.clear();  // the caller may lack the permission to write them
+    stored.record.policy.relations.clear();
     auto step = marked ? storage_.erase(cx, stored.revision) : storage_.release(cx, stored);
     ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
     maybe_applied_ = true;
@@ -149,40 +139,6 @@ rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
     ASPEN_CO_CHECK(overall(check_not_exited(name_, stored.record)));
     ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
   }
-}
-
-rt::Task<Result<NodeId>> Control::choose_host(rt::Cx& cx, Record record, std::optional<NodeId> wanted) {
-  if (auto known = choose_from_catalog(record, wanted)) co_return known;
-  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
-  co_return choose_from_catalog(record, wanted);
-}
-
-// A new daemon prefers this node. Otherwise the choice is random, with suspected nodes last.
-Result<NodeId> Control::choose_from_catalog(const Record& record, const std::optional<NodeId>& wanted) const {
-  const bool is_new = record.epoch == 0;
-  std::map<mesh::State, std::vector<NodeId>> candidates;
-  Result<> refusal;
-  for (const mesh::Peer* peer : services_.mesh.providers(mesh::OfferKind::daemon_kind, record.kind)) {
-    if (wanted ? peer->id() != *wanted : peer->id() == record.host) continue;
-    if (const Result<> able = can_host(*peer, name_, record); !able) {
-      refusal = fail(able.error().code, "host {} {}", peer->id().short_string(), able.error().message);
-    } else if (is_new && peer->id() == services_.id()) {
-      return peer->id();
-    } else {
-      candidates[peer->state].push_back(peer->id());
-    }
-  }
-  if (!candidates.empty()) {
-    const std::vector<NodeId>& best = candidates.begin()->second;
-    return best[services_.node.executor.env().random_u64() % best.size()];
-  }
-  ASPEN_CHECK(refusal);
-  const std::string kind = aspen::quoted(record.kind, module::kNameBytesMax);
-  if (wanted)
-    return fail(Code::NOT_FOUND, "node {} is not running or has not registered the daemon kind {}",
-                wanted->short_string(), kind);
-  return fail(Code::NOT_FOUND, "no {}running node has registered the daemon kind {}", is_new ? "" : "other ",
-              kind);
 }
 
 rt::Task<Result<Answer>> Control::ask(rt::Cx& cx, NodeId host, Command command) {

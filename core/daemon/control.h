@@ -31,8 +31,6 @@ class Control {
 
  private:
   rt::Task<Result<Stored>> locate(rt::Cx& cx);
-  rt::Task<Result<NodeId>> choose_host(rt::Cx& cx, Record record, std::optional<NodeId> wanted);
-  Result<NodeId> choose_from_catalog(const Record& record, const std::optional<NodeId>& wanted) const;
   // A Retry is returned after a delay.
   rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId host, Command command);
   rt::Task<Result<>> back_off(rt::Cx& cx, std::string reason);

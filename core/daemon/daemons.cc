@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/daemon/control.h"
+#include "core/daemon/fleet/drainer.h"
 #include "core/daemon/sender.h"
 #include "core/daemon/server.h"
 #include "core/daemon/snapshots.h"
@@ -98,6 +99,9 @@ class DaemonModule final : public Daemons {
   }
 
   void unregister(uint64_t registration) override { host_.remove_kind(registration); }
+  void retire(uint64_t registration) override { services_.drainer->retire(registration); }
+  Services& services() override { return services_; }
+  Host& host() override { return host_; }
 
   rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,
                                     SpawnOptions options) override {

@@ -12,6 +12,9 @@
 
 namespace aspen::daemon {
 
+class Host;
+struct Services;
+
 struct SpawnOptions {
   std::optional<NodeId> on = {};
   Settings settings = {};
@@ -44,6 +47,11 @@ class Daemons : public module::Module {
   virtual rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) = 0;
   // Its daemons restart on other hosts.
   virtual void unregister(uint64_t registration) = 0;
+  // Migrates its daemons first; work continues until then.
+  virtual void retire(uint64_t registration) = 0;
+  // For Fleet.
+  virtual Services& services() = 0;
+  virtual Host& host() = 0;
 
   // Errors: NOT_FOUND (no live node hosts the kind), ALREADY_EXISTS, REMOTE_ERROR.
   virtual rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,

@@ -1,6 +1,7 @@
 #include "core/daemon/host.h"
 
 #include "core/base/utf8.h"
+#include "core/daemon/fleet/placer.h"
 #include "core/daemon/row_access.h"
 #include "core/module/peer_table.h"
 
@@ -12,6 +13,7 @@ constexpr int kReconcileTasks = 4;
 }  // namespace
 
 Result<uint64_t> Host::add_kind(const std::string& kind) {
+  if (retiring(kind)) remove_kind(retiring_.at(kind));
   if (queue_of(kind)) {
     return fail(Code::ALREADY_EXISTS, "daemon kind {} is already registered on this node",
                 aspen::quoted(kind, module::kNameBytesMax));
@@ -40,11 +42,25 @@ void Host::remove_kind(uint64_t registration) {
   if (!removed) return;
   queues_.erase(registration);
   removed->close();
-  services_.mesh.withdraw({mesh::OfferKind::daemon_kind, removed->kind()});
+  if (retiring_.erase(removed->kind()) == 0)
+    services_.mesh.withdraw({mesh::OfferKind::daemon_kind, removed->kind()});
   const Error why(kFenced, fmt::format("node {} no longer hosts its kind", services_.id().short_string()));
   for (const auto& [name, instance] : std::map(instances_)) {
     if (instance->kind() == removed->kind()) instance->end(why);
   }
+}
+
+bool Host::begin_retiring(uint64_t registration) {
+  const std::shared_ptr<WorkQueue> work = queue(registration);
+  if (!work || !retiring_.emplace(work->kind(), registration).second) return false;
+  services_.mesh.withdraw({mesh::OfferKind::daemon_kind, work->kind()});
+  return true;
+}
+
+std::vector<uint64_t> Host::registrations() const {
+  std::vector<uint64_t> ids;
+  for (const auto& [registration, one] : queues_) ids.push_back(registration);
+  return ids;
 }
 
 rt::Task<Result<>> Host::close(rt::Cx& cx) {
@@ -66,7 +82,7 @@ std::shared_ptr<WorkQueue> Host::queue(uint64_t registration) const {
 
 std::shared_ptr<WorkQueue> Host::queue_of(const std::string& kind) const {
   for (const auto& [registration, one] : queues_) {
-    if (one->kind() == kind) return one;
+    if (one->kind() == kind && !retiring(kind)) return one;
   }
   return nullptr;
 }
@@ -100,7 +116,7 @@ void Host::ended(const Instance& instance, const Error& why) {
   const std::string name = instance.name();
   const bool owned = instance.stage() >= Instance::Stage::acquired;
   if (instance.stage() == Instance::Stage::running) failures_.erase(name);
-  if (owned && why.code != kFenced) {
+  if ((owned || instance.following()) && why.code != kFenced) {
     log(LogLevel::warn, "{} cannot run on this node: {:?}", label(name), why.message);
     Failure& failure = failures_[name];
     failure.error = why;
@@ -199,6 +215,8 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
   ASPEN_CO_TRY(Stored stored, co_await storage.read(cx));
   if (find(name) != instance) {
     schedule(name);
+  } else if (instance && instance->following()) {
+    co_return co_await verify_follower(cx, instance, std::move(stored));
   } else if (instance) {
     verify(*instance, stage, stored);
   } else if (stored.exists()) {
@@ -224,29 +242,56 @@ void Host::verify(Instance& instance, Instance::Stage before, const Stored& stor
   }
 }
 
+bool Host::is_standby(const Stored& stored) const {
+  return stored.exists() && std::ranges::count(stored.record.policy.standbys, services_.id()) > 0;
+}
+
+rt::Task<Result<>> Host::verify_follower(rt::Cx& cx, std::shared_ptr<Instance> follower, Stored stored) {
+  if (!is_standby(stored) || !is_alive(stored)) {
+    follower->end({kFenced, "this node is no longer its standby"});
+  } else if (!stored.owner) {
+    const std::string& name = follower->name();
+    const DurationNs delay =
+        co_await services_.placer->promotion_delay(cx, name, stored, follower->processed());
+    if (delay == 0) follower->promote(std::move(stored));
+    schedule(name, delay == 0 ? kRecheckPeriod : delay);
+  }
+  co_return Result<>();
+}
+
 // For a daemon that has no instance here.
 rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
-  if (!authorize_subscriptions(services_.node.identity.membership, stored.record.subscriptions))
+  Record& record = stored.record;
+  if (!is_alive(stored) || !authorize_record(services_.node.identity.membership, record))
     co_return Result<>();
   const Failure failure = failures_.contains(name) ? failures_.at(name) : Failure{};
-  if (const std::optional<Owner> owner = stored.owner) {
-    // An earlier run of this node need not wait out its lease. A later one is left alone, so that two
-    // processes with one key do not take turns.
-    const bool mine = owner->host == services_.id() && (owner->session == services_.node.identity.session ||
-                                                        stored.owner_revision <= first_revision_);
-    if (!mine) {
-      if (stored.record.phase == Phase::running) failures_.erase(name);
-      co_return Result<>();
-    }
-    stored.record.phase = Phase::recovering;
-    stored.record.failure = failure.error;
+  const std::optional<Owner> owner = stored.owner;
+  // An earlier run of this node need not wait out its lease. A later one is left alone, so that two
+  // processes with one key do not take turns.
+  const bool this_run = owner && owner->session == services_.node.identity.session;
+  const bool mine =
+      owner && owner->host == services_.id() && (this_run || stored.owner_revision <= first_revision_);
+  const bool lost =
+      (!owner || (mine && !this_run)) && record.policy.supervised && record.phase != Phase::recovering;
+  if (mine || lost) {
+    record.phase = Phase::recovering;
+    record.failure = failure.error;
+    if (lost)
+      mark_exited(record, ExitKind::lost, fmt::format("its host {} is gone", record.host.short_string()));
     co_return co_await services_.storage(name).release(cx, std::move(stored));
   }
-  if (!queue_of(stored.record.kind) || stored.record.phase == Phase::exited) co_return Result<>();
-  if (failure.retry_at > cx.now()) {
-    schedule(name, failure.retry_at - cx.now());
-  } else {
-    ASPEN_CO_CHECK(start(Instance::Start::restart, name, std::move(stored)));
+  if (owner && !is_standby(stored)) {
+    if (record.phase == Phase::running) failures_.erase(name);
+    co_return Result<>();
+  }
+  if (!queue_of(record.kind)) co_return Result<>();
+  const DurationNs delay =
+      std::max(failure.retry_at - cx.now(), owner ? 0 : services_.placer->claim_delay(name, stored));
+  if (delay == 0) {
+    ASPEN_CO_CHECK(
+        start(owner ? Instance::Start::follower : Instance::Start::restart, name, std::move(stored)));
+  } else if (delay != kNever) {
+    schedule(name, delay);
   }
   co_return Result<>();
 }

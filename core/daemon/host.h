@@ -2,7 +2,7 @@
 //
 // There is no coordinator. Each host watches the Owner rows, and when one changes it compares the store with
 // its own instances: it ends an instance that was fenced, releases a daemon that it owns but does not run,
-// and tries to acquire a daemon without an owner. The store picks the winner. Idle daemons cause no reads.
+// and tries to acquire a daemon without an owner. Placer says who goes first. Idle daemons cause no reads.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -18,11 +18,18 @@ class Host {
   // Returns the registration. Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
   Result<uint64_t> add_kind(const std::string& kind);
   void remove_kind(uint64_t registration);
+  // Takes no further daemons of the kind. False if the registration is removed or retiring already.
+  bool begin_retiring(uint64_t registration);
+  bool retiring(const std::string& kind) const { return retiring_.contains(kind); }
+  std::vector<uint64_t> registrations() const;
   // Null once the registration is removed.
   std::shared_ptr<WorkQueue> queue(uint64_t registration) const;
 
   // Null unless the daemon has an instance here.
   std::shared_ptr<Instance> find(const std::string& name) const;
+  const std::map<std::string, std::shared_ptr<Instance>>& instances() const { return instances_; }
+  // Compares the daemon's rows with its instance.
+  void schedule(const std::string& name, DurationNs delay = 0);
   // Requires: find(name) is null. Errors: NOT_FOUND (the kind), PERMISSION_DENIED, LIMIT_EXCEEDED.
   Result<std::shared_ptr<Instance>> start(Instance::Start how, const std::string& name, Stored from);
 
@@ -48,15 +55,17 @@ class Host {
   rt::Task<Result<>> watch_owners(rt::Cx& cx, Bytes names);
   rt::Task<Result<>> scan(rt::Cx& cx);
   void observe(const std::string& name, const std::optional<Owner>& owner);
-  void schedule(const std::string& name, DurationNs delay = 0);
   rt::Task<Result<>> run_scheduled(rt::Cx& cx);
   rt::Task<Result<>> reconcile(rt::Cx& cx, std::string name);
   void verify(Instance& instance, Instance::Stage before, const Stored& stored);
+  rt::Task<Result<>> verify_follower(rt::Cx& cx, std::shared_ptr<Instance> follower, Stored stored);
   rt::Task<Result<>> adopt(rt::Cx& cx, std::string name, Stored stored);
+  bool is_standby(const Stored& stored) const;
 
   Services& services_;
   Lease lease_;
   std::map<uint64_t, std::shared_ptr<WorkQueue>> queues_;
+  std::map<std::string, uint64_t> retiring_;  // registrations by kind
   std::map<std::string, std::shared_ptr<Instance>> instances_;
   std::map<std::string, Failure> failures_;  // of daemons that wait for a restart
   uint64_t last_registration_ = 0;

@@ -14,11 +14,6 @@ constexpr uint32_t kFirstProbedAttempt = 3;
 // After so many deaths without a suspect, inputs that an earlier host survived are probed too.
 constexpr uint64_t kUnexplainedDeathsMax = 8;
 
-void mark_exited(Record& record, ExitKind kind, const std::string& reason) {
-  record.phase = Phase::exited;
-  record.exit = {record.exit.count + 1, kind, reason};
-}
-
 }  // namespace
 
 rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
@@ -31,8 +26,10 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
   } else if (const Result<> loaded = co_await load(cx); !loaded) {
     if (loaded.error().code != code::REMOTE_ERROR) co_return loaded;
     if (from_.record.policy.supervised)
-      co_return co_await release(
-          cx, [&](Record& record) { mark_exited(record, ExitKind::error, loaded.error().message); });
+      co_return co_await release(cx, [&](Record& record) {
+        mark_exited(record, ExitKind::error, loaded.error().message);
+        record.failure = loaded.error();
+      });
     ASPEN_CO_CHECK(co_await storage_.update(
         cx, owner_, [this](Record& record) { record.recoveries = from_.record.recoveries - 1; }));
     co_return loaded;

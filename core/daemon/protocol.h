@@ -3,6 +3,7 @@
 
 #include <functional>
 
+#include "core/daemon/fleet/consult.h"
 #include "core/daemon/rows.h"
 
 namespace aspen::daemon {
@@ -94,7 +95,7 @@ struct Save {
   static void fields(auto& self, auto& field) { field("timeout", self.timeout, {.max = kControlTimeMax}); }
 };
 
-using Command = std::variant<Event, Spawn, Subscribe, Migrate, Step, Inspect, Save>;
+using Command = std::variant<Event, Spawn, Subscribe, Migrate, Step, Inspect, Save, Rank, Probe>;
 
 struct Request {
   static constexpr uint64_t kKind = 1;
@@ -140,7 +141,7 @@ struct Moved {
   }
 };
 
-using Answer = std::variant<Reply, Retry, Expired, Moved, Statistics>;
+using Answer = std::variant<Reply, Retry, Expired, Moved, Statistics, Report>;
 using Respond = std::move_only_function<void(Answer)>;
 
 struct Response {

@@ -15,6 +15,12 @@ Result<> authorize_subscriptions(const crypto::Membership& who, const std::vecto
   return {};
 }
 
+Result<> authorize_record(const crypto::Membership& who, const Record& record) {
+  for (const Relation& relation : record.policy.relations)
+    ASPEN_CHECK(module::authorize(who, module::Action::daemon, relation.target));
+  return authorize_subscriptions(who, record.subscriptions);
+}
+
 Result<> authorize_rows(const crypto::Membership& who, const kv::Transaction& transaction) {
   for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
     for (const kv::Op& op : *ops) {
@@ -22,7 +28,7 @@ Result<> authorize_rows(const crypto::Membership& who, const kv::Transaction& tr
       if (!op.key.starts_with(module::system_key(module::Area::daemon_record, {}))) continue;
       // No host acts on a record that it cannot decode.
       const Result<Record> record = codec::decode<Record>(op.value, "daemon record");
-      if (record) ASPEN_CHECK(authorize_subscriptions(who, record->subscriptions));
+      if (record) ASPEN_CHECK(authorize_record(who, *record));
     }
   }
   return {};

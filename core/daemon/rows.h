@@ -121,6 +121,11 @@ struct Record {
   }
 };
 
+inline void mark_exited(Record& record, ExitKind kind, std::string message) {
+  record.phase = Phase::exited;
+  record.exit = {record.exit.count + 1, kind, std::move(message)};
+}
+
 // The fencing token, attached to the host's lease. Every write of an instance compares it. It names the
 // instance as well as the epoch, because epochs start again when a name is stopped and spawned.
 struct Owner {

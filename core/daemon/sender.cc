@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/utf8.h"
+#include "core/daemon/fleet/placer.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::daemon {
@@ -11,10 +12,10 @@ std::string exit_text(const Exit& exit) {
 }
 
 Result<> check_not_exited(const std::string& name, const Record& record) {
-  if (record.phase != Phase::exited || !record.policy.group.empty()) return {};
+  if (record.phase != Phase::exited || (!record.policy.group.empty() && !record.exit.is_final)) return {};
   return std::unexpected(
       Error(code::REMOTE_ERROR, Applied::NO,
-            fmt::format("{} has exited ({}); restart or stop it", label(name), exit_text(record.exit))));
+            fmt::format("{} has exited ({}); resume or stop it", label(name), exit_text(record.exit))));
 }
 
 std::string why_unhosted(const Stored& stored) {
@@ -105,6 +106,8 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
     // Any host that has not failed would have claimed the daemon by now.
     const std::optional<Error>& failure = stored->record.failure;
     if (failure && cx.now() - failure_seen_at_ >= kRestartDelayMin / 2) outbox_.reject(0, last, *failure);
+    if (!failure && is_alive(*stored))
+      ASPEN_CO_CHECK(co_await services_.placer->explain(cx, name_, stored->record));
     co_return fail(Code::UNAVAILABLE, "{}", why_unhosted(*stored));
   }
   host_ = stored->owner.value_or(Owner{});

@@ -1,5 +1,7 @@
 #include "core/daemon/server.h"
 
+#include "core/daemon/fleet/drainer.h"
+#include "core/daemon/fleet/placer.h"
 #include "core/daemon/migration.h"
 #include "core/daemon/row_access.h"
 
@@ -7,11 +9,12 @@ namespace aspen::daemon {
 namespace {
 
 Result<> authorize_request(const crypto::Membership& who, const Request& request) {
+  if (request.name.empty() && std::holds_alternative<Probe>(request.command))
+    return who.require(crypto::Permission::admin, {});
   ASPEN_CHECK(check_daemon(who, request.name));
   if (const auto* subscribe = std::get_if<Subscribe>(&request.command))
     return authorize_subscriptions(who, {subscribe->pattern});
-  if (const auto* spawn = std::get_if<Spawn>(&request.command))
-    return authorize_subscriptions(who, spawn->record.subscriptions);
+  if (const auto* spawn = std::get_if<Spawn>(&request.command)) return authorize_record(who, spawn->record);
   // Only a node that could host a daemon may speak for it.
   const auto* event = std::get_if<Event>(&request.command);
   return event != nullptr && event->source ? check_daemon(who, event->source->daemon) : Result<>();
@@ -33,6 +36,9 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   const Result<> allowed = authorize_request(from.membership(), request);
   if (!allowed) return respond(Reply{.error = allowed.error()});
 
+  if (std::holds_alternative<Probe>(request.command)) return respond(services_.drainer->report(request.name));
+  if (const auto* rank = std::get_if<Rank>(&request.command))
+    return respond(services_.placer->rank(request.name, *rank));
   if (auto* event = std::get_if<Event>(&request.command)) {
     const std::shared_ptr<Instance> instance = host_.find(request.name);
     if (!instance) return respond(not_here());

@@ -9,6 +9,8 @@
 
 namespace aspen::daemon {
 
+class Drainer;
+class Placer;
 class Sender;
 struct Services;
 
@@ -58,6 +60,8 @@ struct Services {
   Senders senders{*this};
   ProbeLock probe = {};
   Totals totals = {};
+  Placer* placer = nullptr;  // Fleet sets these two before the node starts
+  Drainer* drainer = nullptr;
 
   const NodeId& id() const { return node.identity.id(); }
   Storage storage(std::string name) const { return {*node.store, std::move(name)}; }

@@ -99,6 +99,8 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_input, kDaemonRule, kDaemonRule},
     {module::Area::daemon_quarantine, kDaemonRule, kDaemonRule},
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
+    {module::Area::daemon_group, kDaemonRule, kDaemonRule},
+    {module::Area::placement, {Need::ticket}, {Need::admin}},
     {module::Area::revocation, {Need::leader}, {Need::leader}},
 };
 

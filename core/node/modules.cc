@@ -7,6 +7,7 @@
 #include "core/coord/numbers.h"
 #include "core/coord/queue/queues.h"
 #include "core/daemon/daemons.h"
+#include "core/daemon/fleet/fleet.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
 #include "core/rpc/rpc.h"
@@ -27,7 +28,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   modules.add(std::make_unique<collections::Registry>(context, steps));
   modules.add(coord::Locks::make(context, steps));
   modules.add(std::make_unique<coord::Numbers>(steps));
-  modules.add(daemon::Daemons::make(context, mesh, channels));
+  daemon::Daemons& daemons = modules.add(daemon::Daemons::make(context, mesh, channels));
+  modules.add(std::make_unique<daemon::Fleet>(daemons));
   return {};
 }
 

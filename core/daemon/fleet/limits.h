@@ -12,18 +12,27 @@ inline constexpr size_t kRequiredTagsMax = 16;
 inline constexpr size_t kRelationsMax = 64;  // links and monitors that one daemon holds
 inline constexpr size_t kMembersMax = 256;   // of a supervisor or a group
 inline constexpr size_t kStandbysMax = 8;
+inline constexpr size_t kMonitorsMax = 1024;  // that a node has open
 inline constexpr DurationNs kFreezeTimeMax = 86'400 * kSecond;
 inline constexpr DurationNs kSupervisionTimeMax = 86'400 * kSecond;  // of a restart period and a back-off
 
-inline constexpr size_t kAncestorsMax = 16;  // older ones are dropped
-inline constexpr size_t kMovesMax = 16;      // concurrent migrations from a draining host
+inline constexpr size_t kAncestorsMax = 16;         // older ones are dropped
+inline constexpr size_t kMovesMax = 16;             // concurrent migrations from a draining host
+inline constexpr size_t kCandidatesMax = 256;       // hosts compared for one daemon
+inline constexpr size_t kReservationsMax = 10'000;  // then the oldest ends early
+inline constexpr size_t kUnreadExitsMax = 256;      // of a monitor; then the oldest is dropped
+inline constexpr size_t kRoutesMax = 1024;          // groups whose members a caller caches
 
-// How long a host leaves a daemon without an owner to a better host, or to its standbys.
-inline constexpr DurationNs kClaimTime = kSecond;
-inline constexpr DurationNs kProbeTime = 250 * kMillisecond;   // for a standby's position
-inline constexpr DurationNs kReservationTime = 5 * kSecond;    // a chosen host's load counts the daemon
-inline constexpr DurationNs kHandOverTimeMax = 30 * kSecond;   // for a closing host to move its daemons
-inline constexpr DurationNs kHandOverStallTime = 2 * kSecond;  // it gives up after so long without progress
+// How long a host leaves a daemon without an owner to a better host.
+inline constexpr DurationNs kClaimTime = 500 * kMillisecond;
+inline constexpr DurationNs kConsultTime = kSecond;                // for a host's Report
+inline constexpr DurationNs kReservationTime = 5 * kSecond;        // a chosen host's load includes the daemon
+inline constexpr DurationNs kRouteTime = kSecond;                  // a caller caches a group's members
+inline constexpr DurationNs kRebalanceTimeMax = 30 * kSecond;      // for one migration
 inline constexpr DurationNs kProgressPeriod = 200 * kMillisecond;  // of a drain
+
+// A closing host stops moving its daemons after the first of these, or the second without a completed move.
+inline constexpr DurationNs kHandOverTimeMax = 60 * kSecond;
+inline constexpr DurationNs kHandOverStallTime = 3 * kSecond;
 
 }  // namespace aspen::daemon

@@ -74,6 +74,7 @@ struct Relation {
   Kind kind = Kind::monitor;
   uint64_t seen = 0;  // the target's Exit::count that has been handled
 
+  bool operator==(const Relation&) const = default;
   static void fields(auto& self, auto& field) {
     field("target", self.target, kPolicyName);
     field("life", self.life);

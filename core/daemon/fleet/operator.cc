@@ -1,0 +1,161 @@
+#include "core/daemon/fleet/operator.h"
+
+#include "core/base/codes.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr int kOrderAttempts = 16;
+
+Bytes placement_key(BytesView rest) {
+  return module::system_key(module::Area::placement, rest);
+}
+
+HostInfo host_info(const NodeId& node, NodeState state, const Result<Report>& report) {
+  constexpr std::array kStates{"active", "cordoned", "draining"};
+  HostInfo info{node, kStates.at(std::to_underlying(state))};
+  if (!report) {
+    info.problem = report.error().message;
+    return info;
+  }
+  info.daemons = report->number;
+  if (report->obstacle) info.problem = report->obstacle->message;
+  if (state == NodeState::draining && info.daemons == 0) info.state = "drained";
+  return info;
+}
+
+}  // namespace
+
+rt::Task<Result<>> Operator::apply(rt::Cx& cx, Order order, Edit also) {
+  ASPEN_CO_CHECK(services_.node.identity.membership.require(crypto::Permission::admin, {}));
+  for (int attempt = 0; attempt < kOrderAttempts; ++attempt) {
+    Edit edit = also;
+    ASPEN_CO_CHECK(co_await plan(cx, order, edit));
+    ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
+    if (written != 0) co_return Result<>();
+  }
+  co_return fail(code::FENCED, "the order conflicts with other changes; try again");
+}
+
+rt::Task<Result<>> Operator::plan(rt::Cx& cx, const Order& order, Edit& edit) {
+  if (order.kind == Order::Kind::evict) co_return co_await plan_eviction(cx, order, edit);
+  if (order.kind == Order::Kind::thaw) {
+    edit.erase(placement_key(kFreezeKey));
+    co_return Result<>();
+  }
+  if (order.kind != Order::Kind::freeze) co_return co_await plan_node(cx, order, edit);
+  if (order.duration < kSecond || order.duration > kFreezeTimeMax)
+    co_return fail(Code::INVALID_ARGUMENT, "a freeze lasts from 1 to {} s", kFreezeTimeMax / kSecond);
+  ASPEN_CO_TRY(const kv::LeaseId lease, co_await store_.grant(cx, order.duration));
+  edit.put(placement_key(kFreezeKey), codec::encode(Freeze{cx.env().wall_now() + order.duration}), lease);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Operator::plan_node(rt::Cx& cx, const Order& order, Edit& edit) {
+  if (!order.node)
+    co_return fail(Code::INVALID_ARGUMENT, "the node id is empty; `aspen hosts` lists the ids");
+  ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, store_));
+  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  if (services_.mesh.peer(*order.node) == nullptr && !rules.nodes.contains(*order.node))
+    co_return fail(Code::NOT_FOUND, "node {} is unknown; `aspen hosts` lists the ids",
+                   order.node->short_string());
+  const Bytes key = placement_key(order.node->view());
+  const NodeRule rule{order.kind == Order::Kind::drain ? NodeState::draining : NodeState::cordoned};
+  order.kind == Order::Kind::uncordon ? edit.erase(key) : edit.put(key, codec::encode(rule));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Operator::plan_eviction(rt::Cx& cx, const Order& order, Edit& edit) {
+  ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, order.daemon));
+  ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon).find(cx));
+  Record& record = stored.record;
+  if (!is_alive(stored))
+    co_return fail(Code::INVALID_ARGUMENT, "{} has exited, so it has no host", label(order.daemon));
+  ASPEN_CO_TRY(record.host, co_await services_.placer->choose(cx, order.daemon, record, order.node, true));
+  record.phase = Phase::recovering;
+  record.failure.reset();
+  std::erase_if(record.policy.standbys, [&](const NodeId& node) { return node != record.host; });
+  edit.release(order.daemon, stored).erase(placement_key("evict"));
+  co_return Result<>();
+}
+
+rt::Task<Result<std::vector<std::string>>> Operator::affected(rt::Cx& cx, Order order) {
+  std::vector<std::string> names;
+  if (order.kind == Order::Kind::evict) {
+    Edit unused;
+    ASPEN_CO_CHECK(co_await plan_eviction(cx, order, unused));
+    co_return std::vector{order.daemon};
+  }
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const Listing page,
+                 co_await list_stored(cx, store_, services_.node.identity.membership, after));
+    if (page.empty()) co_return names;
+    for (const auto& [name, stored] : page) {
+      if (is_alive(stored) && (!order.node || stored.record.host == order.node)) names.push_back(name);
+    }
+    after = page.rbegin()->first;
+  }
+}
+
+// The daemons of a failed node restart elsewhere when its lease expires.
+rt::Task<Result<Report>> Operator::probe(rt::Cx& cx, NodeId node) {
+  const mesh::Peer* peer = services_.mesh.peer(node);
+  if (peer == nullptr || !peer->live()) co_return Report{};
+  co_return co_await consult(cx, services_, node, "", Probe{});
+}
+
+rt::Task<HostInfo> Operator::describe(rt::Cx& cx, NodeId node, NodeState state) {
+  co_return host_info(node, state, co_await probe(cx, node));
+}
+
+rt::Task<Result<std::vector<HostInfo>>> Operator::hosts(rt::Cx& cx) {
+  ASPEN_CO_CHECK(services_.node.identity.membership.require(crypto::Permission::admin, {}));
+  ASPEN_CO_TRY(Rules rules, co_await read_rules(cx, store_));
+  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  for (const mesh::Peer* peer : services_.mesh.catalog()) {
+    if (peer->live() &&
+        std::ranges::count(peer->record.offers, mesh::OfferKind::daemon_kind, &mesh::Offer::kind) > 0)
+      rules.nodes.try_emplace(peer->id(), NodeState::active);
+  }
+  std::vector<HostInfo> infos(rules.nodes.size());
+  rt::Region probes(cx);
+  for (HostInfo* info = infos.data(); const auto& rule : rules.nodes) {
+    probes.spawn("host probe",
+                 module::Ordered<>([this, rule, info = info++](rt::Cx& task) -> rt::Task<Result<>> {
+                   *info = co_await describe(task, rule.first, rule.second);
+                   co_return Result<>();
+                 }));
+  }
+  co_await probes.close();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  co_return infos;
+}
+
+rt::Task<Result<HostInfo>> Operator::wait_for_progress(rt::Cx& cx, NodeId node, uint64_t daemons) {
+  ASPEN_CO_CHECK(services_.node.identity.membership.require(crypto::Permission::admin, {}));
+  ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
+  const auto stalled = [&](Code code, const std::string& why) {
+    return std::unexpected(
+        Error(code, Applied::MAYBE,
+              fmt::format("node {} is still draining, with {} left: {}", node.short_string(), daemons, why)));
+  };
+  std::string problem;
+  for (TimeNs unblocked_at = cx.now();;) {
+    if (const Result<> slept = co_await cx.sleep(kProgressPeriod); !slept)
+      co_return stalled(slept.error().code, problem.empty() ? "no migration has finished" : problem);
+    const Result<Rules> rules = co_await read_rules(cx, store_);
+    if (!rules) co_return stalled(rules.error().code, problem.empty() ? rules.error().message : problem);
+    if (rules->state(node) != NodeState::draining)
+      co_return fail(Code::CANCELLED, "node {} is no longer draining", node.short_string());
+    const Result<Report> report = co_await probe(cx, node);
+    HostInfo info = host_info(node, NodeState::draining, report);
+    if (report && (info.daemons != daemons || daemons == 0)) co_return info;
+    if (!cx.cancelled()) problem = info.problem;
+    if (!report || !report->obstacle || report->blocked < daemons)
+      unblocked_at = cx.now();
+    else if (cx.now() - unblocked_at >= 3 * kProgressPeriod)
+      co_return stalled(report->obstacle->code, problem);
+  }
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,38 @@
+"""fleet.json: "Placement and groups" in docs/wire.md."""
+
+from daemon_vectors import NODE, RAISED, request, response
+from messages import Row, invalid, valid
+
+MEMBER: Row = {"id": "a", "daemon_kind": "counter", "restart": 1, "placement": {"tags": ["gpu"], "spread": "zone"}}
+GROUP: Row = {
+    "message": 22,
+    "type": 0,
+    "strategy": 2,
+    "restarts_max": 5,
+    "period": 60 * 10**9,
+    "backoff": 10**8,
+    "backoff_max": 10**10,
+    "is_volatile": False,
+    "standbys": 0,
+    "members": [MEMBER],
+    "failure": "",
+}
+RANK: Row = {"message": 20, "daemon_kind": "counter", "group": "", "spread": "zone", "candidates": [NODE]}
+
+
+def fleet() -> Row:
+    return {
+        "valid": [
+            valid("frame", "rank", request(RANK)),
+            valid("frame", "probe", request({"message": 21}, "")),
+            valid("frame", "report", response({"message": 20, "number": 3, "blocked": 1, "obstacle": RAISED})),
+            valid("row", "draining", {"message": 20, "state": 2}),
+            valid("row", "freeze", {"message": 21, "until": 10**18}),
+            valid("row", "supervisor", GROUP),
+        ],
+        "invalid": [
+            invalid("frame", "a long spread key", request(RANK | {"spread": "z" * 256}), "too long"),
+            invalid("row", "state 0", {"message": 20, "state": 0}, "out of range"),
+            invalid("row", "strategy 3", GROUP | {"strategy": 3}, "out of range"),
+        ],
+    }
