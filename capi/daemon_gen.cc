@@ -30,7 +30,7 @@ static_assert(ASPEN_EFFECT_EXIT == static_cast<int>(aspen::daemon::EffectKind::e
 namespace {
 
 constexpr capi::HandleKind kDaemonHostKind{
-    "daemon host", capi::close_with<aspen::daemon::Daemons, &aspen::daemon::Daemons::unregister>};
+    "daemon host", capi::close_with<aspen::daemon::Daemons, &aspen::daemon::Daemons::retire>};
 
 void export_daemon_work(capi::RecordStore& store, const aspen::daemon::Work& from, aspen_daemon_work_t& to) {
   store.set(from.id, to.id);

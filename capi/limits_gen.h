@@ -4,6 +4,7 @@
 #include "core/channel/limits.h"
 #include "core/coord/collections/limits.h"
 #include "core/coord/queue/limits.h"
+#include "core/daemon/fleet/limits.h"
 #include "core/daemon/limits.h"
 #include "core/mesh/limits.h"
 #include "core/monitor/limits.h"
@@ -36,5 +37,7 @@
   X(DAEMON_TIMERS, aspen::daemon::kTimersMax) \
   X(DAEMON_QUARANTINE, aspen::daemon::kQuarantineEventsMax) \
   X(METRIC_SERIES, aspen::module::kSeriesMax) \
-  X(METRIC_NODES, aspen::monitor::kNodesMax)
+  X(METRIC_NODES, aspen::monitor::kNodesMax) \
+  X(DAEMON_GROUP_MEMBERS, aspen::daemon::kMembersMax) \
+  X(DAEMON_RELATIONS, aspen::daemon::kRelationsMax)
 // clang-format on

@@ -239,8 +239,8 @@ func apiCopyCausalLink(from *C.aspen_causal_link_t) apiCausalLink {
 	}
 }
 
-// This node's registration as a host of one kind. When it closes, its daemons restart on other hosts.
-// Only its finalizer frees it, so close may race with any call.
+// This node's registration as a host of one kind. After a close, work continues while its daemons move
+// away. Only its finalizer frees it, so close may race with any call.
 type apiDaemonHost struct {
 	node    *Node
 	pointer *C.aspen_daemon_host_t

@@ -50,6 +50,7 @@ func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemo
 		return nil, err
 	}
 	host := &DaemonHost{kind: kind, handle: handle, create: create}
+	d.node.hostsDaemons.Store(true)
 	go host.serve()
 	return host, nil
 }
@@ -57,7 +58,7 @@ func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemo
 // Kind is the registered kind.
 func (h *DaemonHost) Kind() string { return h.kind }
 
-// Close ends the registration without waiting; its daemons restart on other hosts. It may be called again.
+// Close ends the registration without waiting; its daemons move to other hosts. It may be called again.
 func (h *DaemonHost) Close() { h.handle.close() }
 
 func (h *DaemonHost) serve() {

@@ -21,6 +21,8 @@ type ModuleLimits struct {
 	DaemonEffects        uint64 // outputs and timer changes of one event
 	DaemonTimers         uint64 // timers of one daemon
 	DaemonQuarantine     uint64 // quarantined events of one daemon
+	DaemonGroupMembers   uint64 // members of a supervisor, a replica group or a fork group
+	DaemonRelations      uint64 // links and monitors that one daemon holds
 	MeshTags             uint64 // tags of one node
 	MeshPeers            uint64 // peers that one node knows
 	MeshWatches          uint64 // open watches on one node
@@ -50,6 +52,8 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.DaemonEffects = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_EFFECTS))
 	limits.DaemonTimers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_TIMERS))
 	limits.DaemonQuarantine = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_QUARANTINE))
+	limits.DaemonGroupMembers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_GROUP_MEMBERS))
+	limits.DaemonRelations = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_RELATIONS))
 	limits.MeshTags = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_TAGS))
 	limits.MeshPeers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_PEERS))
 	limits.MeshWatches = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_WATCHES))

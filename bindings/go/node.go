@@ -25,7 +25,8 @@ type Node struct {
 	pointer *C.aspen_node_t
 	closing bool
 
-	hasServed atomic.Bool
+	hasServed    atomic.Bool
+	hostsDaemons atomic.Bool
 
 	workers *sync.WaitGroup // of the state machines of its groups
 
@@ -239,6 +240,9 @@ func (n *Node) Status(ctx context.Context) (*Status, error) {
 func (n *Node) Close(ctx context.Context) error {
 	if n.hasServed.Load() {
 		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
+	}
+	if n.hostsDaemons.Load() {
+		_ = apiDaemonHandOver(ctx, n) // daemons that do not move restart on other hosts
 	}
 	n.beginClose()
 	select {

@@ -1629,7 +1629,8 @@ typedef struct aspen_causal_link {
 } aspen_causal_link_t;
 ASPEN_API const aspen_causal_link_t* const* aspen_op_causal_link_list(const aspen_op_t* op, size_t* count);
 
-/* This node's registration as a host of one kind. When it closes, its daemons restart on other hosts. */
+/* This node's registration as a host of one kind. After a close, work continues while its daemons move
+ * away. */
 typedef struct aspen_daemon_host aspen_daemon_host_t;
 ASPEN_API aspen_daemon_host_t* aspen_op_take_daemon_host(aspen_op_t* op);
 ASPEN_API void aspen_daemon_host_close(aspen_daemon_host_t* daemon_host);
@@ -1803,6 +1804,266 @@ ASPEN_API int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* c
                                       const aspen_bytes_t* data, size_t data_count,
                                       const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
+
+/* ---- Supervision and placement ---------------------------------------------------------------------- */
+
+/* Supervisors, links and monitors; replica, fork and standby groups; cordoning and draining the hosts of
+ * daemons. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_DAEMON_GROUP_MEMBERS = 59, /* members of a supervisor, a replica group or a fork group */
+  ASPEN_LIMIT_DAEMON_RELATIONS = 60      /* links and monitors that one daemon holds */
+};
+
+/* A supervisor or a group. */
+typedef struct aspen_daemon_group {
+  const char* name;
+  const char* kind; /* `supervisor`, `replica`, `fork` or `standby` */
+  uint32_t size;
+  const char* failure; /* why a supervisor gave up; otherwise empty */
+} aspen_daemon_group_t;
+ASPEN_API const aspen_daemon_group_t* aspen_op_daemon_group(const aspen_op_t* op);
+ASPEN_API const aspen_daemon_group_t* const* aspen_op_daemon_group_list(const aspen_op_t* op, size_t* count);
+
+/* A member of a supervisor or a group. */
+typedef struct aspen_daemon_member {
+  const char* name;  /* the daemon's name */
+  const char* host;  /* a node id; empty unless it has one */
+  const char* phase; /* a daemon's phase, `stopped` or `standby` */
+  uint64_t position; /* in a standby group: events that this copy has processed */
+  uint64_t exits;
+  const char* last_exit; /* its reason and message */
+} aspen_daemon_member_t;
+ASPEN_API const aspen_daemon_member_t* const* aspen_op_daemon_member_list(const aspen_op_t* op,
+                                                                          size_t* count);
+
+/* One exit of a daemon. */
+typedef struct aspen_daemon_exit {
+  const char* name;
+  const char* reason; /* normal, error, shutdown, killed, linked, lost or stopped */
+  const char* message;
+  uint64_t count; /* counts the daemon's exits, from 1 */
+} aspen_daemon_exit_t;
+ASPEN_API const aspen_daemon_exit_t* const* aspen_op_daemon_exit_list(const aspen_op_t* op, size_t* count);
+
+/* A node that hosts daemons or is cordoned. */
+typedef struct aspen_host_info {
+  const char* id;    /* a node id */
+  const char* state; /* `active`, `cordoned`, `draining` or `drained` */
+  uint64_t daemons;
+  const char* problem; /* why it did not answer, or why a daemon cannot leave it */
+} aspen_host_info_t;
+ASPEN_API const aspen_host_info_t* const* aspen_op_host_info_list(const aspen_op_t* op, size_t* count);
+ASPEN_API const aspen_host_info_t* aspen_op_host_info(const aspen_op_t* op);
+
+/* A stream of one daemon's exits. */
+typedef struct aspen_daemon_exits aspen_daemon_exits_t;
+ASPEN_API aspen_daemon_exits_t* aspen_op_take_daemon_exits(aspen_op_t* op);
+ASPEN_API void aspen_daemon_exits_close(aspen_daemon_exits_t* daemon_exits);
+ASPEN_API void aspen_daemon_exits_free(aspen_daemon_exits_t* daemon_exits);
+
+typedef struct aspen_supervisor_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;          /* 0: the default */
+  const char* strategy;        /* one_for_one (the default), one_for_all or rest_for_one */
+  uint32_t restarts_max;       /* within the period; 0: 5 */
+  int64_t period_ns;           /* 0: 60 s */
+  int64_t backoff_ns;          /* before the first restart, then doubled; 0: 100 ms */
+  int64_t backoff_max_ns;      /* 0: 10 s */
+  const char* const* restarts; /* per child: permanent (the default), transient or temporary */
+  size_t restarts_count;
+  const char* const* tags; /* per child: the tags that its host needs, separated by spaces */
+  size_t tags_count;
+  const char* spread;  /* KEY: spread over the values of the hosts' tags KEY=VALUE */
+  uint8_t is_volatile; /* the children's events are not logged */
+} aspen_supervisor_options_t;
+ASPEN_API void aspen_supervisor_options_init(aspen_supervisor_options_t* options, size_t struct_size);
+
+/* Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit.
+ * Result: aspen_op_daemon_group. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_supervise(aspen_node_t* node, const char* name, const char* const* children,
+                                         size_t children_count, const char* const* kinds, size_t kinds_count,
+                                         const aspen_supervisor_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_daemon_group_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  const char* const* tags; /* a member's host needs all of them */
+  size_t tags_count;
+  const char* spread;  /* KEY: spread over the values of the hosts' tags KEY=VALUE */
+  uint8_t is_volatile; /* the members' events are not logged */
+} aspen_daemon_group_options_t;
+ASPEN_API void aspen_daemon_group_options_init(aspen_daemon_group_options_t* options, size_t struct_size);
+
+/* Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread.
+ * Result: aspen_op_daemon_group. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_replica_group(aspen_node_t* node, const char* kind, const char* name,
+                                             uint32_t size, const aspen_daemon_group_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`.
+ * Result: aspen_op_daemon_group. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_fork_group(aspen_node_t* node, const char* parent, const char* name,
+                                          uint32_t size, const aspen_daemon_group_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
+ * over. Result: aspen_op_daemon_group. Errors: NOT_FOUND, ALREADY_EXISTS, REMOTE_ERROR, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_standby_group(aspen_node_t* node, const char* kind, const char* name,
+                                             uint32_t size, const aspen_daemon_group_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_fleet_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_fleet_options_t;
+ASPEN_API void aspen_fleet_options_init(aspen_fleet_options_t* options, size_t struct_size);
+
+/* Looks up a supervisor or a group. Result: aspen_op_daemon_group. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_group_get(aspen_node_t* node, const char* name,
+                                         const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Lists supervisors and groups by name. Pass an empty `after` for the first page, then the last name
+ * received; an empty page is the end. Result: aspen_op_daemon_group_list. */
+ASPEN_API int32_t aspen_daemon_group_list(aspen_node_t* node, const char* after,
+                                          const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Lists the members of a supervisor or a group, in order. Result: aspen_op_daemon_member_list. Errors:
+ * NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_group_members(aspen_node_t* node, const char* name,
+                                             const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                             uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_daemon_group_event_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const void* key;    /* equal keys reach the same member; empty: members take turns */
+  size_t key_size;
+} aspen_daemon_group_event_options_t;
+ASPEN_API void aspen_daemon_group_event_options_init(aspen_daemon_group_event_options_t* options,
+                                                     size_t struct_size);
+
+/* Sends an event to one member and waits for the reply. Result: aspen_op_reply. Errors: NOT_FOUND,
+ * PERMISSION_DENIED, REMOTE_ERROR, WRONG_KIND. */
+ASPEN_API int32_t aspen_daemon_group_call(aspen_node_t* node, const char* name, const void* event,
+                                          size_t event_size,
+                                          const aspen_daemon_group_event_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Sends an event to one member, without waiting for the reply. Errors: NOT_FOUND, PERMISSION_DENIED,
+ * WRONG_KIND. */
+ASPEN_API int32_t aspen_daemon_group_send(aspen_node_t* node, const char* name, const void* event,
+                                          size_t event_size,
+                                          const aspen_daemon_group_event_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Resizes a replica or standby group. Shrinking deletes the last replicas and their state. Result:
+ * aspen_op_daemon_group. Errors: NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED, WRONG_KIND. */
+ASPEN_API int32_t aspen_daemon_group_resize(aspen_node_t* node, const char* name, uint32_t size,
+                                            const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
+
+/* Makes a supervisor that gave up start its children again. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_group_resume(aspen_node_t* node, const char* name,
+                                            const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                            uint64_t tag, aspen_op_t** op);
+
+/* Deletes a supervisor or a group, with its members and their state. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_group_stop(aspen_node_t* node, const char* name,
+                                          const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_daemon_link_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t trap;       /* `name` gets an event instead of exiting */
+} aspen_daemon_link_options_t;
+ASPEN_API void aspen_daemon_link_options_init(aspen_daemon_link_options_t* options, size_t struct_size);
+
+/* Links two daemons: when one exits for any reason but `normal`, so does the other. Errors: NOT_FOUND,
+ * PERMISSION_DENIED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_daemon_link(aspen_node_t* node, const char* name, const char* other,
+                                    const aspen_daemon_link_options_t* options, aspen_cq_t* queue,
+                                    uint64_t tag, aspen_op_t** op);
+
+/* Removes a link. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_unlink(aspen_node_t* node, const char* name, const char* other,
+                                      const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Gives the daemon `name` an event when the daemon `other` exits. Errors: NOT_FOUND, PERMISSION_DENIED,
+ * LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_daemon_monitor(aspen_node_t* node, const char* name, const char* other,
+                                       const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
+
+/* Removes a monitor. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_demonitor(aspen_node_t* node, const char* name, const char* other,
+                                         const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Makes a daemon exit with the reason `killed`. Its state is kept. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_kill(aspen_node_t* node, const char* name, const char* message,
+                                    const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Starts a daemon that has exited, with its state. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_daemon_resume(aspen_node_t* node, const char* name,
+                                      const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Monitors a daemon from this program. If it has exited, that exit comes first. Result:
+ * aspen_op_take_daemon_exits. Errors: NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_daemon_exits_open(aspen_node_t* node, const char* name,
+                                          const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream.
+ * Result: aspen_op_daemon_exit_list. */
+ASPEN_API int32_t aspen_daemon_exits_next(aspen_daemon_exits_t* daemon_exits,
+                                          const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Closes this node's registrations and waits until their daemons have moved. Keep answering work
+ * meanwhile. */
+ASPEN_API int32_t aspen_daemon_hand_over(aspen_node_t* node, const aspen_fleet_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the live hosts of daemons and the cordoned nodes. Needs the permission `admin`. Result:
+ * aspen_op_host_info_list. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_host_list(aspen_node_t* node, const aspen_fleet_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op);
+
+/* Keeps further daemons off a node, and pauses its drain. Needs the permission `admin`. `id`: a node id.
+ * Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_host_cordon(aspen_node_t* node, const char* id, const aspen_fleet_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Ends a cordon or a drain. Needs the permission `admin`. `id`: a node id. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_host_uncordon(aspen_node_t* node, const char* id,
+                                      const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+/* Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. `id`: a
+ * node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_host_drain(aspen_node_t* node, const char* id, const aspen_fleet_options_t* options,
+                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
+ * move. `id`: a node id. Result: aspen_op_host_info. Errors: NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR. */
+ASPEN_API int32_t aspen_host_drain_wait(aspen_node_t* node, const char* id, uint64_t daemons,
+                                        const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                        aspen_op_t** op);
 
 /* ---- Group reads ------------------------------------------------------------------------------------ */
 

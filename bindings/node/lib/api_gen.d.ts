@@ -210,7 +210,8 @@ export const EFFECT_CANCEL_TIMER: 4;
 /** exit after this event; `name` is empty, or the reason for a failure */
 export const EFFECT_EXIT: 5;
 
-/** This node's registration as a host of one kind. When it closes, its daemons restart on other hosts. */
+/** This node's registration as a host of one kind. After a close, work continues while its daemons move
+ * away. */
 export interface DaemonHostHandle { readonly opaque: 'daemon_host' }
 export function daemonHostClose(handle: DaemonHostHandle): void;
 
@@ -455,6 +456,189 @@ export function daemonDiscard(
 export function daemonVerify(
   node: NodeHandle, tag: number, timeoutNs: number, causes: readonly Uint8Array[], data: readonly Uint8Array[],
 ): Promise<CausalLink[]>;
+
+/** A stream of one daemon's exits. */
+export interface DaemonExitsHandle { readonly opaque: 'daemon_exits' }
+export function daemonExitsClose(handle: DaemonExitsHandle): void;
+
+/** A supervisor or a group. */
+export interface DaemonGroup {
+  name: string;
+  /** `supervisor`, `replica`, `fork` or `standby` */
+  kind: string;
+  size: number;
+  /** why a supervisor gave up; otherwise empty */
+  failure: string;
+}
+
+/** A member of a supervisor or a group. */
+export interface DaemonMember {
+  /** the daemon's name */
+  name: string;
+  /** empty unless it has one */
+  host: string;
+  /** a daemon's phase, `stopped` or `standby` */
+  phase: string;
+  /** in a standby group: events that this copy has processed */
+  position: bigint;
+  exits: bigint;
+  /** its reason and message */
+  lastExit: string;
+}
+
+/** One exit of a daemon. */
+export interface DaemonExit {
+  name: string;
+  /** normal, error, shutdown, killed, linked, lost or stopped */
+  reason: string;
+  message: string;
+  /** counts the daemon's exits, from 1 */
+  count: bigint;
+}
+
+/** A node that hosts daemons or is cordoned. */
+export interface HostInfo {
+  id: string;
+  /** `active`, `cordoned`, `draining` or `drained` */
+  state: string;
+  daemons: bigint;
+  /** why it did not answer, or why a daemon cannot leave it */
+  problem: string;
+}
+
+/** Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. */
+export function daemonSupervise(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean,
+): Promise<DaemonGroup>;
+
+/** Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread. */
+export function daemonReplicaGroup(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+): Promise<DaemonGroup>;
+
+/** Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`. */
+export function daemonForkGroup(
+  node: NodeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+): Promise<DaemonGroup>;
+
+/** Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
+ * over. */
+export function daemonStandbyGroup(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+): Promise<DaemonGroup>;
+
+/** Looks up a supervisor or a group. */
+export function daemonGroupGet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<DaemonGroup>;
+
+/** Lists supervisors and groups by name. Pass an empty `after` for the first page, then the last name
+ * received; an empty page is the end. */
+export function daemonGroupList(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string,
+): Promise<DaemonGroup[]>;
+
+/** Lists the members of a supervisor or a group, in order. */
+export function daemonGroupMembers(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<DaemonMember[]>;
+
+/** Sends an event to one member and waits for the reply. */
+export function daemonGroupCall(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array,
+): Promise<Buffer>;
+
+/** Sends an event to one member, without waiting for the reply. */
+export function daemonGroupSend(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, key: Uint8Array,
+): Promise<void>;
+
+/** Resizes a replica or standby group. Shrinking deletes the last replicas and their state. */
+export function daemonGroupResize(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, size: number,
+): Promise<DaemonGroup>;
+
+/** Makes a supervisor that gave up start its children again. */
+export function daemonGroupResume(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Deletes a supervisor or a group, with its members and their state. */
+export function daemonGroupStop(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Links two daemons: when one exits for any reason but `normal`, so does the other. */
+export function daemonLink(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string, trap: boolean,
+): Promise<void>;
+
+/** Removes a link. */
+export function daemonUnlink(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+): Promise<void>;
+
+/** Gives the daemon `name` an event when the daemon `other` exits. */
+export function daemonMonitor(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+): Promise<void>;
+
+/** Removes a monitor. */
+export function daemonDemonitor(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, other: string,
+): Promise<void>;
+
+/** Makes a daemon exit with the reason `killed`. Its state is kept. */
+export function daemonKill(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, message: string,
+): Promise<void>;
+
+/** Starts a daemon that has exited, with its state. */
+export function daemonResume(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Monitors a daemon from this program. If it has exited, that exit comes first. */
+export function daemonExitsOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<DaemonExitsHandle>;
+
+/** Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream. */
+export function daemonExitsNext(
+  daemonExits: DaemonExitsHandle, tag: number, timeoutNs: number,
+): Promise<DaemonExit[]>;
+
+/** Closes this node's registrations and waits until their daemons have moved. Keep answering work
+ * meanwhile. */
+export function daemonHandOver(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Lists the live hosts of daemons and the cordoned nodes. Needs the permission `admin`. */
+export function hostList(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<HostInfo[]>;
+
+/** Keeps further daemons off a node, and pauses its drain. Needs the permission `admin`. */
+export function hostCordon(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<void>;
+
+/** Ends a cordon or a drain. Needs the permission `admin`. */
+export function hostUncordon(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<void>;
+
+/** Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`. */
+export function hostDrain(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<HostInfo>;
+
+/** Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them can
+ * move. */
+export function hostDrainWait(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string, daemons: bigint,
+): Promise<HostInfo>;
 
 /** a leader has a quorum and this node has caught up */
 export const GROUP_CONDITION_ONLINE: 0;

@@ -294,6 +294,132 @@ exports.daemonDiscard = native.daemonDiscard;
 exports.daemonVerify = (...args) => native.daemonVerify(...args).then(readCausalLinkList);
 
 /** @param {unknown[]} flat */
+function readDaemonGroup(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      name: flat[at + 0],
+      kind: flat[at + 1],
+      size: flat[at + 2],
+      failure: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readDaemonGroupList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      name: flat[at + 0],
+      kind: flat[at + 1],
+      size: flat[at + 2],
+      failure: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readDaemonMemberList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      name: flat[at + 0],
+      host: flat[at + 1],
+      phase: flat[at + 2],
+      position: flat[at + 3],
+      exits: flat[at + 4],
+      lastExit: flat[at + 5],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readDaemonExitList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      name: flat[at + 0],
+      reason: flat[at + 1],
+      message: flat[at + 2],
+      count: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readHostInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      id: flat[at + 0],
+      state: flat[at + 1],
+      daemons: flat[at + 2],
+      problem: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readHostInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      id: flat[at + 0],
+      state: flat[at + 1],
+      daemons: flat[at + 2],
+      problem: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+exports.daemonExitsClose = native.daemonExitsClose;
+/** @param {unknown[]} args */
+exports.daemonSupervise = (...args) => native.daemonSupervise(...args).then(readDaemonGroup);
+/** @param {unknown[]} args */
+exports.daemonReplicaGroup = (...args) => native.daemonReplicaGroup(...args).then(readDaemonGroup);
+/** @param {unknown[]} args */
+exports.daemonForkGroup = (...args) => native.daemonForkGroup(...args).then(readDaemonGroup);
+/** @param {unknown[]} args */
+exports.daemonStandbyGroup = (...args) => native.daemonStandbyGroup(...args).then(readDaemonGroup);
+/** @param {unknown[]} args */
+exports.daemonGroupGet = (...args) => native.daemonGroupGet(...args).then(readDaemonGroup);
+/** @param {unknown[]} args */
+exports.daemonGroupList = (...args) => native.daemonGroupList(...args).then(readDaemonGroupList);
+/** @param {unknown[]} args */
+exports.daemonGroupMembers = (...args) => native.daemonGroupMembers(...args).then(readDaemonMemberList);
+exports.daemonGroupCall = native.daemonGroupCall;
+exports.daemonGroupSend = native.daemonGroupSend;
+/** @param {unknown[]} args */
+exports.daemonGroupResize = (...args) => native.daemonGroupResize(...args).then(readDaemonGroup);
+exports.daemonGroupResume = native.daemonGroupResume;
+exports.daemonGroupStop = native.daemonGroupStop;
+exports.daemonLink = native.daemonLink;
+exports.daemonUnlink = native.daemonUnlink;
+exports.daemonMonitor = native.daemonMonitor;
+exports.daemonDemonitor = native.daemonDemonitor;
+exports.daemonKill = native.daemonKill;
+exports.daemonResume = native.daemonResume;
+exports.daemonExitsOpen = native.daemonExitsOpen;
+/** @param {unknown[]} args */
+exports.daemonExitsNext = (...args) => native.daemonExitsNext(...args).then(readDaemonExitList);
+exports.daemonHandOver = native.daemonHandOver;
+/** @param {unknown[]} args */
+exports.hostList = (...args) => native.hostList(...args).then(readHostInfoList);
+exports.hostCordon = native.hostCordon;
+exports.hostUncordon = native.hostUncordon;
+/** @param {unknown[]} args */
+exports.hostDrain = (...args) => native.hostDrain(...args).then(readHostInfo);
+/** @param {unknown[]} args */
+exports.hostDrainWait = (...args) => native.hostDrainWait(...args).then(readHostInfo);
+
+/** @param {unknown[]} flat */
 function readGroupLeader(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 2) {

@@ -7,6 +7,7 @@ const { EVENT_KINDS } = require('./daemon_event.js');
 const { DaemonHost } = require('./daemon_host.js');
 const { AspenError } = require('./error.js');
 const { invoke, knownOptions, tagList } = require('./operation.js');
+const { Supervised, Supervising } = require('./supervision.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -64,7 +65,7 @@ const SPAWN_OPTIONS = [
 ];
 
 /** @implements {aspen.DaemonHandle} */
-class DaemonHandle {
+class DaemonHandle extends Supervised {
   /** @type {Owner | null} */
   #owner;
 
@@ -73,7 +74,7 @@ class DaemonHandle {
    * @param {string} name
    */
   constructor(owner, name) {
-    this.name = name;
+    super(owner, name, () => this.#node);
     this.#owner = owner;
   }
 
@@ -162,11 +163,12 @@ class DaemonHandle {
 }
 
 /** @implements {aspen.Daemons} */
-class Daemons {
+class Daemons extends Supervising {
   #owner;
 
   /** @param {Owner} owner */
   constructor(owner) {
+    super(owner);
     this.#owner = owner;
   }
 
@@ -179,6 +181,7 @@ class Daemons {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
     }
     const handle = await invoke(api.daemonRegister, this.#owner.handle, options, text(kind, 'kind'), true);
+    this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);
   }
 

@@ -37,10 +37,15 @@ class DaemonHost {
     this.#handle = handle;
     this.#Class = Class;
     const fetch = () => invoke(api.daemonHostNext, handle, {});
-    void receive(owner, `host of ${kind}`, fetch, (work) => this.#enqueue(work)).then(() => this.close());
+    void receive(owner, `host of ${kind}`, fetch, (work) => this.#enqueue(work)).then(() => this.#end());
   }
 
+  // Work continues until the engine has moved the daemons.
   close() {
+    api.daemonHostClose(this.#handle);
+  }
+
+  #end() {
     this.#closed = true;
     this.#instances.clear();
     api.daemonHostClose(this.#handle);

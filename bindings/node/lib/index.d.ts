@@ -47,6 +47,7 @@ export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './wa
 export { Branch, type Draft, type TransactOptions, Transaction } from './transaction.js';
 export * from './types/channel.js';
 export * from './types/daemon.js';
+export * from './types/supervision.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/registry.js';

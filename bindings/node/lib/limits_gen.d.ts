@@ -29,6 +29,10 @@ export interface ModuleLimits {
   readonly daemonTimers: number;
   /** quarantined events of one daemon */
   readonly daemonQuarantine: number;
+  /** members of a supervisor, a replica group or a fork group */
+  readonly daemonGroupMembers: number;
+  /** links and monitors that one daemon holds */
+  readonly daemonRelations: number;
   /** tags of one node */
   readonly meshTags: number;
   /** peers that one node knows */

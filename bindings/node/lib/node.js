@@ -4,6 +4,7 @@ const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const channels = require('./channel.js');
 const { Daemons } = require('./daemon.js');
+const { handOver } = require('./supervision.js');
 const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
@@ -233,6 +234,7 @@ class Node {
 
   async #close() {
     if (this.#hasServed) await drainServices(this.#owner);
+    if (this.#owner.hostsDaemons) await handOver(this.#owner);
     this.#owner.closed = true;
     await run((tag) => native.close(this.#handle, tag));
     await Promise.all(Array.from(this.#loops, (loop) => loop.end()));

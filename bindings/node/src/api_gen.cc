@@ -677,6 +677,529 @@ Napi::Value daemon_verify(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_causal_link_list, flatten_causal_link>, start);
 }
 
+void flatten_daemon_group(FlatArray& to, const aspen_daemon_group_t& from) {
+  to.add(from.name);
+  to.add(from.kind);
+  to.add(from.size);
+  to.add(from.failure);
+}
+
+void flatten_daemon_member(FlatArray& to, const aspen_daemon_member_t& from) {
+  to.add(from.name);
+  to.add(from.host);
+  to.add(from.phase);
+  to.add(from.position);
+  to.add(from.exits);
+  to.add(from.last_exit);
+}
+
+void flatten_daemon_exit(FlatArray& to, const aspen_daemon_exit_t& from) {
+  to.add(from.name);
+  to.add(from.reason);
+  to.add(from.message);
+  to.add(from.count);
+}
+
+void flatten_host_info(FlatArray& to, const aspen_host_info_t& from) {
+  to.add(from.id);
+  to.add(from.state);
+  to.add(from.daemons);
+  to.add(from.problem);
+}
+
+Napi::Value daemon_supervise(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_children = in.text_list("children");
+  const auto c_kinds = in.text_list("kinds");
+  const auto c_strategy = in.text("strategy");
+  const auto c_restarts_max = in.number<uint32_t>("restartsMax");
+  const auto c_period_ns = in.number<int64_t>("periodNs");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_backoff_max_ns = in.number<int64_t>("backoffMaxNs");
+  const auto c_restarts = in.text_list("restarts");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  if (!in.valid()) return in.throw_error();
+  aspen_supervisor_options_t options;
+  aspen_supervisor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.strategy = c_strategy;
+  options.restarts_max = c_restarts_max;
+  options.period_ns = c_period_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.backoff_max_ns = c_backoff_max_ns;
+  options.restarts = c_restarts.data();
+  options.restarts_count = c_restarts.size();
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_supervise(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
+                                  c_kinds.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_replica_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_replica_group(node, c_kind, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_fork_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_parent = in.text("parent");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_fork_group(node, c_parent, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_standby_group(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  const auto c_tags = in.text_list("tags");
+  const auto c_spread = in.text("spread");
+  const auto c_is_volatile = in.flag("isVolatile");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_standby_group(node, c_kind, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_group_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_get(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_group_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_list(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_daemon_group_list, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_group_members(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_members(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_daemon_member_list, flatten_daemon_member>, start);
+}
+
+Napi::Value daemon_group_call(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_event = in.bytes("event");
+  const auto c_key = in.bytes("key");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_event_options_t options;
+  aspen_daemon_group_event_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key.data();
+  options.key_size = c_key.size();
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_call(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value daemon_group_send(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_event = in.bytes("event");
+  const auto c_key = in.bytes("key");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_group_event_options_t options;
+  aspen_daemon_group_event_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key.data();
+  options.key_size = c_key.size();
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_send(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_group_resize(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_size = in.number<uint32_t>("size");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_resize(node, c_name, c_size, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_daemon_group, flatten_daemon_group>, start);
+}
+
+Napi::Value daemon_group_resume(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_resume(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_group_stop(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_group_stop(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_link(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_other = in.text("other");
+  const auto c_trap = in.flag("trap");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_link_options_t options;
+  aspen_daemon_link_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.trap = c_trap;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_link(node, c_name, c_other, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_unlink(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_other = in.text("other");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_unlink(node, c_name, c_other, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_monitor(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_other = in.text("other");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_monitor(node, c_name, c_other, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_demonitor(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_other = in.text("other");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_demonitor(node, c_name, c_other, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_kill(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_message = in.error_text("message");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_kill(node, c_name, c_message, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_resume(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_resume(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value daemon_exits_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_exits_open(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_daemon_exits, aspen_daemon_exits_free>, start);
+}
+
+Napi::Value daemon_exits_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_daemon_exits_t>("daemonExits");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_exits_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_daemon_exit_list, flatten_daemon_exit>, start);
+}
+
+Napi::Value daemon_hand_over(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_hand_over(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value host_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_host_list(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_host_info_list, flatten_host_info>, start);
+}
+
+Napi::Value host_cordon(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_host_cordon(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value host_uncordon(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_host_uncordon(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value host_drain(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_host_drain(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_host_info, flatten_host_info>, start);
+}
+
+Napi::Value host_drain_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  const auto c_daemons = in.bigint("daemons");
+  if (!in.valid()) return in.throw_error();
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_host_drain_wait(node, c_id, c_daemons, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_host_info, flatten_host_info>, start);
+}
+
 void flatten_group_leader(FlatArray& to, const aspen_group_leader_t& from) {
   to.add(from.id);
   to.add(from.term);
@@ -1805,6 +2328,33 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonDiscard", daemon_discard);
   add_function(exports, "daemonVerify", daemon_verify);
   add_function(exports, "daemonHostClose", close_handle<aspen_daemon_host_t, aspen_daemon_host_close>);
+  add_function(exports, "daemonSupervise", daemon_supervise);
+  add_function(exports, "daemonReplicaGroup", daemon_replica_group);
+  add_function(exports, "daemonForkGroup", daemon_fork_group);
+  add_function(exports, "daemonStandbyGroup", daemon_standby_group);
+  add_function(exports, "daemonGroupGet", daemon_group_get);
+  add_function(exports, "daemonGroupList", daemon_group_list);
+  add_function(exports, "daemonGroupMembers", daemon_group_members);
+  add_function(exports, "daemonGroupCall", daemon_group_call);
+  add_function(exports, "daemonGroupSend", daemon_group_send);
+  add_function(exports, "daemonGroupResize", daemon_group_resize);
+  add_function(exports, "daemonGroupResume", daemon_group_resume);
+  add_function(exports, "daemonGroupStop", daemon_group_stop);
+  add_function(exports, "daemonLink", daemon_link);
+  add_function(exports, "daemonUnlink", daemon_unlink);
+  add_function(exports, "daemonMonitor", daemon_monitor);
+  add_function(exports, "daemonDemonitor", daemon_demonitor);
+  add_function(exports, "daemonKill", daemon_kill);
+  add_function(exports, "daemonResume", daemon_resume);
+  add_function(exports, "daemonExitsOpen", daemon_exits_open);
+  add_function(exports, "daemonExitsNext", daemon_exits_next);
+  add_function(exports, "daemonHandOver", daemon_hand_over);
+  add_function(exports, "hostList", host_list);
+  add_function(exports, "hostCordon", host_cordon);
+  add_function(exports, "hostUncordon", host_uncordon);
+  add_function(exports, "hostDrain", host_drain);
+  add_function(exports, "hostDrainWait", host_drain_wait);
+  add_function(exports, "daemonExitsClose", close_handle<aspen_daemon_exits_t, aspen_daemon_exits_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);
   add_function(exports, "meshPeers", mesh_peers);

@@ -46,6 +46,7 @@ from ._daemon_event import DaemonEvent
 from ._daemon_host import Daemon
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._directory import Directory
+from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
 from ._keeping import Quota
@@ -65,6 +66,7 @@ from ._rpc import ServiceInfo
 from ._rpc_context import CallContext, StatusError, current_call
 from ._rpc_node import Duplex, Service, Stream
 from ._rpc_options import CallOptions
+from ._supervision import DaemonExits, DaemonGroup
 from ._transaction import Branch, Transaction
 from ._types import (
     BatchResult,
@@ -178,8 +180,13 @@ _MESSAGING: Sequence[type] = (
     CallOptions,
     Duplex,
     StatusError,
+    Child,
     Daemon,
     DaemonEvent,
+    DaemonExit,
+    DaemonExits,
+    DaemonGroup,
+    DaemonGroupInfo,
     DaemonHandle,
     DaemonInfo,
     DaemonStatistics,
@@ -188,6 +195,8 @@ _MESSAGING: Sequence[type] = (
     Daemons,
     Finding,
     Health,
+    DaemonMember,
+    HostInfo,
     Mesh,
     MeshPeer,
     Revocation,
@@ -261,6 +270,7 @@ __all__ = [
     "Change",
     "CollectionChange",
     "CollectionWatch",
+    "Child",
     "Command",
     "Compacted",
     "Conflict",
@@ -268,12 +278,17 @@ __all__ = [
     "Corrupt",
     "Daemon",
     "DaemonEvent",
+    "DaemonExit",
+    "DaemonExits",
+    "DaemonGroup",
+    "DaemonGroupInfo",
     "DaemonHandle",
     "DaemonInfo",
     "DaemonStatistics",
     "CausalLink",
     "QuarantinedEvent",
     "SpawnOptions",
+    "DaemonMember",
     "Daemons",
     "DeadLetter",
     "DeadlineExceeded",
@@ -293,6 +308,7 @@ __all__ = [
     "GroupLeader",
     "GroupStatus",
     "Health",
+    "HostInfo",
     "InUse",
     "IndexEntry",
     "IndexInfo",

@@ -10,6 +10,7 @@ from . import _channels, _daemon_host, _daemons, _mesh, _monitor, _revocation
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
+from ._aio_supervision import Supervised, Supervising
 from ._channels import Message
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
@@ -55,7 +56,7 @@ class Mesh:
         return MeshWatch(await run(_mesh.watch(self._node, timeout)))
 
 
-class DaemonHandle(_daemons.Reference, AsyncHandle):
+class DaemonHandle(Supervised, AsyncHandle):
     """As `aspen.DaemonHandle`, for asyncio."""
 
     async def call(self, data: Bytes = b"", *, timeout: float | None = None) -> bytes:
@@ -105,7 +106,7 @@ class DaemonHandle(_daemons.Reference, AsyncHandle):
         await run(_daemons.stop(self._node, self.name, timeout))
 
 
-class Daemons:
+class Daemons(Supervising):
     """As `aspen.Daemons`, for asyncio."""
 
     def __init__(self, node: NodeBase) -> None:

@@ -25,6 +25,7 @@ from ._leases import LeaseInfo
 from ._machine import StateMachine
 from ._messaging import Messaging
 from ._run import run, walk
+from ._supervision import hand_over
 from ._transaction import Branch, Transaction, open_branch, transact
 from ._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult, Role, Status
 from ._watch import Watch
@@ -429,6 +430,7 @@ class Node(Collections, Messaging):
         """Leaves: hands leadership on, ends all operations with Shutdown, flushes. Safe to call again."""
         try:
             self._drain_services()
+            hand_over(self)
         finally:
             if not self._closed:
                 self._mark_closed()

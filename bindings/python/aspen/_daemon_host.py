@@ -130,6 +130,7 @@ def _check_methods(daemon: object, name: str, loop: Loop) -> None:
 class Host(Dispatcher):
     def __init__(self, node: NodeBase, kind: str, handle: _native.DaemonHost, factory: Factory, loop: Loop) -> None:
         super().__init__(node, kind, handle, loop)
+        node._hosts_daemons = True
         self._handle = handle
         self._factory = factory
         self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX)

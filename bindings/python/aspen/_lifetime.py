@@ -24,6 +24,7 @@ class NodeBase:
     def __init__(self, native: _native.Node) -> None:
         self._handle: _native.Node | None = native
         self._closed = False
+        self._hosts_daemons = False
         self._inherited = False  # from the parent of a fork
         #: The node's id, 52 characters: its public key.
         self.id: str = native.id

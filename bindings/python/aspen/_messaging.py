@@ -19,6 +19,7 @@ from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
 from ._rpc_node import RpcMethods
 from ._run import run, walk
+from ._supervision import Supervised, Supervising
 from ._types import Bytes
 
 
@@ -34,7 +35,7 @@ class Subscription(Reader[Message]):
 
 
 class Registration(Serving):
-    """Keeps a node hosting a daemon kind until it or the node is closed. The daemons then restart on other hosts."""
+    """Keeps a node hosting a daemon kind until it or the node is closed. The daemons then move to other hosts."""
 
 
 class Mesh:
@@ -56,7 +57,7 @@ class Mesh:
         return MeshWatch(run(_mesh.watch(self._node, timeout)))
 
 
-class DaemonHandle(_daemons.Reference, Handle):
+class DaemonHandle(Supervised, Handle):
     """Reaches a daemon wherever it runs. Closing the handle does not stop the daemon.
 
     Every method raises NotFound once the daemon is stopped.
@@ -114,7 +115,7 @@ class DaemonHandle(_daemons.Reference, Handle):
         run(_daemons.stop(self._node, self.name, timeout))
 
 
-class Daemons:
+class Daemons(Supervising):
     """Named, stateful event processors that survive their host: `node.daemons`."""
 
     def __init__(self, node: NodeBase) -> None:

@@ -499,8 +499,8 @@ EFFECT_CANCEL_TIMER: int
 EFFECT_EXIT: int
 
 class DaemonHost:
-    """This node's registration as a host of one kind. When it closes, its daemons restart on other
-    hosts."""
+    """This node's registration as a host of one kind. After a close, work continues while its daemons
+    move away."""
 
     def close(self) -> None: ...
 
@@ -649,6 +649,173 @@ def daemon_verify(
 ) -> Op:
     """Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
     Result: read_causal_link_list."""
+
+class DaemonExits:
+    """A stream of one daemon's exits."""
+
+    def close(self) -> None: ...
+
+def take_daemon_exits(op: Op, /) -> DaemonExits: ...
+
+def read_daemon_group(op: Op, /) -> tuple[str, str, int, str]:
+    """(name, kind, size, failure)"""
+
+def read_daemon_group_list(op: Op, /) -> list[tuple[str, str, int, str]]:
+    """(name, kind, size, failure)"""
+
+def read_daemon_member_list(op: Op, /) -> list[tuple[str, str, str, int, int, str]]:
+    """(name, host, phase, position, exits, last_exit)"""
+
+def read_daemon_exit_list(op: Op, /) -> list[tuple[str, str, str, int]]:
+    """(name, reason, message, count)"""
+
+def read_host_info_list(op: Op, /) -> list[tuple[str, str, int, str]]:
+    """(id, state, daemons, problem)"""
+
+def read_host_info(op: Op, /) -> tuple[str, str, int, str]:
+    """(id, state, daemons, problem)"""
+
+def daemon_supervise(
+    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they
+    exit. Result: read_daemon_group."""
+
+def daemon_replica_group(
+    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread.
+    Result: read_daemon_group."""
+
+def daemon_fork_group(
+    node: Node, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`.
+    Result: read_daemon_group."""
+
+def daemon_standby_group(
+    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
+    over. Result: read_daemon_group."""
+
+def daemon_group_get(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Looks up a supervisor or a group. Result: read_daemon_group."""
+
+def daemon_group_list(
+    node: Node, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists supervisors and groups by name. Pass an empty `after` for the first page, then the last name
+    received; an empty page is the end. Result: read_daemon_group_list."""
+
+def daemon_group_members(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the members of a supervisor or a group, in order. Result: read_daemon_member_list."""
+
+def daemon_group_call(
+    node: Node, name: str, event: bytes, key: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sends an event to one member and waits for the reply. Result: Op.reply."""
+
+def daemon_group_send(
+    node: Node, name: str, event: bytes, key: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sends an event to one member, without waiting for the reply."""
+
+def daemon_group_resize(
+    node: Node, name: str, size: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Resizes a replica or standby group. Shrinking deletes the last replicas and their state. Result:
+    read_daemon_group."""
+
+def daemon_group_resume(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes a supervisor that gave up start its children again."""
+
+def daemon_group_stop(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a supervisor or a group, with its members and their state."""
+
+def daemon_link(
+    node: Node, name: str, other: str, trap: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Links two daemons: when one exits for any reason but `normal`, so does the other."""
+
+def daemon_unlink(
+    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a link."""
+
+def daemon_monitor(
+    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Gives the daemon `name` an event when the daemon `other` exits."""
+
+def daemon_demonitor(
+    node: Node, name: str, other: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a monitor."""
+
+def daemon_kill(
+    node: Node, name: str, message: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes a daemon exit with the reason `killed`. Its state is kept."""
+
+def daemon_resume(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a daemon that has exited, with its state."""
+
+def daemon_exits_open(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Monitors a daemon from this program. If it has exited, that exit comes first. Result:
+    take_daemon_exits."""
+
+def daemon_exits_next(
+    daemon_exits: DaemonExits, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for exits. The last one has the reason `stopped`. An empty batch is the end of the stream.
+    Result: read_daemon_exit_list."""
+
+def daemon_hand_over(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Closes this node's registrations and waits until their daemons have moved. Keep answering work
+    meanwhile."""
+
+def host_list(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the live hosts of daemons and the cordoned nodes. Needs the permission `admin`. Result:
+    read_host_info_list."""
+
+def host_cordon(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Keeps further daemons off a node, and pauses its drain. Needs the permission `admin`."""
+
+def host_uncordon(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Ends a cordon or a drain. Needs the permission `admin`."""
+
+def host_drain(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Cordons a node and makes it migrate its daemons, without waiting. Needs the permission `admin`.
+    Result: read_host_info."""
+
+def host_drain_wait(
+    node: Node, id: str, daemons: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them
+    can move. Result: read_host_info."""
 
 GROUP_CONDITION_ONLINE: int
 GROUP_CONDITION_LEADER: int

@@ -37,6 +37,7 @@ from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, R
 from ._aio_queue import Queue, QueueItem, Worker
 from ._aio_rpc_node import Duplex, Service, Stream
 from ._aio_run import Items, Range, run
+from ._aio_supervision import DaemonExits, DaemonGroup, hand_over
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
 from ._changes import watch_call
@@ -333,6 +334,7 @@ class Node(Collections, Messaging):
         """As `aspen.Node.close`."""
         try:
             await self._drain_services()
+            await hand_over(self)
         finally:
             if not self._closed:
                 self._mark_closed()
@@ -449,6 +451,8 @@ __all__ = [
     "Branch",
     "Cell",
     "CollectionWatch",
+    "DaemonExits",
+    "DaemonGroup",
     "DaemonHandle",
     "Daemons",
     "Duplex",
@@ -485,6 +489,8 @@ __all__ = [
 
 for _class in (
     Branch,
+    DaemonExits,
+    DaemonGroup,
     Group,
     Cell,
     CollectionWatch,

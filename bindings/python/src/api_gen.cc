@@ -512,6 +512,418 @@ Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::ve
   return made(status, op, "aspen_daemon_verify");
 }
 
+using DaemonExits = Handle<aspen_daemon_exits_t, aspen_daemon_exits_free>;
+
+py::tuple daemon_group_tuple(const aspen_daemon_group_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.size),
+                        to_python(from.failure));
+}
+
+py::tuple daemon_member_tuple(const aspen_daemon_member_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.host), to_python(from.phase),
+                        to_python(from.position), to_python(from.exits), to_python(from.last_exit));
+}
+
+py::tuple daemon_exit_tuple(const aspen_daemon_exit_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.reason), to_python(from.message),
+                        to_python(from.count));
+}
+
+py::tuple host_info_tuple(const aspen_host_info_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.state), to_python(from.daemons),
+                        to_python(from.problem));
+}
+
+Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>& children,
+                    const std::vector<py::str>& kinds, const py::str& strategy, uint32_t restarts_max,
+                    int64_t period_ns, int64_t backoff_ns, int64_t backoff_max_ns,
+                    const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
+                    const py::str& spread, bool is_volatile, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_children = c_text_list("children", children);
+  const auto c_kinds = c_text_list("kinds", kinds);
+  const auto c_strategy = c_text("strategy", strategy);
+  const auto c_restarts_max = restarts_max;
+  const auto c_period_ns = period_ns;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_backoff_max_ns = backoff_max_ns;
+  const auto c_restarts = c_text_list("restarts", restarts);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_supervisor_options_t options;
+  aspen_supervisor_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.strategy = c_strategy;
+  options.restarts_max = c_restarts_max;
+  options.period_ns = c_period_ns;
+  options.backoff_ns = c_backoff_ns;
+  options.backoff_max_ns = c_backoff_max_ns;
+  options.restarts = c_restarts.data();
+  options.restarts_count = c_restarts.size();
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_supervise(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
+                             c_kinds.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_supervise");
+}
+
+Op daemon_replica_group(Node& node, const py::str& kind, const py::str& name, uint32_t size,
+                        const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_replica_group(node.handle(), c_kind, c_name, c_size, &options,
+                                                    queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_replica_group");
+}
+
+Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uint32_t size,
+                     const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_parent = c_text("parent", parent);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_fork_group(node.handle(), c_parent, c_name, c_size, &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_fork_group");
+}
+
+Op daemon_standby_group(Node& node, const py::str& kind, const py::str& name, uint32_t size,
+                        const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_spread = c_text("spread", spread);
+  const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_options_t options;
+  aspen_daemon_group_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.spread = c_spread;
+  options.is_volatile = c_is_volatile;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_standby_group(node.handle(), c_kind, c_name, c_size, &options,
+                                                    queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_standby_group");
+}
+
+Op daemon_group_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_get");
+}
+
+Op daemon_group_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_list(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_list");
+}
+
+Op daemon_group_members(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_members(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_members");
+}
+
+Op daemon_group_call(Node& node, const py::str& name, const py::bytes& event, const py::bytes& key,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_event = std::string_view(event);
+  const auto c_key = std::string_view(key);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_event_options_t options;
+  aspen_daemon_group_event_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key.data();
+  options.key_size = c_key.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_group_call(node.handle(), c_name, c_event.data(), c_event.size(),
+                                                 &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_call");
+}
+
+Op daemon_group_send(Node& node, const py::str& name, const py::bytes& event, const py::bytes& key,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_event = std::string_view(event);
+  const auto c_key = std::string_view(key);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_group_event_options_t options;
+  aspen_daemon_group_event_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key.data();
+  options.key_size = c_key.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_group_send(node.handle(), c_name, c_event.data(), c_event.size(),
+                                                 &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_send");
+}
+
+Op daemon_group_resize(Node& node, const py::str& name, uint32_t size, int64_t timeout_ns, Queue* queue,
+                       uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_size = size;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_resize(node.handle(), c_name, c_size, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_resize");
+}
+
+Op daemon_group_resume(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_resume(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_resume");
+}
+
+Op daemon_group_stop(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_group_stop(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_group_stop");
+}
+
+Op daemon_link(Node& node, const py::str& name, const py::str& other, bool trap, int64_t timeout_ns,
+               Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_other = c_text("other", other);
+  const auto c_trap = static_cast<uint8_t>(trap);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_link_options_t options;
+  aspen_daemon_link_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.trap = c_trap;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_link(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_link");
+}
+
+Op daemon_unlink(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_other = c_text("other", other);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_unlink(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_unlink");
+}
+
+Op daemon_monitor(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_other = c_text("other", other);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_monitor(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_monitor");
+}
+
+Op daemon_demonitor(Node& node, const py::str& name, const py::str& other, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_other = c_text("other", other);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_demonitor(node.handle(), c_name, c_other, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_demonitor");
+}
+
+Op daemon_kill(Node& node, const py::str& name, const py::str& message, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_message = ErrorText(message);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_kill(node.handle(), c_name, c_message, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_kill");
+}
+
+Op daemon_resume(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_resume(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_resume");
+}
+
+Op daemon_exits_open(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_exits_open(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_exits_open");
+}
+
+Op daemon_exits_next(DaemonExits& daemon_exits, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_exits_next(daemon_exits.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_exits_next");
+}
+
+Op daemon_hand_over(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_daemon_hand_over(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_hand_over");
+}
+
+Op host_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_host_list(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_host_list");
+}
+
+Op host_cordon(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_host_cordon(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_host_cordon");
+}
+
+Op host_uncordon(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_host_uncordon(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_host_uncordon");
+}
+
+Op host_drain(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_host_drain(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_host_drain");
+}
+
+Op host_drain_wait(Node& node, const py::str& id, uint64_t daemons, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_daemons = daemons;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fleet_options_t options;
+  aspen_fleet_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_host_drain_wait(node.handle(), c_id, c_daemons, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_host_drain_wait");
+}
+
 py::tuple group_leader_tuple(const aspen_group_leader_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.term));
 }
@@ -1446,6 +1858,40 @@ void bind_api(py::module_& module) {
   module.def("daemon_quarantined", &daemon_quarantined);
   module.def("daemon_discard", &daemon_discard);
   module.def("daemon_verify", &daemon_verify);
+  bind_handle<DaemonExits, aspen_op_take_daemon_exits, aspen_daemon_exits_close>(module, "DaemonExits",
+                                                                                 "take_daemon_exits");
+  module.def("read_daemon_group", &read_record<aspen_op_daemon_group, daemon_group_tuple>);
+  module.def("read_daemon_group_list", &read_records<aspen_op_daemon_group_list, daemon_group_tuple>);
+  module.def("read_daemon_member_list", &read_records<aspen_op_daemon_member_list, daemon_member_tuple>);
+  module.def("read_daemon_exit_list", &read_records<aspen_op_daemon_exit_list, daemon_exit_tuple>);
+  module.def("read_host_info_list", &read_records<aspen_op_host_info_list, host_info_tuple>);
+  module.def("read_host_info", &read_record<aspen_op_host_info, host_info_tuple>);
+  module.def("daemon_supervise", &daemon_supervise);
+  module.def("daemon_replica_group", &daemon_replica_group);
+  module.def("daemon_fork_group", &daemon_fork_group);
+  module.def("daemon_standby_group", &daemon_standby_group);
+  module.def("daemon_group_get", &daemon_group_get);
+  module.def("daemon_group_list", &daemon_group_list);
+  module.def("daemon_group_members", &daemon_group_members);
+  module.def("daemon_group_call", &daemon_group_call);
+  module.def("daemon_group_send", &daemon_group_send);
+  module.def("daemon_group_resize", &daemon_group_resize);
+  module.def("daemon_group_resume", &daemon_group_resume);
+  module.def("daemon_group_stop", &daemon_group_stop);
+  module.def("daemon_link", &daemon_link);
+  module.def("daemon_unlink", &daemon_unlink);
+  module.def("daemon_monitor", &daemon_monitor);
+  module.def("daemon_demonitor", &daemon_demonitor);
+  module.def("daemon_kill", &daemon_kill);
+  module.def("daemon_resume", &daemon_resume);
+  module.def("daemon_exits_open", &daemon_exits_open);
+  module.def("daemon_exits_next", &daemon_exits_next);
+  module.def("daemon_hand_over", &daemon_hand_over);
+  module.def("host_list", &host_list);
+  module.def("host_cordon", &host_cordon);
+  module.def("host_uncordon", &host_uncordon);
+  module.def("host_drain", &host_drain);
+  module.def("host_drain_wait", &host_drain_wait);
   module.attr("GROUP_CONDITION_ONLINE") = 0;
   module.attr("GROUP_CONDITION_LEADER") = 1;
   module.attr("GROUP_CONDITION_LEADER_CHANGED") = 2;

@@ -1,5 +1,6 @@
 import type { Bytes, CallOptions } from '../index.js';
 import type { Handle } from './handle.js';
+import type { Supervised, Supervising } from './supervision.js';
 
 /** `process` gets the first two, `onExit` the next two, and `onControl` the others. */
 export type DaemonEventKind =
@@ -171,7 +172,7 @@ export interface Migration {
 }
 
 /** Reaches a daemon wherever it runs. Closing the handle does not stop the daemon. */
-export interface DaemonHandle extends Handle {
+export interface DaemonHandle extends Handle, Supervised {
   readonly name: string;
   /** Sends an event and resolves with the reply. A node's events apply in order, acknowledged ones exactly once. */
   call(data: Bytes, options?: CallOptions): Promise<Buffer>;
@@ -196,13 +197,13 @@ export interface DaemonHandle extends Handle {
   stop(options?: CallOptions): Promise<void>;
 }
 
-/** This node's registration as a host of one kind. After `close()`, its daemons restart on other hosts. */
+/** This node's registration as a host of one kind. After `close()`, its daemons move to other hosts. */
 export interface DaemonHost extends Handle {
   readonly kind: string;
 }
 
 /** The daemons of a network. */
-export interface Daemons {
+export interface Daemons extends Supervising {
   /** Hosts `kind`, and keeps the process running, until the registration or the node is closed. */
   register(kind: string, Class: new () => Daemon, options?: CallOptions): Promise<DaemonHost>;
   /** Starts a daemon on the node `on`, or on any host. Fails with NOT_FOUND (no host), ALREADY_EXISTS, REMOTE_ERROR. */

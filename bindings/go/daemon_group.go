@@ -1,0 +1,134 @@
+//go:build cgo
+
+package aspen
+
+import "context"
+
+// DaemonGroupOptions say where and how a group's members run.
+type DaemonGroupOptions struct {
+	Tags     []string // a member's host needs all of them
+	Spread   string   // KEY: spreads the members over the values of the hosts' tags KEY=VALUE
+	Volatile bool     // the members' events are not logged; not for standby groups
+}
+
+// DaemonGroupInfo describes a supervisor or a group.
+type DaemonGroupInfo struct {
+	Name    string
+	Kind    string // "supervisor", "replica", "fork" or "standby"
+	Size    uint32
+	Failure string // why a supervisor gave up; otherwise empty
+}
+
+func toDaemonGroupInfo(g apiDaemonGroup) DaemonGroupInfo {
+	return DaemonGroupInfo{Name: g.name, Kind: g.kind, Size: g.size, Failure: g.failure}
+}
+
+// A DaemonMember is a member of a supervisor or a group.
+type DaemonMember struct {
+	Name     string
+	Host     string // a node id; empty unless it has a host
+	Phase    string // a daemon's phase, "stopped" or "standby"
+	Position uint64 // in a standby group: how many events this copy has processed
+	Exits    uint64
+	LastExit string
+}
+
+// A DaemonGroup is a supervisor, or a replica, fork or standby group. It holds no resources and needs no closing.
+type DaemonGroup struct {
+	node *Node
+	name string
+	key  string
+}
+
+func (d *Daemons) groupHandle(group apiDaemonGroup, err error) (*DaemonGroup, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &DaemonGroup{node: d.node, name: group.name}, nil
+}
+
+// ReplicaGroup keeps size daemons "NAME/0", "NAME/1", ... running and evenly spread. Each has its own state.
+func (d *Daemons) ReplicaGroup(
+	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
+) (*DaemonGroup, error) {
+	return d.groupHandle(apiDaemonReplicaGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile))
+}
+
+// ForkGroup starts size daemons "NAME/0", "NAME/1", ... from one snapshot of the daemon parent.
+func (d *Daemons) ForkGroup(
+	ctx context.Context, parent, name string, size uint32, o DaemonGroupOptions,
+) (*DaemonGroup, error) {
+	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile))
+}
+
+// StandbyGroup starts the daemon name with size-1 warm copies. If its host fails, the most current one takes over.
+func (d *Daemons) StandbyGroup(
+	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
+) (*DaemonGroup, error) {
+	return d.groupHandle(apiDaemonStandbyGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile))
+}
+
+// Group looks up a supervisor or a group. Error: ErrNotFound.
+func (d *Daemons) Group(ctx context.Context, name string) (*DaemonGroup, error) {
+	return d.groupHandle(apiDaemonGroupGet(ctx, d.node, name))
+}
+
+// Groups returns all supervisors and groups, by name.
+func (d *Daemons) Groups(ctx context.Context) ([]DaemonGroupInfo, error) {
+	var all []DaemonGroupInfo
+	for after := ""; ; after = all[len(all)-1].Name {
+		page, err := apiDaemonGroupList(ctx, d.node, after)
+		if len(page) == 0 {
+			return all, err
+		}
+		all = append(all, convertAll(page, toDaemonGroupInfo)...)
+	}
+}
+
+// Name is the group's name.
+func (g *DaemonGroup) Name() string { return g.name }
+
+// WithKey returns a handle whose events always reach the same member.
+func (g *DaemonGroup) WithKey(key string) *DaemonGroup {
+	return &DaemonGroup{node: g.node, name: g.name, key: key}
+}
+
+// Call sends an event to one member and returns the reply. The running members take turns. Not for supervisors.
+func (g *DaemonGroup) Call(ctx context.Context, data []byte) ([]byte, error) {
+	return apiDaemonGroupCall(ctx, g.node, g.name, data, []byte(g.key))
+}
+
+// Send is like Call, without waiting for the reply.
+func (g *DaemonGroup) Send(ctx context.Context, data []byte) error {
+	return apiDaemonGroupSend(ctx, g.node, g.name, data, []byte(g.key))
+}
+
+// Info reports its current size, and whether a supervisor has given up.
+func (g *DaemonGroup) Info(ctx context.Context) (DaemonGroupInfo, error) {
+	group, err := apiDaemonGroupGet(ctx, g.node, g.name)
+	return toDaemonGroupInfo(group), err
+}
+
+// Members returns the members in order. Reach one with Daemons.Get.
+func (g *DaemonGroup) Members(ctx context.Context) ([]DaemonMember, error) {
+	members, err := apiDaemonGroupMembers(ctx, g.node, g.name)
+	return convertAll(members, func(m apiDaemonMember) DaemonMember {
+		return DaemonMember{
+			Name: m.name, Host: m.host, Phase: m.phase, Position: m.position, Exits: m.exits, LastExit: m.lastExit,
+		}
+	}), err
+}
+
+// Resize resizes a replica or standby group. Shrinking deletes the last replicas and their state.
+func (g *DaemonGroup) Resize(ctx context.Context, size uint32) error {
+	_, err := apiDaemonGroupResize(ctx, g.node, g.name, size)
+	return err
+}
+
+// Resume makes a supervisor that gave up start its children again.
+func (g *DaemonGroup) Resume(ctx context.Context) error {
+	return apiDaemonGroupResume(ctx, g.node, g.name)
+}
+
+// Stop deletes it, with its members and their state.
+func (g *DaemonGroup) Stop(ctx context.Context) error { return apiDaemonGroupStop(ctx, g.node, g.name) }

@@ -1,0 +1,273 @@
+// Supervisors, groups, links, monitors and draining. See types/supervision.d.ts.
+'use strict';
+
+const api = require('./api_gen.js');
+const { bytes, count, nanoseconds, text } = require('./call.js');
+const { refuseInDaemon } = require('./daemon_event.js');
+const { AspenError } = require('./error.js');
+const { invoke, knownOptions, tagList } = require('./operation.js');
+const { Reader } = require('./reader.js');
+
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
+/** @type {(daemon: aspen.DaemonHandle | string) => string} */
+const nameOf = (daemon) => (daemon instanceof Supervised ? daemon.name : text(daemon, 'a daemon name'));
+
+/** @type {(host: api.HostInfo) => aspen.HostInfo} */
+const toHost = (host) => ({ ...host, daemons: Number(host.daemons) });
+
+/** @type {(value: number, what: string) => number} */
+function positive(value, what) {
+  if (!(count(value, what) > 0)) throw new RangeError(`${what} must be at least 1`);
+  return value;
+}
+
+/** @type {(child: aspen.Child) => Record<keyof aspen.Child, string>} */
+function checkChild(child) {
+  if (typeof child !== 'object' || child === null) throw new TypeError('a child must be { kind, name }');
+  const { kind, name, restart = '', tags, ...rest } = child;
+  const [unknown] = Object.keys(rest);
+  if (unknown) throw new TypeError(`a child has kind, name, restart and tags, but not ${JSON.stringify(unknown)}`);
+  return {
+    kind: text(kind, "a child's kind"),
+    name: text(name, "a child's name"),
+    restart: text(restart, 'restart'),
+    tags: tagList(tags).join(' '),
+  };
+}
+
+/** @implements {aspen.DaemonGroup} */
+class DaemonGroup {
+  #owner;
+  #closed = false;
+
+  /**
+   * @param {Owner} owner
+   * @param {api.DaemonGroup} group
+   */
+  constructor(owner, { name, kind }) {
+    this.name = name;
+    this.kind = kind;
+    this.#owner = owner;
+  }
+
+  get #node() {
+    if (!this.#closed) return this.#owner.handle;
+    throw AspenError.local('INVALID_ARGUMENT', `the handle of group ${this.name} is closed; use daemons.group()`);
+  }
+
+  /** @type {aspen.DaemonGroup['call']} */
+  async call(data, options) {
+    const { key = '', ...call } = knownOptions(options, 'key');
+    return invoke(api.daemonGroupCall, this.#node, call, this.name, bytes(data, 'an event'), bytes(key, 'key'));
+  }
+
+  /** @type {aspen.DaemonGroup['send']} */
+  async send(data, options) {
+    const { key = '', ...call } = knownOptions(options, 'key');
+    await invoke(api.daemonGroupSend, this.#node, call, this.name, bytes(data, 'an event'), bytes(key, 'key'));
+  }
+
+  /** @type {aspen.DaemonGroup['info']} */
+  async info(options) {
+    return invoke(api.daemonGroupGet, this.#node, options, this.name);
+  }
+
+  /** @type {aspen.DaemonGroup['members']} */
+  async members(options) {
+    const members = await invoke(api.daemonGroupMembers, this.#node, options, this.name);
+    return members.map((member) => ({ ...member, host: member.host || null, exits: Number(member.exits) }));
+  }
+
+  /** @type {aspen.DaemonGroup['resize']} */
+  async resize(size, options) {
+    await invoke(api.daemonGroupResize, this.#node, options, this.name, positive(size, 'size'));
+  }
+
+  /** @type {aspen.DaemonGroup['resume']} */
+  async resume(options) {
+    await invoke(api.daemonGroupResume, this.#node, options, this.name);
+  }
+
+  /** @type {aspen.DaemonGroup['stop']} */
+  async stop(options) {
+    await invoke(api.daemonGroupStop, this.#node, options, this.name);
+  }
+
+  close() {
+    this.#closed = true;
+  }
+
+  [Symbol.dispose]() {
+    this.close();
+  }
+}
+
+/** @implements {aspen.Supervised} */
+class Supervised {
+  #owner;
+  #node;
+
+  /**
+   * @param {Owner} owner
+   * @param {string} name
+   * @param {() => api.NodeHandle} node throws once the handle is closed
+   */
+  constructor(owner, name, node) {
+    this.name = name;
+    this.#owner = owner;
+    this.#node = node;
+  }
+
+  /** @type {aspen.Supervised['link']} */
+  async link(other, options) {
+    const { trap = false, ...call } = knownOptions(options, 'trap');
+    await invoke(api.daemonLink, this.#node(), call, this.name, nameOf(other), trap);
+  }
+
+  /** @type {aspen.Supervised['unlink']} */
+  async unlink(other, options) {
+    await invoke(api.daemonUnlink, this.#node(), options, this.name, nameOf(other));
+  }
+
+  /** @type {aspen.Supervised['monitor']} */
+  async monitor(other, options) {
+    await invoke(api.daemonMonitor, this.#node(), options, this.name, nameOf(other));
+  }
+
+  /** @type {aspen.Supervised['demonitor']} */
+  async demonitor(other, options) {
+    await invoke(api.daemonDemonitor, this.#node(), options, this.name, nameOf(other));
+  }
+
+  /** @type {aspen.Supervised['exits']} */
+  async exits(options) {
+    const exits = await invoke(api.daemonExitsOpen, this.#node(), options, this.name);
+    return new Reader(
+      this.#owner,
+      async (read) => (await invoke(api.daemonExitsNext, exits, read)).map((e) => ({ ...e, count: Number(e.count) })),
+      () => api.daemonExitsClose(exits),
+      options?.signal);
+  }
+
+  /** @type {aspen.Supervised['kill']} */
+  async kill(message, options) {
+    await invoke(api.daemonKill, this.#node(), options, this.name, text(message ?? '', 'message'));
+  }
+
+  /** @type {aspen.Supervised['resume']} */
+  async resume(options) {
+    await invoke(api.daemonResume, this.#node(), options, this.name);
+  }
+}
+
+/** @implements {aspen.Supervising} */
+class Supervising {
+  #owner;
+
+  /** @param {Owner} owner */
+  constructor(owner) {
+    this.#owner = owner;
+  }
+
+  /** @type {aspen.Supervising['supervise']} */
+  async supervise(name, children, options) {
+    const { strategy = '', restartsMax, periodMs, backoffMs, backoffMaxMs, spread = '', volatile = false, ...call } =
+      knownOptions(options, 'strategy', 'restartsMax', 'periodMs', 'backoffMs', 'backoffMaxMs', 'spread', 'volatile');
+    if (!Array.isArray(children)) throw new TypeError('children must be an array of { kind, name }');
+    const checked = Array.from(children, checkChild);
+    const each = (/** @type {keyof aspen.Child} */ field) => checked.map((child) => child[field]);
+    const group = await invoke(
+      api.daemonSupervise, this.#owner.handle, call, text(name, 'name'), each('name'), each('kind'),
+      text(strategy, 'strategy'), restartsMax === undefined ? 0 : positive(restartsMax, 'restartsMax'),
+      nanoseconds(periodMs, 'periodMs'), nanoseconds(backoffMs, 'backoffMs'), nanoseconds(backoffMaxMs, 'backoffMaxMs'),
+      each('restart'), each('tags'), text(spread, 'spread'), volatile);
+    return new DaemonGroup(this.#owner, group);
+  }
+
+  /**
+   * @param {typeof api.daemonReplicaGroup} create
+   * @param {string} source a kind, or the parent
+   * @param {string} name
+   * @param {number} size
+   * @param {aspen.DaemonGroupOptions | undefined} options
+   */
+  async #create(create, source, name, size, options) {
+    const { tags, spread = '', volatile = false, ...call } = knownOptions(options, 'tags', 'spread', 'volatile');
+    const group = await invoke(
+      create, this.#owner.handle, call, source, text(name, 'name'), positive(size, 'size'), tagList(tags),
+      text(spread, 'spread'), volatile);
+    return new DaemonGroup(this.#owner, group);
+  }
+
+  /** @type {aspen.Supervising['replicaGroup']} */
+  async replicaGroup(kind, name, size, options) {
+    return this.#create(api.daemonReplicaGroup, text(kind, 'kind'), name, size, options);
+  }
+
+  /** @type {aspen.Supervising['forkGroup']} */
+  async forkGroup(parent, name, size, options) {
+    return this.#create(api.daemonForkGroup, nameOf(parent), name, size, options);
+  }
+
+  /** @type {aspen.Supervising['standbyGroup']} */
+  async standbyGroup(kind, name, size, options) {
+    return this.#create(api.daemonStandbyGroup, text(kind, 'kind'), name, size, options);
+  }
+
+  /** @type {aspen.Supervising['group']} */
+  async group(name, options) {
+    const group = await invoke(api.daemonGroupGet, this.#owner.handle, options, text(name, 'name'));
+    return new DaemonGroup(this.#owner, group);
+  }
+
+  /** @type {aspen.Supervising['groups']} */
+  async groups(options) {
+    /** @type {aspen.DaemonGroupInfo[]} */
+    const all = [];
+    for (;;) {
+      const page = await invoke(api.daemonGroupList, this.#owner.handle, options, all.at(-1)?.name ?? '');
+      if (page.length === 0) return all;
+      all.push(...page);
+    }
+  }
+
+  /** @type {aspen.Supervising['hosts']} */
+  async hosts(options) {
+    return (await invoke(api.hostList, this.#owner.handle, options)).map(toHost);
+  }
+
+  /** @type {aspen.Supervising['cordon']} */
+  async cordon(nodeId, options) {
+    refuseInDaemon();
+    await invoke(api.hostCordon, this.#owner.handle, options, text(nodeId, 'nodeId'));
+  }
+
+  /** @type {aspen.Supervising['uncordon']} */
+  async uncordon(nodeId, options) {
+    refuseInDaemon();
+    await invoke(api.hostUncordon, this.#owner.handle, options, text(nodeId, 'nodeId'));
+  }
+
+  /** @type {aspen.Supervising['drain']} */
+  async drain(nodeId, options) {
+    refuseInDaemon();
+    const { progress = () => {}, ...call } = knownOptions(options, 'progress');
+    if (typeof progress !== 'function') throw new TypeError('progress must be a function');
+    let host = await invoke(api.hostDrain, this.#owner.handle, call, text(nodeId, 'nodeId'));
+    for (;;) {
+      progress(toHost(host));
+      if (host.state === 'drained') return;
+      host = await invoke(api.hostDrainWait, this.#owner.handle, call, host.id, host.daemons);
+    }
+  }
+}
+
+/**
+ * Moves a closing node's daemons. Never rejected: those that do not move restart on other hosts.
+ * @type {(owner: Owner) => Promise<unknown>}
+ */
+const handOver = (owner) => invoke(api.daemonHandOver, owner.handle, {}).catch(() => {});
+
+module.exports = { Supervised, Supervising, handOver };

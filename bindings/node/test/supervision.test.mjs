@@ -1,0 +1,42 @@
+import assert from 'node:assert/strict';
+import test from 'node:test';
+
+import { rejects, until } from './help.mjs';
+import { Counter, everywhere, pair } from './peers.mjs';
+
+everywhere('a supervised crash restarts the child and cascades along a link', async (host, { daemons }) => {
+  await host.daemons.register('counter', Counter);
+  await assert.rejects(daemons.supervise('shop', [{ kind: 'counter', name: 'a', tag: 'x' }]), /not "tag"/);
+  const shop = await daemons.supervise('shop', [{ kind: 'counter', name: 'a' }], { backoffMs: 1 });
+  const [child, other] = [await daemons.get('shop/a'), await daemons.spawn('counter', 'other')];
+  await other.link(child);
+  const exits = await other.exits();
+  await child.send('1');
+  await rejects(child.call('x'), { code: 'REMOTE_ERROR' });
+  assert.equal((await exits.next()).reason, 'linked');
+  exits.close();
+  assert.equal(String(await child.call('1')), '2');
+  assert.match((await shop.members())[0].lastExit, /^error: SyntaxError/);
+  assert.equal(String(await (await daemons.forkGroup(child, 'forks', 1)).call('1', { key: 'k' })), '3');
+  await shop.stop();
+  assert.deepEqual(await daemons.groups(), [{ name: 'forks', kind: 'fork', size: 1, failure: '' }]);
+});
+
+test('volatile replicas keep their state through a drain and both kinds of close', async (t) => {
+  const [a, b] = await pair(t);
+  const registration = await a.daemons.register('counter', Counter);
+  await b.daemons.register('counter', Counter);
+  const pool = await a.daemons.replicaGroup('counter', 'pool', 2, { volatile: true });
+  const add = async () => String(await pool.call('1', { key: 'k' }));
+  await add();
+  const left = [];
+  await a.daemons.drain(b.id, { progress: (host) => left.push(host.daemons) });
+  assert.deepEqual([left, await add()], [[1, 0], '2']);
+  await a.daemons.uncordon(b.id);
+  registration.close();
+  await until(async () => (await pool.members()).every(({ host }) => host === b.id), 'the move');
+  assert.equal(await add(), '3');
+  await a.daemons.register('counter', Counter);
+  await b.close();
+  assert.equal(await add(), '4');
+});
