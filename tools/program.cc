@@ -99,6 +99,8 @@ Program::Program(void (*add_sim_command)(Program&))
   add_rpc(*this);
   add_queue(*this);
   add_daemon(*this);
+  add_supervision(*this);
+  add_hosts(*this);
   add_kv(*this);
   add_index(*this);
   add_dir(*this);

@@ -71,6 +71,8 @@ void add_peers(Program& program);
 void add_channel(Program& program);
 void add_rpc(Program& program);
 void add_daemon(Program& program);
+void add_supervision(Program& program);
+void add_hosts(Program& program);
 void add_kv(Program& program);
 void add_lease(Program& program);
 void add_kv_range(Program& program, CLI::App* kv);
