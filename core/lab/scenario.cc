@@ -16,6 +16,7 @@
 #include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
+#include "core/lab/workloads/fleet_load.h"
 #include "core/lab/workloads/group_load.h"
 #include "core/lab/workloads/health_load.h"
 #include "core/lab/workloads/history_load.h"
@@ -349,6 +350,14 @@ const std::vector<Scenario>& table() {
        .pause_mean = kSecond,
        .script = writer,
        .load = load<DaemonMatrix>},
+      {.info = {"supervision", "supervisors and groups of daemons converge through crashes and drains"},
+       .clients = 1,
+       .duration = 10 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .every = 200 * kMillisecond,
+       .load = load<FleetLoad>},
       {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
        .clients = 1,
        .duration = 15 * kSecond,

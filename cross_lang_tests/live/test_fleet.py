@@ -1,0 +1,111 @@
+"""Supervisors, groups and drains, with host processes that are killed."""
+
+import collections
+import json
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import aspen
+import pytest
+from demo_support import ASPEN
+
+
+@pytest.fixture
+def run(programs):
+    def command(line):
+        done = subprocess.run(
+            [ASPEN, *line.split(), "-o", "json", "--timeout", "60s"],
+            env=programs.environment,
+            stdout=subprocess.PIPE,
+            check=True,
+            timeout=600,
+        )
+        return json.loads(done.stdout)
+
+    return command
+
+
+def start_hosts(programs, count):
+    processes = [programs.start("python", "fleet_host", f"zone={i}") for i in range(count)]
+    return {process.stdout.readline().strip(): process for process in processes}
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.2)
+
+
+def test_groups_survive_a_killed_host(programs, run):
+    def members(group, field):
+        return [member[field] for member in run(f"daemon group members {group}")["members"]]
+
+    hosts = start_hosts(programs, 3)
+    run("daemon supervise shop a=counter b=counter c=counter,transient --strategy one_for_all --spread zone")
+    run("daemon group replica counter pool 3 --spread zone")
+    run("daemon group standby counter warm 2")
+    names = [daemon["name"] for daemon in run("daemon list")["daemons"]]
+    for name in names:
+        run(f"daemon call {name} 1")
+    wait_until(lambda: members("warm", "position") == [1, 1])
+    active, standby = members("warm", "host")
+    hosts.pop(active).kill()
+    assert [run(f"daemon call {name} 1")["reply"] for name in names] == ["2"] * 7
+    assert members("warm", "host")[0] == standby
+    assert sorted(text.partition(":")[0] for text in members("shop", "last_exit")) == ["lost", "shutdown", "shutdown"]
+
+    assert run(f"drain {standby[:8]}") == {"id": standby, "state": "drained"}
+    assert standby not in members("pool", "host")
+    run(f"uncordon {standby}")
+    run("daemon group resize pool 2")
+    wait_until(lambda: set(members("pool", "host")) == set(hosts))
+    run("daemon group fork warm trial 1")
+    assert run("daemon group call trial 1 --key k")["reply"] == "3"
+    for group in run("daemon group list")["groups"]:
+        run(f"daemon group stop {group['name']}")
+    assert run("daemon list") == {"daemons": []}
+    for process in hosts.values():
+        process.stdin.close()
+        assert process.wait(60) == 0
+
+
+@pytest.mark.long
+def test_1000_daemons_drain_under_load_and_survive_every_process(cluster, programs, run):
+    hosts = start_hosts(programs, 3)
+    full = next(iter(hosts))
+    totals = {f"d{i}": 0 for i in range(1000)}
+    drained = threading.Event()
+
+    def call_until_drained(daemons):
+        while not drained.is_set():
+            for daemon in daemons:
+                totals[daemon.name] += 1
+                assert int(daemon.call("1")) == totals[daemon.name]
+
+    with aspen.connect(cluster.ticket) as node, ThreadPoolExecutor(8) as pool:
+        daemons = list(pool.map(lambda name: node.daemons.spawn("counter", name, on=full, timeout=60), totals))
+        callers = [pool.submit(call_until_drained, daemons[i::8]) for i in range(8)]
+        began = time.monotonic()
+        try:
+            run(f"drain {full}")
+        finally:
+            drained.set()
+        print(f"drained in {time.monotonic() - began:.1f} s, during {sum(totals.values())} calls")
+        for caller in callers:
+            caller.result()
+        loads = collections.Counter(info.host for info in node.daemons.list())
+        assert set(loads) == set(hosts) - {full} and min(loads.values()) > 450
+
+    for process in [*hosts.values(), *cluster.nodes]:
+        process.kill()
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda member: member.start([]), cluster.nodes))
+        began = time.monotonic()
+        hosts = start_hosts(programs, 2)
+        with aspen.connect(cluster.ticket) as node:
+            wait_until(lambda: all(info.host in hosts and info.phase == "running" for info in node.daemons.list()))
+            print(f"back in {time.monotonic() - began:.1f} s: {[host.daemons for host in node.daemons.hosts()]}")
+            assert list(pool.map(lambda name: int(node.daemons.get(name).call("0")), totals)) == list(totals.values())
