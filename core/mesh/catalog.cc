@@ -6,22 +6,28 @@
 namespace aspen::mesh {
 namespace {
 
-size_t encoded_size_max(const Offer& offer) {
-  return offer.name.size() + offer.detail.size() + 6;
+size_t signed_size_max(const Record& record, const OfferDigest& digest) {
+  constexpr size_t kLengthBytes = 4;  // by which two prefixes can grow
+  return codec::encode(without_offers(record)).size() + kLengthBytes + digest.offer_bytes() +
+         crypto::kSignatureBytes;
 }
 
 DurationNs keep_time(State state) {
   return state == State::left ? kKeepLeft : kKeepFailed;
 }
 
-// The offers that `a` has in force and `b` has not.
-std::vector<Offer> offers_only_in(const Peer& a, const Peer& b) {
-  if (!a.live()) return {};
-  if (!b.live() || a.record.session != b.record.session)
-    return {a.record.offers.begin(), a.record.offers.end()};
-  std::vector<Offer> offers;
-  std::ranges::set_difference(a.record.offers, b.record.offers, std::back_inserter(offers));
-  return offers;
+// The offers that `entry`, whose record lists `given`, adds to `present` or removes from it.
+std::vector<Offer> changed_offers(const std::set<Offer>& present, const std::set<Offer>& given,
+                                  const Entry& entry) {
+  std::vector<Offer> changed;
+  auto out = std::back_inserter(changed);
+  if (entry.base == 0) {
+    std::ranges::set_symmetric_difference(present, given, out);
+  } else {
+    std::ranges::copy_if(entry.removed, out, [&](const Offer& one) { return present.contains(one); });
+    std::ranges::copy_if(given, out, [&](const Offer& one) { return !present.contains(one); });
+  }
+  return changed;
 }
 
 }  // namespace
@@ -29,11 +35,13 @@ std::vector<Offer> offers_only_in(const Peer& a, const Peer& b) {
 Catalog::Catalog(const crypto::KeyPair& key, const NetworkId& network, Peer self, Listener listener)
     : key_(key), network_(network), listener_(std::move(listener)), self_(&rows_[key.id()]) {
   self_->peer = std::move(self);
+  self_->digest = OfferDigest(self_->peer.record.offers);
+  self_->log = OfferLog(self_->peer.record.version);
 }
 
 void Catalog::raise_version() {
   ++self_->peer.record.version;
-  self_->signed_record.clear();
+  self_->signature.clear();
   news_.insert(key_.id());
 }
 
@@ -49,17 +57,19 @@ Result<> Catalog::offer(const Offer& offer) {
     return fail(Code::LIMIT_EXCEEDED, "the description of \"{}\" is {} bytes; at most {}", offer.name,
                 offer.detail.size(), kOfferDetailBytesMax);
   }
-  if (offer_counts_.size() >= kOffersMax || offer_bytes_ + encoded_size_max(offer) > kOffersBytesMax) {
+  if (offer_counts_.size() >= kOffersMax ||
+      self_->digest.offer_bytes() + encoded_size_max(offer) > kOffersBytesMax) {
     return fail(
         Code::LIMIT_EXCEEDED,
         "this node has {} subscriptions, services and daemon kinds in {} bytes; at most {} in {} bytes: "
         "close some, or use wildcards",
-        offer_counts_.size(), offer_bytes_, kOffersMax, kOffersBytesMax);
+        offer_counts_.size(), self_->digest.offer_bytes(), kOffersMax, kOffersBytesMax);
   }
   offer_counts_.emplace(offer, 1);
-  offer_bytes_ += encoded_size_max(offer);
+  self_->digest.toggle(offer);
   self_->peer.record.offers.insert(offer);
   raise_version();
+  self_->log_change(offer);
   announce({self(), {}, {offer}}, false);
   return {};
 }
@@ -69,9 +79,10 @@ void Catalog::withdraw(const Offer& offer) {
   if (known == offer_counts_.end() || --known->second > 0) return;
   const Change change{self(), {offer}, {}};
   offer_counts_.erase(known);
-  offer_bytes_ -= encoded_size_max(offer);
+  self_->digest.toggle(offer);
   self_->peer.record.offers.erase(offer);
   raise_version();
+  self_->log_change(change.removed.front());
   announce(change, false);
 }
 
@@ -84,6 +95,8 @@ void Catalog::set_addresses(std::vector<std::string> addresses) {
 void Catalog::leave() {
   self_->peer.record.left = true;
   self_->peer.record.offers.clear();
+  self_->digest = {};
+  offer_counts_.clear();
   self_->peer.state = State::left;
   raise_version();
 }
@@ -108,7 +121,7 @@ Catalog::Merge Catalog::merge_own(const Entry& entry, TimeNs now, WallNs wall) {
   } else {
     // A record of an earlier run, whose clock was ahead. The rate limit is for two nodes that share a key.
     if (now < overtake_at_) return Merge::unchanged;
-    if (entry.record.empty()) return Merge::record_needed;
+    if (entry.record.empty() || entry.base != 0) return Merge::record_needed;
     const Result<Peer> earlier = verify_record(entry.record, network_, wall, &self());
     if (!earlier || earlier->id() != own.node || earlier->record.version <= own.version)
       return Merge::refused;
@@ -127,23 +140,60 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   // The margin keeps catalogs from handing an entry back and forth as it expires.
   if (known == nullptr && entry.age > keep_time(heard.state) - kExchangeTime) return Merge::unchanged;
   if (entry.record.empty()) return Merge::record_needed;
-  Result<Peer> peer = verify_record(entry.record, network_, wall, known);
-  if (!peer || peer->id() != heard.node || peer->record.version != heard.version ||
-      peer->record.left != (heard.state == State::left) || !within_share(*peer, entry.record.size()) ||
-      !make_space(heard.node, entry.record.size())) {
+  Result<SignedRecord> given = decode_record(entry.record);
+  if (!given || given->record.node != heard.node || given->record.version != heard.version ||
+      given->record.left != (heard.state == State::left))
     return Merge::refused;
+
+  Row fresh;
+  Row& old = known != nullptr ? rows_.at(heard.node) : fresh;
+  const std::set<Offer>& offers = old.peer.record.offers;
+  const std::vector<Offer> changed = changed_offers(offers, given->record.offers, entry);
+  size_t count = offers.size();
+  for (const Offer& offer : changed) {
+    old.digest.toggle(offer);
+    count = offers.contains(offer) ? count - 1 : count + 1;
+  }
+  const size_t bytes = signed_size_max(given->record, old.digest);
+  Bytes signature = given->signature;
+  Result<Peer> peer = verify_record(*std::move(given), old.digest.root(), network_, wall, known);
+  if (!peer || count > kOffersMax || bytes > kRecordBytesMax || !within_share(*peer, bytes) ||
+      !make_space(heard.node, bytes)) {
+    for (const Offer& offer : changed) old.digest.toggle(offer);
+    // The signature also fails when a delta does not fit the version that is here.
+    return !peer && entry.base != 0 ? Merge::record_needed : Merge::refused;
   }
   const bool doubted = heard.state == State::failed && known != nullptr && known->live();
   peer->state = doubted ? State::suspect : heard.state;
-  Row& row = rows_[heard.node];
-  const Peer before = std::exchange(row.peer, *std::move(peer));
-  bytes_ = bytes_ - row.signed_record.size() + entry.record.size();
-  row.signed_record = entry.record;
-  row.since = row.peer.live() ? now : now - entry.age;
-  news_.insert(heard.node);
-  announce({row.peer, offers_only_in(before, row.peer), offers_only_in(row.peer, before)},
-           describe(before) != describe(row.peer));
+  Row& row = rows_.try_emplace(heard.node, std::move(fresh)).first->second;
+  bytes_ = bytes_ - std::exchange(row.bytes, bytes) + bytes;
+  row.signature = std::move(signature);
+  row.since = peer->live() ? now : now - entry.age;
+  replace(row, *std::move(peer), changed);
   return Merge::changed;
+}
+
+// Takes all but the offers from `peer`.
+void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
+  const bool continues = row.peer.id() == peer.id() && row.peer.record.session == peer.record.session &&
+                         row.peer.live() && peer.live();
+  const bool visible = describe(row.peer) != describe(peer);
+  std::set<Offer> offers = std::move(row.peer.record.offers);
+  Change change{row.peer, {}, {}};
+  if (!continues && row.peer.live()) change.removed.assign(offers.begin(), offers.end());
+  row.peer = std::move(peer);
+  if (!continues) row.log = OfferLog(row.peer.record.version);
+  for (const Offer& offer : changed) {
+    const bool added = offers.insert(offer).second;
+    if (!added) offers.erase(offer);
+    if (!continues) continue;
+    (added ? change.added : change.removed).push_back(offer);
+    row.log_change(offer);
+  }
+  if (!continues && row.peer.live()) change.added.assign(offers.begin(), offers.end());
+  row.peer.record.offers = std::move(offers);
+  news_.insert(row.peer.id());
+  announce(change, visible);
 }
 
 void Catalog::set_state(Row& row, State state, TimeNs now) {
@@ -181,13 +231,13 @@ bool Catalog::within_share(const Peer& peer, size_t bytes) const {
     if (!row.peer.live()) continue;
     const size_t same = row.peer.membership.share == share ? 1 : 0;
     if (id == peer.id()) {
-      replaced = same * row.signed_record.size();
+      replaced = same * row.bytes;
       continue;
     }
     ++count.used;
     count.held += same;
-    size.used += row.signed_record.size();
-    size.held += same * row.signed_record.size();
+    size.used += row.bytes;
+    size.held += same * row.bytes;
   }
   // A node that is already here can always refute a suspicion.
   return (replaced > 0 || check_share(share, count, "peers")) &&
@@ -197,7 +247,7 @@ bool Catalog::within_share(const Peer& peer, size_t bytes) const {
 bool Catalog::make_space(const NodeId& node, size_t bytes) {
   const auto replaced = rows_.find(node);
   const bool is_new = replaced == rows_.end();
-  const size_t freed = is_new ? 0 : replaced->second.signed_record.size();
+  const size_t freed = is_new ? 0 : replaced->second.bytes;
   while ((is_new && rows_.size() >= kPeersMax) || bytes_ - freed + bytes > kCatalogBytesMax) {
     const Row* oldest = nullptr;
     for (const auto& [id, row] : rows_) {
@@ -211,7 +261,7 @@ bool Catalog::make_space(const NodeId& node, size_t bytes) {
 }
 
 void Catalog::forget(NodeId node) {
-  bytes_ -= rows_.extract(node).mapped().signed_record.size();
+  bytes_ -= rows_.extract(node).mapped().bytes;
   news_.erase(node);
   listener_.forgotten(node);
 }
@@ -271,12 +321,26 @@ Status Catalog::status(const NodeId& node) const {
   return peer == nullptr ? Status{node} : Status{node, peer->record.version, peer->state};
 }
 
-Entry Catalog::entry(const NodeId& node, size_t record_bytes_max, TimeNs now) {
+Entry Catalog::entry(const NodeId& node, size_t record_bytes_max, TimeNs now, uint64_t base) {
   Row& row = rows_.at(node);
   Entry entry{status(node)};
   if (!row.peer.live() && &row != self_) entry.age = std::min(now - row.since, kKeepFailed);
-  if (row.signed_record.empty()) row.signed_record = sign_record(row.peer.record, network_, key_);
-  if (row.signed_record.size() <= record_bytes_max) entry.record = row.signed_record;
+  if (record_bytes_max == 0) return entry;
+  const Record& record = row.peer.record;
+  const size_t bytes = signed_size_max(record, row.digest);
+  if (bytes > record_bytes_max) return entry;
+  if (row.signature.empty()) row.signature = record_signature(record, row.digest.root(), network_, key_);
+  const bool worthwhile =
+      base != 0 && base <= record.version && row.digest.offer_bytes() > kEagerRecordBytesMax;
+  if (const auto changed = worthwhile ? row.log.since(base) : std::nullopt) {
+    Record delta = without_offers(record);
+    for (const Offer& offer : *changed)
+      (record.offers.contains(offer) ? delta.offers : entry.removed).insert(offer);
+    entry.base = base;
+    entry.record = codec::encode(delta) + row.signature;
+  } else {
+    entry.record = codec::encode(record) + row.signature;
+  }
   return entry;
 }
 

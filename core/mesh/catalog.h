@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 
+#include "core/mesh/offer_log.h"
 #include "core/mesh/protocol.h"
 
 namespace aspen::mesh {
@@ -51,20 +52,27 @@ class Catalog {
   // The first other node in `state` after `from` in the ring of ids; null when there is none.
   const Peer* successor(const NodeId& from, State state) const;
   Status status(const NodeId& node) const;
-  // With the record if that is at most `record_bytes_max`. Requires: the node is known.
-  Entry entry(const NodeId& node, size_t record_bytes_max, TimeNs now);
+  // With the record if that is at most `record_bytes_max`. For a peer that has version `base`, a large record
+  // becomes a delta. Requires: the node is known.
+  Entry entry(const NodeId& node, size_t record_bytes_max, TimeNs now, uint64_t base = 0);
   // Equal in catalogs that have the same versions of the same live nodes.
   uint64_t checksum() const;
 
  private:
   struct Row {
     Peer peer;
-    Bytes signed_record = {};  // of this node: empty until it is needed
-    TimeNs since = 0;          // of its state
+    OfferDigest digest = {};
+    OfferLog log = OfferLog();
+    size_t bytes = 0;      // at least those of the signed record; 0 for this node
+    Bytes signature = {};  // of this node: empty until it is needed
+    TimeNs since = 0;      // of its state
+
+    void log_change(const Offer& offer) { log.note(peer.record.version, offer, digest.offer_bytes() / 2); }
   };
 
   Merge merge_own(const Entry& entry, TimeNs now, WallNs wall);
   Merge merge_newer(const Entry& entry, TimeNs now, WallNs wall);
+  void replace(Row& row, Peer peer, const std::vector<Offer>& changed);
   void set_state(Row& row, State state, TimeNs now);
   void raise_version();
   void announce(const Change& change, bool visible);
@@ -79,7 +87,6 @@ class Catalog {
   Row* self_;
   size_t bytes_ = 0;  // of other nodes' records
   std::map<Offer, size_t> offer_counts_;
-  size_t offer_bytes_ = 0;
   std::map<std::pair<OfferKind, std::string>, std::map<NodeId, size_t>> providers_;
   std::set<NodeId> news_;
   TimeNs overtake_at_ = 0;

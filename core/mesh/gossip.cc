@@ -2,6 +2,15 @@
 #include "core/mesh/gossip.h"
 
 namespace aspen::mesh {
+namespace {
+
+size_t entry_bytes(const Entry& entry) {
+  size_t bytes = entry.record.size();
+  for (const Offer& offer : entry.removed) bytes += encoded_size_max(offer);
+  return bytes;
+}
+
+}  // namespace
 
 void Gossip::send(const NodeId& to, const Frame& frame) {
   sends_.push_back({to, codec::encode(frame)});
@@ -18,13 +27,14 @@ bool Gossip::shareable(const NodeId& node) const {
   return node == self() ? !catalog_.self().record.addresses.empty() : catalog_.find(node) != nullptr;
 }
 
-Update Gossip::update(const std::set<NodeId>& nodes, size_t record_bytes_max) {
+Update Gossip::update(const std::vector<Status>& known, size_t record_bytes_max) {
   Update message;
   size_t bytes = 0;
-  for (const NodeId& node : nodes) {
+  for (const auto& [node, version, state] : known) {
     if (!shareable(node)) continue;
-    message.entries.push_back(catalog_.entry(node, bytes < kUpdateBytes ? record_bytes_max : 0, now_));
-    bytes += message.entries.back().record.size();
+    message.entries.push_back(
+        catalog_.entry(node, bytes < kUpdateBytes ? record_bytes_max : 0, now_, version));
+    bytes += entry_bytes(message.entries.back());
   }
   return message;
 }
@@ -45,7 +55,10 @@ void Gossip::merge(const NodeId& from, const std::vector<Entry>& entries) {
   Want want;
   for (const Entry& entry : entries) {
     const Catalog::Merge outcome = catalog_.merge(entry, now_, wall_);
-    if (outcome == Catalog::Merge::record_needed) want.nodes.insert(entry.status.node);
+    if (outcome == Catalog::Merge::record_needed) {
+      const bool whole = entry.base != 0 || entry.status.node == self();
+      want.nodes.push_back(whole ? Status{entry.status.node} : catalog_.status(entry.status.node));
+    }
     if (outcome == Catalog::Merge::refused) ++records_refused_;
     if (outcome == Catalog::Merge::changed && entry.status.node == self()) ++corrections_;
   }
@@ -61,7 +74,9 @@ void Gossip::handle(const NodeId& from, const Want& message) {
 }
 
 void Gossip::spread() {
-  const Update news = update(catalog_.take_news(), kEagerRecordBytesMax);
+  std::vector<Status> changed;
+  for (const NodeId& node : catalog_.take_news()) changed.push_back({node});
+  const Update news = update(changed, kEagerRecordBytesMax);
   if (news.entries.empty()) return;
   const std::vector<NodeId> near = neighbours();
   std::set<NodeId> targets(near.begin(), near.end());
@@ -78,10 +93,13 @@ void Gossip::sync(const NodeId& node) {
   other.exchange = Exchange::pending;
   other.sync_id = ++last_id_;
   other.corrections = corrections_;
+  other.delta_version = 0;
   Sync message{.id = other.sync_id};
   for (const Peer* peer : catalog_.all()) {
     if (!shareable(peer->id())) continue;
-    message.entries.push_back(catalog_.entry(peer->id(), peer->id() == self() ? kRecordBytesMax : 0, now_));
+    const size_t bytes_max = peer->id() == self() ? kRecordBytesMax : 0;
+    message.entries.push_back(catalog_.entry(peer->id(), bytes_max, now_, other.confirmed));
+    if (message.entries.back().base != 0) other.delta_version = peer->record.version;
   }
   send(node, std::move(message));
 }
@@ -95,7 +113,7 @@ void Gossip::answer_sync(const NodeId& from, const std::string& address, const S
   merge(from, message.entries);
   std::map<NodeId, Status> theirs;
   for (const Entry& entry : message.entries) theirs[entry.status.node] = entry.status;
-  SyncReply reply{.id = message.id, .observed = address};
+  SyncReply reply{.id = message.id, .observed = address, .known = catalog_.status(from).version};
   size_t bytes = 0;
   for (const Peer* peer : catalog_.all()) {
     const Status& known = theirs[peer->id()];
@@ -104,8 +122,9 @@ void Gossip::answer_sync(const NodeId& from, const std::string& address, const S
     if (!shareable(peer->id()) || (!newer && !worse)) continue;
     reply.more = bytes >= kUpdateBytes;
     if (reply.more) break;
-    reply.entries.push_back(catalog_.entry(peer->id(), newer ? kRecordBytesMax : 0, now_));
-    bytes += reply.entries.back().record.size();
+    reply.entries.push_back(catalog_.entry(peer->id(), newer ? kRecordBytesMax : 0, now_,
+                                           peer->id() == from ? 0 : known.version));
+    bytes += entry_bytes(reply.entries.back());
   }
   send(from, std::move(reply));
 }
@@ -116,12 +135,14 @@ void Gossip::handle(const NodeId& from, const SyncReply& message) {
   Contact& other = contact(from);
   if (message.id != other.sync_id) return;
   other.exchange = Exchange::done;
+  const bool delta_failed = message.known < other.delta_version;
+  if (message.known <= catalog_.self().record.version) other.confirmed = delta_failed ? 0 : message.known;
   // Asking again after a page of which nothing was accepted would bring the same page.
   const bool more =
       message.more && std::ranges::any_of(message.entries, [this](const Entry& entry) {
         return !entry.record.empty() && catalog_.status(entry.status.node).version >= entry.status.version;
       });
-  if (more || other.corrections != corrections_) sync(from);
+  if (more || delta_failed || other.corrections != corrections_) sync(from);
 }
 
 void Gossip::observe(const NodeId& member, const std::string& address) {
@@ -145,7 +166,7 @@ bool Gossip::push(const NodeId& node, uint64_t version) {
   if (other.pushed >= version && now_ - other.pushed_at < kProbePeriod) return false;
   other.pushed = catalog_.self().record.version;
   other.pushed_at = now_;
-  send(node, update({self()}, kRecordBytesMax));
+  send(node, update({Status{self(), other.confirmed}}, kRecordBytesMax));
   ping(node);
   return false;
 }
@@ -156,7 +177,7 @@ void Gossip::correct(const NodeId& from, const Status& belief) {
   merge(from, {{belief}});
   const uint64_t version = catalog_.self().record.version;
   if (belief.version <= version) contact(from).confirmed = belief.version;
-  if (belief.version < version) send(from, update({self()}, kEagerRecordBytesMax));
+  if (belief.version < version) send(from, update({Status{self()}}, kEagerRecordBytesMax));
 }
 
 void Gossip::lost(const NodeId& node, bool was_connected) {

@@ -64,7 +64,8 @@ class Gossip {
     TimeNs pushed_at = 0;
     Exchange exchange = Exchange::failed;
     uint64_t sync_id = 0;
-    uint64_t corrections = 0;  // corrections_ when the Sync left
+    uint64_t delta_version = 0;  // of this node's record, if the Sync carried only a delta
+    uint64_t corrections = 0;    // corrections_ when the Sync left
   };
   struct Probe {
     Status target;
@@ -95,7 +96,8 @@ class Gossip {
     send(node, Ack{id, catalog_.status(node), catalog_.checksum()});
   }
   void send(const NodeId& to, const Frame& frame);
-  Update update(const std::set<NodeId>& nodes, size_t record_bytes_max);
+  // `known`: the versions that the receiver has.
+  Update update(const std::vector<Status>& known, size_t record_bytes_max);
   bool shareable(const NodeId& node) const;
   Contact& contact(const NodeId& node);
   const NodeId& self() const { return catalog_.self().id(); }

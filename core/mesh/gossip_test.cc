@@ -62,6 +62,7 @@ class GossipTest : public testing::Test {
           if (cut_(from, to) || cut_(to, from)) continue;
           gossip(to).receive(id(from), cores_[from]->address,
                              codec::decode<Frame>(send.frame, "test").value());
+          bytes_sent_ += send.frame.size();
           busy = true;
         }
       }
@@ -91,6 +92,7 @@ class GossipTest : public testing::Test {
   std::vector<std::unique_ptr<Core>> cores_;
   std::function<bool(size_t, size_t)> cut_ = [](size_t, size_t) { return false; };
   TimeNs now_ = kSecond;
+  size_t bytes_sent_ = 0;
 };
 
 TEST_F(GossipTest, AChangeReachesEveryNodeThroughFewNeighboursWithoutTheMember) {
@@ -185,6 +187,41 @@ TEST_F(GossipTest, APushIsConfirmedAndOffersAreCounted) {
   EXPECT_EQ(catalog(2).providers(offer.kind, offer.name).size(), 1u);
   catalog(1).withdraw(offer);
   EXPECT_TRUE(catalog(1).providers(offer.kind, offer.name).empty());
+}
+
+TEST_F(GossipTest, ALargeRecordTravelsAsDeltasUnlessThePeerLacksItsBase) {
+  form(4);
+  auto offer = [](int i) { return Offer{OfferKind::subscription, std::to_string(i), Bytes(500, 'x')}; };
+  auto change = [&](int i) {
+    catalog(1).withdraw(offer(i));
+    ASSERT_TRUE(catalog(1).offer(offer(i + 1000)));
+    gossip(1).sync(id(0));
+    deliver();
+    EXPECT_TRUE(catalog(0).find(id(1))->record == catalog(1).self().record);
+  };
+  for (int i = 0; i < 1000; ++i) ASSERT_TRUE(catalog(1).offer(offer(i)));
+  change(0);
+  cut_ = [](size_t a, size_t b) { return a == 1 && b == 3; };
+  run(kSecond);
+  bytes_sent_ = 0;
+  for (int i = 1; i < 6; ++i) {
+    change(i);
+    run(2 * kTickPeriod);
+  }
+  EXPECT_TRUE(catalog(3).find(id(1))->record == catalog(1).self().record);
+  EXPECT_LT(bytes_sent_, 100'000u);  // a fifth of the record
+  boot(0, 5000, "10.9.9.9:1");
+  change(6);
+
+  // A relay cannot take an offer out.
+  const Record before = catalog(1).self().record;
+  catalog(1).withdraw(offer(7));
+  const Entry honest = catalog(1).entry(id(1), kRecordBytesMax, now_, before.version);
+  Entry forged = honest;
+  forged.removed.insert(offer(8));
+  EXPECT_EQ(catalog(0).merge(forged, now_, 0), Catalog::Merge::record_needed);
+  EXPECT_TRUE(catalog(0).find(id(1))->record == before);
+  EXPECT_EQ(catalog(0).merge(honest, now_, 0), Catalog::Merge::changed);
 }
 
 TEST_F(GossipTest, OneTicketCannotFillTheCatalog) {

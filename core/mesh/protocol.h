@@ -25,11 +25,16 @@ struct Entry {
   Status status;
   DurationNs age = 0;  // since the node failed or left, so that all catalogs forget it at the same time
   Bytes record = {};   // signed; empty: ask for it with Want
+  // Not 0: a delta for a node that has this version or a later one. `record` has only the added offers.
+  uint64_t base = 0;
+  std::set<Offer> removed = {};
 
   static void fields(auto& self, auto& field) {
     field("status", self.status);
     field("age", self.age, {.max = kKeepFailed});
     field("record", self.record, {.max = kRecordBytesMax});
+    field("base", self.base);
+    field("removed", self.removed, {.count = kOffersMax});
   }
 };
 
@@ -78,7 +83,7 @@ struct Update {
 
 struct Want {
   static constexpr uint64_t kKind = 5;
-  std::set<NodeId> nodes;
+  std::vector<Status> nodes;  // version 0: the whole record
 
   static void fields(auto& self, auto& field) { field("nodes", self.nodes, {.count = kPeersMax}); }
 };
@@ -100,12 +105,14 @@ struct SyncReply {
   std::string observed;        // the address that the Sync came from
   std::vector<Entry> entries;  // what the requester lacks
   bool more = false;
+  uint64_t known = 0;  // the version of the requester's record that the sender now has
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("observed", self.observed, {.max = limits::kAddressBytesMax, .text = true});
     field("entries", self.entries, {.count = kPeersMax});
     field("more", self.more);
+    field("known", self.known);
   }
 };
 

@@ -1,5 +1,7 @@
 """mesh.json: "The mesh" in docs/wire.md."""
 
+from itertools import groupby
+
 import ed25519
 from aspen_wire import domain_hash
 from membership_vectors import NETWORK, NODE, NOW, encode_chain, grant, key, seed
@@ -19,9 +21,15 @@ RECORD: Row = {
 }
 
 
+def digest(offers: list[Row]) -> bytes:
+    leaves = sorted(domain_hash("aspen/offer/1", bytes([o["kind"]]), o["name"].encode(), o["detail"]) for o in offers)
+    buckets = (b"".join(bucket) for _, bucket in groupby(leaves, key=lambda leaf: leaf[0]))
+    return domain_hash("aspen/offers/1", b"".join(domain_hash("aspen/offer-bucket/1", one) for one in buckets))
+
+
 def signed(record: Row, signer: str = "node", network: bytes = NETWORK) -> bytes:
-    body = encode(record)
-    return body + bytes(ed25519.sign(seed(signer), domain_hash("aspen/peer/1", network, body)))
+    covered = domain_hash("aspen/peer/2", network, encode(record | {"offers": []}), digest(record["offers"]))
+    return encode(record) + bytes(ed25519.sign(seed(signer), covered))
 
 
 def signed_records() -> list[Row]:
@@ -42,10 +50,11 @@ def signed_records() -> list[Row]:
 
 def mesh() -> Row:
     status: Row = {"node": SUBJECT, "version": NOW, "state": 0}
-    entry = {"status": status, "age": 0, "record": signed(RECORD)}
-    failed = {"status": status | {"state": 2}, "age": 5_000_000_000, "record": b""}
+    entry = {"status": status, "age": 0, "record": signed(RECORD), "base": 0, "removed": []}
+    delta = entry | {"base": NOW - 1, "removed": [{"kind": 3, "name": "old", "detail": b""}]}
+    failed = entry | {"status": status | {"state": 2}, "age": 5_000_000_000, "record": b""}
     ping: Row = {"message": 1, "id": 300, "receiver": status}
-    reply = {"message": 7, "id": 2, "observed": "[::1]:9", "entries": [failed], "more": True}
+    reply = {"message": 7, "id": 2, "observed": "[::1]:9", "entries": [failed], "more": True, "known": NOW}
     return {
         "network": NETWORK.hex(),
         "now": str(NOW),
@@ -54,8 +63,8 @@ def mesh() -> Row:
             valid("frame", "ping", ping),
             valid("frame", "ack", ping | {"message": 2, "checksum": 2**64 - 1}),
             valid("frame", "ping_request", {"message": 3, "id": 1, "target": SUBJECT}),
-            valid("frame", "update", {"message": 4, "entries": [entry]}),
-            valid("frame", "want", {"message": 5, "nodes": [SUBJECT]}),
+            valid("frame", "update", {"message": 4, "entries": [entry, delta]}),
+            valid("frame", "want", {"message": 5, "nodes": [status]}),
             valid("frame", "sync", {"message": 6, "id": 2, "entries": [failed]}),
             valid("frame", "sync_reply", reply),
         ],
@@ -66,7 +75,6 @@ def mesh() -> Row:
             invalid("frame", "kind 8", {"message": 8}, "unknown kind"),
             invalid("frame", "state 4", ping | {"receiver": status | {"state": 4}}, "out of range"),
             invalid("frame", "an extra field", ping | {"extra": 1}, "bytes left over"),
-            invalid("frame", "a node twice", {"message": 5, "nodes": [SUBJECT] * 2}, "not ascending"),
         ],
         "signed": signed_records(),
         "tags": [
