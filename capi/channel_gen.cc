@@ -5,7 +5,24 @@
 
 namespace capi = aspen::capi;
 
+static_assert(ASPEN_DELIVERY_AUTOMATIC == static_cast<int>(aspen::channel::DeliveryClass::automatic));
+static_assert(ASPEN_DELIVERY_LOSSY == static_cast<int>(aspen::channel::DeliveryClass::lossy));
+static_assert(ASPEN_DELIVERY_ORDERED == static_cast<int>(aspen::channel::DeliveryClass::ordered));
+static_assert(ASPEN_DELIVERY_RELIABLE == static_cast<int>(aspen::channel::DeliveryClass::reliable));
+static_assert(ASPEN_OVERFLOW_AUTOMATIC == static_cast<int>(aspen::channel::Overflow::automatic));
+static_assert(ASPEN_OVERFLOW_BLOCK == static_cast<int>(aspen::channel::Overflow::block));
+static_assert(ASPEN_OVERFLOW_DROP_OLDEST == static_cast<int>(aspen::channel::Overflow::drop_oldest));
+static_assert(ASPEN_OVERFLOW_DROP_NEWEST == static_cast<int>(aspen::channel::Overflow::drop_newest));
+static_assert(ASPEN_OVERFLOW_DISCONNECT == static_cast<int>(aspen::channel::Overflow::disconnect));
+static_assert(ASPEN_MESSAGE_KIND_LIVE == static_cast<int>(aspen::channel::MessageKind::live));
+static_assert(ASPEN_MESSAGE_KIND_RETAINED == static_cast<int>(aspen::channel::MessageKind::retained));
+static_assert(ASPEN_MESSAGE_KIND_SNAPSHOT == static_cast<int>(aspen::channel::MessageKind::snapshot));
+static_assert(ASPEN_MESSAGE_KIND_REDELIVERED == static_cast<int>(aspen::channel::MessageKind::redelivered));
+
 namespace {
+
+constexpr capi::HandleKind kProducerKind{
+    "producer", capi::close_with<aspen::channel::Channels, &aspen::channel::Channels::close_producer>};
 
 constexpr capi::HandleKind kSubscriptionKind{
     "subscription", capi::close_with<aspen::channel::Channels, &aspen::channel::Channels::close>};
@@ -18,9 +35,72 @@ void export_channel_message(capi::RecordStore& store, const aspen::channel::Mess
   store.set(from.session, to.session);
   store.set(from.sequence, to.sequence);
   store.set(from.missed, to.missed);
+  store.set(from.kind, to.kind);
+  store.set(from.headers, to.headers, to.headers_count);
+  store.set(from.cause, to.cause, to.cause_size);
+  store.set(from.error, to.error);
+}
+
+void export_publish_report(capi::RecordStore& store, const aspen::channel::Report& from,
+                           aspen_publish_report_t& to) {
+  store.set(from.attempted, to.attempted);
+  store.set(from.delivered, to.delivered);
+  store.set(from.refused, to.refused, to.refused_count);
+  store.set(from.reasons, to.reasons, to.reasons_count);
+}
+
+void export_subscription_counters(capi::RecordStore& store, const aspen::channel::Statistics& from,
+                                  aspen_subscription_counters_t& to) {
+  store.set(from.delivered, to.delivered);
+  store.set(from.delivered_bytes, to.delivered_bytes);
+  store.set(from.missed, to.missed);
+  store.set(from.queued, to.queued);
+  store.set(from.queued_bytes, to.queued_bytes);
+  store.set(from.publishers, to.publishers);
+}
+
+void export_consumer_info(capi::RecordStore& store, const aspen::channel::ConsumerInfo& from,
+                          aspen_consumer_info_t& to) {
+  store.set(from.node, to.node);
+  store.set(from.subscription, to.subscription);
+  store.set(from.state, to.state);
+  store.set(from.sent, to.sent);
+  store.set(from.sent_bytes, to.sent_bytes);
+  store.set(from.dropped, to.dropped);
+  store.set(from.queued_bytes, to.queued_bytes);
+}
+
+void export_channel_policy(capi::RecordStore& store, const aspen::channel::Policy& from,
+                           aspen_channel_policy_t& to) {
+  store.set(from.pattern, to.pattern);
+  store.set(from.publish_permission, to.publish_permission);
+  store.set(from.publish_tags, to.publish_tags, to.publish_tags_count);
+  store.set(from.subscribe_permission, to.subscribe_permission);
+  store.set(from.subscribe_tags, to.subscribe_tags, to.subscribe_tags_count);
+  store.set(from.delivery, to.delivery);
+  store.set(from.overflow, to.overflow);
+  store.set(from.queue_bytes, to.queue_bytes);
+  store.set(from.queue_messages, to.queue_messages);
+  store.set(from.retain, to.retain);
 }
 
 }  // namespace
+
+struct aspen_producer : capi::OpenHandle {
+  using OpenHandle::OpenHandle;
+};
+
+aspen_producer_t* aspen_op_take_producer(aspen_op_t* op) {
+  return capi::take_handle<aspen_producer>(op, kProducerKind);
+}
+
+void aspen_producer_close(aspen_producer_t* producer) {
+  if (producer != nullptr) producer->close();
+}
+
+void aspen_producer_free(aspen_producer_t* producer) {
+  delete producer;
+}
 
 struct aspen_subscription : capi::OpenHandle {
   using OpenHandle::OpenHandle;
@@ -42,6 +122,26 @@ const aspen_channel_message_t* const* aspen_op_channel_message_list(const aspen_
   return capi::records_of<aspen_channel_message_t>(op, count);
 }
 
+const aspen_subscription_counters_t* aspen_op_subscription_counters(const aspen_op_t* op) {
+  return capi::record_of<aspen_subscription_counters_t>(op);
+}
+
+const aspen_publish_report_t* aspen_op_publish_report(const aspen_op_t* op) {
+  return capi::record_of<aspen_publish_report_t>(op);
+}
+
+const aspen_consumer_info_t* const* aspen_op_consumer_info_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_consumer_info_t>(op, count);
+}
+
+const aspen_channel_policy_t* const* aspen_op_channel_policy_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_channel_policy_t>(op, count);
+}
+
+void aspen_channel_options_init(aspen_channel_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 void aspen_publish_options_init(aspen_publish_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -54,6 +154,14 @@ void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t str
   capi::init_options(options, struct_size);
 }
 
+void aspen_produce_options_init(aspen_produce_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
+void aspen_channel_policy_options_init(aspen_channel_policy_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 void aspen_receive_options_init(aspen_receive_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -62,11 +170,14 @@ int32_t aspen_channel_publish(aspen_node_t* node, const char* channel, const voi
                               size_t message_size, const aspen_publish_options_t* options, aspen_cq_t* queue,
                               uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_publish"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(
-      &aspen::channel::Channels::publish,
-      std::tuple{in.text("channel", channel),
-                 in.bytes_as_list("message", message, message_size, aspen::channel::kMessageBytesMax)},
+      &aspen::channel::Channels::publish_with,
+      std::tuple{
+          in.text("channel", channel),
+          in.bytes_as_list("message", message, message_size, aspen::channel::kMessageBytesMax),
+          aspen::channel::PublishOptions{.headers = in.headers("headers", given.headers, given.headers_count),
+                                         .no_wait = given.no_wait != 0}},
       capi::Plain{});
 }
 
@@ -74,27 +185,47 @@ int32_t aspen_channel_publish_many(aspen_node_t* node, const char* channel, cons
                                    size_t messages_count, const aspen_publish_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_publish_many"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::channel::Channels::publish,
-                   std::tuple{in.text("channel", channel), in.bytes_list("messages", messages, messages_count,
-                                                                         aspen::channel::kMessageBytesMax)},
-                   capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::channel::Channels::publish_with,
+      std::tuple{
+          in.text("channel", channel),
+          in.bytes_list("messages", messages, messages_count, aspen::channel::kMessageBytesMax),
+          aspen::channel::PublishOptions{.headers = in.headers("headers", given.headers, given.headers_count),
+                                         .no_wait = given.no_wait != 0}},
+      capi::Plain{});
 }
 
 int32_t aspen_channel_flush(aspen_node_t* node, const aspen_flush_options_t* options, aspen_cq_t* queue,
                             uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_flush"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::channel::Channels::flush, std::tuple{}, capi::Plain{});
+  const auto given = in.options(options);
+  return in.submit(&aspen::channel::Channels::flush_with, std::tuple{given.handled != 0}, capi::Plain{});
 }
 
 int32_t aspen_channel_subscribe(aspen_node_t* node, const char* pattern,
                                 const aspen_subscribe_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                 aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_subscribe", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::channel::Channels::subscribe, std::tuple{in.text("pattern", pattern)},
-                   &kSubscriptionKind);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::channel::Channels::subscribe_with,
+      std::tuple{
+          in.text("pattern", pattern),
+          aspen::channel::SubscribeOptions{
+              .group = in.optional_text("group", given.group),
+              .delivery = in.enumerator("delivery", given.delivery, aspen::channel::DeliveryClass::automatic,
+                                        aspen::channel::DeliveryClass::reliable),
+              .overflow = in.enumerator("overflow", given.overflow, aspen::channel::Overflow::automatic,
+                                        aspen::channel::Overflow::disconnect),
+              .queue_bytes = given.queue_bytes,
+              .queue_messages = given.queue_messages,
+              .publisher = in.node("publisher", given.publisher),
+              .publisher_tags =
+                  in.text_list("publisher_tags", given.publisher_tags, given.publisher_tags_count),
+              .skip_retained = given.skip_retained != 0,
+              .as_json = given.as_json != 0}},
+      &kSubscriptionKind);
 }
 
 int32_t aspen_subscription_next(aspen_subscription_t* subscription, const aspen_receive_options_t* options,
@@ -104,4 +235,126 @@ int32_t aspen_subscription_next(aspen_subscription_t* subscription, const aspen_
   const auto given = in.options(options);
   return in.submit(&aspen::channel::Channels::next, std::tuple{in.handle_id(), given.count_max},
                    &export_channel_message);
+}
+
+int32_t aspen_subscription_ack(aspen_subscription_t* subscription, const aspen_channel_options_t* options,
+                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subscription_ack"}, subscription, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::acknowledge, std::tuple{in.handle_id()}, capi::Plain{});
+}
+
+int32_t aspen_subscription_statistics(aspen_subscription_t* subscription,
+                                      const aspen_channel_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subscription_statistics", .read_only = true}, subscription, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::statistics, std::tuple{in.handle_id()},
+                   &export_subscription_counters);
+}
+
+int32_t aspen_channel_publish_report(aspen_node_t* node, const char* channel, const void* message,
+                                     size_t message_size, const aspen_publish_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "channel_publish_report"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::channel::Channels::publish_report,
+                   std::tuple{in.text("channel", channel),
+                              in.bytes("message", message, message_size, aspen::channel::kMessageBytesMax),
+                              aspen::channel::PublishOptions{
+                                  .headers = in.headers("headers", given.headers, given.headers_count),
+                                  .no_wait = given.no_wait != 0}},
+                   &export_publish_report);
+}
+
+int32_t aspen_channel_produce(aspen_node_t* node, const char* channel, const aspen_produce_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "channel_produce", .read_only = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::channel::Channels::produce,
+                   std::tuple{in.text("channel", channel),
+                              aspen::channel::ProducerOptions{
+                                  .cbor = given.cbor != 0,
+                                  .to = in.node("to", given.to),
+                                  .consumer_tags = in.text_list("consumer_tags", given.consumer_tags,
+                                                                given.consumer_tags_count),
+                                  .consumers_max = given.consumers_max,
+                                  .bytes_per_second = given.bytes_per_second}},
+                   &kProducerKind);
+}
+
+int32_t aspen_producer_send(aspen_producer_t* producer, const aspen_bytes_t* values, size_t values_count,
+                            const aspen_publish_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                            aspen_op_t** op) {
+  capi::ModuleCall in({.name = "producer_send"}, producer, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::channel::Channels::send,
+      std::tuple{
+          in.handle_id(), in.bytes_list("values", values, values_count, aspen::channel::kMessageBytesMax),
+          aspen::channel::PublishOptions{.headers = in.headers("headers", given.headers, given.headers_count),
+                                         .no_wait = given.no_wait != 0}},
+      capi::Plain{});
+}
+
+int32_t aspen_producer_snapshot(aspen_producer_t* producer, const void* state, size_t state_size,
+                                const aspen_channel_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                aspen_op_t** op) {
+  capi::ModuleCall in({.name = "producer_snapshot"}, producer, queue, tag, op);
+  in.options(options);
+  return in.submit(
+      &aspen::channel::Channels::set_snapshot,
+      std::tuple{in.handle_id(), in.bytes("state", state, state_size, aspen::channel::kMessageBytesMax)},
+      capi::Plain{});
+}
+
+int32_t aspen_producer_consumers(aspen_producer_t* producer, uint32_t active_min,
+                                 const aspen_channel_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "producer_consumers", .read_only = true, .blocks = true}, producer, queue, tag,
+                      op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::consumers, std::tuple{in.handle_id(), active_min},
+                   &export_consumer_info);
+}
+
+int32_t aspen_channel_policy_set(aspen_node_t* node, const char* pattern,
+                                 const aspen_channel_policy_options_t* options, aspen_cq_t* queue,
+                                 uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "channel_policy_set"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(
+      &aspen::channel::Channels::set_policy,
+      std::tuple{
+          in.text("pattern", pattern),
+          aspen::channel::Policy{
+              .publish_permission = in.optional_text("publish_permission", given.publish_permission),
+              .publish_tags = in.text_list("publish_tags", given.publish_tags, given.publish_tags_count),
+              .subscribe_permission = in.optional_text("subscribe_permission", given.subscribe_permission),
+              .subscribe_tags =
+                  in.text_list("subscribe_tags", given.subscribe_tags, given.subscribe_tags_count),
+              .delivery = in.enumerator("delivery", given.delivery, aspen::channel::DeliveryClass::automatic,
+                                        aspen::channel::DeliveryClass::reliable),
+              .overflow = in.enumerator("overflow", given.overflow, aspen::channel::Overflow::automatic,
+                                        aspen::channel::Overflow::disconnect),
+              .queue_bytes = given.queue_bytes,
+              .queue_messages = given.queue_messages,
+              .retain = given.retain}},
+      capi::Plain{});
+}
+
+int32_t aspen_channel_policy_remove(aspen_node_t* node, const char* pattern,
+                                    const aspen_channel_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op) {
+  capi::ModuleCall in({.name = "channel_policy_remove"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::remove_policy, std::tuple{in.text("pattern", pattern)},
+                   capi::Plain{});
+}
+
+int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t* options, aspen_cq_t* queue,
+                               uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "channel_policies", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::policies, std::tuple{}, &export_channel_policy);
 }

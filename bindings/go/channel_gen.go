@@ -11,6 +11,32 @@ import (
 	"unsafe"
 )
 
+const apiDeliveryAutomatic = 0 // as the policy says, or else ordered
+
+const apiDeliveryLossy = 1 // in datagrams, which are not sent again
+
+const apiDeliveryOrdered = 2 // nothing is lost while the subscriber keeps reading
+
+const apiDeliveryReliable = 3 // kept until acknowledged
+
+const apiOverflowAutomatic = 0 // as the policy says, or else the default of the delivery class
+
+const apiOverflowBlock = 1 // publishers wait
+
+const apiOverflowDropOldest = 2 // the oldest unread message is dropped
+
+const apiOverflowDropNewest = 3 // the new message is dropped
+
+const apiOverflowDisconnect = 4 // the subscription ends with BACKPRESSURE
+
+const apiMessageKindLive = 0 // in the normal course
+
+const apiMessageKindRetained = 1 // a member kept it for late joiners
+
+const apiMessageKindSnapshot = 2 // a producer's state; its later values follow
+
+const apiMessageKindRedelivered = 3 // another member of the queue group did not acknowledge it
+
 // A message that a subscription received.
 type apiChannelMessage struct {
 	channel   string
@@ -19,6 +45,10 @@ type apiChannelMessage struct {
 	session   uint64
 	sequence  uint64
 	missed    uint64
+	kind      int32
+	headers   map[string]string
+	cause     []byte
+	error     string
 }
 
 func apiCopyChannelMessage(from *C.aspen_channel_message_t) apiChannelMessage {
@@ -29,8 +59,115 @@ func apiCopyChannelMessage(from *C.aspen_channel_message_t) apiChannelMessage {
 		uint64(from.session),
 		uint64(from.sequence),
 		uint64(from.missed),
+		int32(from.kind),
+		apiHeaders(from.headers, from.headers_count),
+		apiBytes(from.cause, from.cause_size),
+		C.GoString(from.error),
 	}
 }
+
+// What became of one message. A queue group counts as one subscription.
+type apiPublishReport struct {
+	attempted uint32
+	delivered uint32
+	refused   []string
+	reasons   []string
+}
+
+func apiCopyPublishReport(from *C.aspen_publish_report_t) apiPublishReport {
+	return apiPublishReport{
+		uint32(from.attempted),
+		uint32(from.delivered),
+		apiStrings(from.refused, from.refused_count),
+		apiStrings(from.reasons, from.reasons_count),
+	}
+}
+
+// The counters of a subscription.
+type apiSubscriptionCounters struct {
+	delivered      uint64
+	deliveredBytes uint64
+	missed         uint64
+	queued         uint64
+	queuedBytes    uint64
+	publishers     uint64
+}
+
+func apiCopySubscriptionCounters(from *C.aspen_subscription_counters_t) apiSubscriptionCounters {
+	return apiSubscriptionCounters{
+		uint64(from.delivered),
+		uint64(from.delivered_bytes),
+		uint64(from.missed),
+		uint64(from.queued),
+		uint64(from.queued_bytes),
+		uint64(from.publishers),
+	}
+}
+
+// A subscription as a producer's node sees it.
+type apiConsumerInfo struct {
+	node         string
+	subscription uint64
+	state        string
+	sent         uint64
+	sentBytes    uint64
+	dropped      uint64
+	queuedBytes  uint64
+}
+
+func apiCopyConsumerInfo(from *C.aspen_consumer_info_t) apiConsumerInfo {
+	return apiConsumerInfo{
+		C.GoString(from.node),
+		uint64(from.subscription),
+		C.GoString(from.state),
+		uint64(from.sent),
+		uint64(from.sent_bytes),
+		uint64(from.dropped),
+		uint64(from.queued_bytes),
+	}
+}
+
+// The rules for the channels that match a pattern.
+type apiChannelPolicy struct {
+	pattern             string
+	publishPermission   string
+	publishTags         []string
+	subscribePermission string
+	subscribeTags       []string
+	delivery            int32
+	overflow            int32
+	queueBytes          uint32
+	queueMessages       uint32
+	retain              uint32
+}
+
+func apiCopyChannelPolicy(from *C.aspen_channel_policy_t) apiChannelPolicy {
+	return apiChannelPolicy{
+		C.GoString(from.pattern),
+		C.GoString(from.publish_permission),
+		apiStrings(from.publish_tags, from.publish_tags_count),
+		C.GoString(from.subscribe_permission),
+		apiStrings(from.subscribe_tags, from.subscribe_tags_count),
+		int32(from.delivery),
+		int32(from.overflow),
+		uint32(from.queue_bytes),
+		uint32(from.queue_messages),
+		uint32(from.retain),
+	}
+}
+
+// The sending end of a typed stream. Only its finalizer frees it, so close may race with any call.
+type apiProducer struct {
+	node    *Node
+	pointer *C.aspen_producer_t
+}
+
+func (h *apiProducer) close() {
+	C.aspen_producer_close(h.pointer)
+	runtime.KeepAlive(h)
+}
+
+func (h *apiProducer) free() { C.aspen_producer_free(h.pointer) }
 
 // A subscription to the channels that match a pattern. Only its finalizer frees it, so close may race
 // with any call.
@@ -47,12 +184,16 @@ func (h *apiSubscription) close() {
 func (h *apiSubscription) free() { C.aspen_subscription_free(h.pointer) }
 
 // apiChannelPublish publishes one message. Completes when it is queued for every subscriber.
-func apiChannelPublish(ctx context.Context, node *Node, channel string, message []byte) error {
+func apiChannelPublish(ctx context.Context, node *Node, channel string, message []byte, headers map[string]string, noWait bool) error {
 	var in apiInputs
 	defer in.release(node)
 	cChannel := in.text("channel", channel)
 	cMessage := lend(message)
+	cHeaders := in.headers("headers", headers)
+	cNoWait := apiFlag(noWait)
 	options := C.aspen_publish_options_t{struct_size: C.sizeof_aspen_publish_options_t, timeout_ns: timeout(ctx)}
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.no_wait = cNoWait
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_publish(node.pointer, cChannel, unsafe.Pointer(&cMessage[0]), C.size_t(len(message)), &options, queue, tag, op)
 	})
@@ -64,12 +205,16 @@ func apiChannelPublish(ctx context.Context, node *Node, channel string, message 
 }
 
 // apiChannelPublishMany publishes messages in order. Completes when they are queued for every subscriber.
-func apiChannelPublishMany(ctx context.Context, node *Node, channel string, messages [][]byte) error {
+func apiChannelPublishMany(ctx context.Context, node *Node, channel string, messages [][]byte, headers map[string]string, noWait bool) error {
 	var in apiInputs
 	defer in.release(node)
 	cChannel := in.text("channel", channel)
 	cMessages := in.bytesList("messages", messages)
+	cHeaders := in.headers("headers", headers)
+	cNoWait := apiFlag(noWait)
 	options := C.aspen_publish_options_t{struct_size: C.sizeof_aspen_publish_options_t, timeout_ns: timeout(ctx)}
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.no_wait = cNoWait
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_publish_many(node.pointer, cChannel, cMessages, C.size_t(len(messages)), &options, queue, tag, op)
 	})
@@ -81,10 +226,12 @@ func apiChannelPublishMany(ctx context.Context, node *Node, channel string, mess
 }
 
 // apiChannelFlush completes when the subscribers' nodes have everything that this node published before.
-func apiChannelFlush(ctx context.Context, node *Node) error {
+func apiChannelFlush(ctx context.Context, node *Node, handled bool) error {
 	var in apiInputs
 	defer in.release(node)
+	cHandled := apiFlag(handled)
 	options := C.aspen_flush_options_t{struct_size: C.sizeof_aspen_flush_options_t, timeout_ns: timeout(ctx)}
+	options.handled = cHandled
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_flush(node.pointer, &options, queue, tag, op)
 	})
@@ -97,11 +244,29 @@ func apiChannelFlush(ctx context.Context, node *Node) error {
 
 // apiChannelSubscribe subscribes to the channels that match `pattern`. Completes when the known
 // publishers have the subscription.
-func apiChannelSubscribe(ctx context.Context, node *Node, pattern string) (result *apiSubscription, err error) {
+func apiChannelSubscribe(ctx context.Context, node *Node, pattern string, group string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, publisher string, publisherTags []string, skipRetained bool, asJson bool) (result *apiSubscription, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cPattern := in.text("pattern", pattern)
+	cGroup := in.optionalText("group", group)
+	cDelivery := C.int32_t(delivery)
+	cOverflow := C.int32_t(overflow)
+	cQueueBytes := C.uint32_t(queueBytes)
+	cQueueMessages := C.uint32_t(queueMessages)
+	cPublisher := in.optionalText("publisher", publisher)
+	cPublisherTags := in.textList("publisherTags", publisherTags)
+	cSkipRetained := apiFlag(skipRetained)
+	cAsJson := apiFlag(asJson)
 	options := C.aspen_subscribe_options_t{struct_size: C.sizeof_aspen_subscribe_options_t, timeout_ns: timeout(ctx)}
+	options.group = cGroup
+	options.delivery = cDelivery
+	options.overflow = cOverflow
+	options.queue_bytes = cQueueBytes
+	options.queue_messages = cQueueMessages
+	options.publisher = cPublisher
+	options.publisher_tags, options.publisher_tags_count = cPublisherTags, C.size_t(len(publisherTags))
+	options.skip_retained = cSkipRetained
+	options.as_json = cAsJson
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_subscribe(node.pointer, cPattern, &options, queue, tag, op)
 	})
@@ -114,7 +279,8 @@ func apiChannelSubscribe(ctx context.Context, node *Node, pattern string) (resul
 	return result, nil
 }
 
-// apiSubscriptionNext waits for messages. An empty batch is the end of the stream.
+// apiSubscriptionNext acknowledges the previous batch and waits for messages. An empty batch is the end
+// of the stream.
 func apiSubscriptionNext(ctx context.Context, handle *apiSubscription, countMax uint32) (result []apiChannelMessage, err error) {
 	var in apiInputs
 	defer in.release(handle)
@@ -131,4 +297,207 @@ func apiSubscriptionNext(ctx context.Context, handle *apiSubscription, countMax 
 	var count C.size_t
 	items := C.aspen_op_channel_message_list(op.result.op, &count)
 	return apiList(items, count, apiCopyChannelMessage), nil
+}
+
+// apiSubscriptionAck in a reliable queue group, acknowledges the messages that were read.
+func apiSubscriptionAck(ctx context.Context, handle *apiSubscription) error {
+	var in apiInputs
+	defer in.release(handle)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subscription_ack(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiSubscriptionStatistics reads the counters.
+func apiSubscriptionStatistics(ctx context.Context, handle *apiSubscription) (result apiSubscriptionCounters, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subscription_statistics(handle.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopySubscriptionCounters(C.aspen_op_subscription_counters(op.result.op)), nil
+}
+
+// apiChannelPublishReport publishes one message. Completes when each subscriber's node has answered, or
+// was silent for 3 s.
+func apiChannelPublishReport(ctx context.Context, node *Node, channel string, message []byte, headers map[string]string, noWait bool) (result apiPublishReport, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cChannel := in.text("channel", channel)
+	cMessage := lend(message)
+	cHeaders := in.headers("headers", headers)
+	cNoWait := apiFlag(noWait)
+	options := C.aspen_publish_options_t{struct_size: C.sizeof_aspen_publish_options_t, timeout_ns: timeout(ctx)}
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.no_wait = cNoWait
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_channel_publish_report(node.pointer, cChannel, unsafe.Pointer(&cMessage[0]), C.size_t(len(message)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyPublishReport(C.aspen_op_publish_report(op.result.op)), nil
+}
+
+// apiChannelProduce opens a producer. Its consumers are the subscriptions that match `channel`.
+func apiChannelProduce(ctx context.Context, node *Node, channel string, cbor bool, to string, consumerTags []string, consumersMax uint32, bytesPerSecond uint64) (result *apiProducer, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cChannel := in.text("channel", channel)
+	cCbor := apiFlag(cbor)
+	cTo := in.optionalText("to", to)
+	cConsumerTags := in.textList("consumerTags", consumerTags)
+	cConsumersMax := C.uint32_t(consumersMax)
+	cBytesPerSecond := C.uint64_t(bytesPerSecond)
+	options := C.aspen_produce_options_t{struct_size: C.sizeof_aspen_produce_options_t, timeout_ns: timeout(ctx)}
+	options.cbor = cCbor
+	options.to = cTo
+	options.consumer_tags, options.consumer_tags_count = cConsumerTags, C.size_t(len(consumerTags))
+	options.consumers_max = cConsumersMax
+	options.bytes_per_second = cBytesPerSecond
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_channel_produce(node.pointer, cChannel, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	result = &apiProducer{node, C.aspen_op_take_producer(op.result.op)}
+	runtime.SetFinalizer(result, (*apiProducer).free)
+	return result, nil
+}
+
+// apiProducerSend publishes JSON values in order.
+func apiProducerSend(ctx context.Context, handle *apiProducer, values [][]byte, headers map[string]string, noWait bool) error {
+	var in apiInputs
+	defer in.release(handle)
+	cValues := in.bytesList("values", values)
+	cHeaders := in.headers("headers", headers)
+	cNoWait := apiFlag(noWait)
+	options := C.aspen_publish_options_t{struct_size: C.sizeof_aspen_publish_options_t, timeout_ns: timeout(ctx)}
+	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
+	options.no_wait = cNoWait
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_producer_send(handle.pointer, cValues, C.size_t(len(values)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiProducerSnapshot sets the state after all values sent so far. A new consumer gets it, and then every
+// later value.
+func apiProducerSnapshot(ctx context.Context, handle *apiProducer, state []byte) error {
+	var in apiInputs
+	defer in.release(handle)
+	cState := lend(state)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_producer_snapshot(handle.pointer, unsafe.Pointer(&cState[0]), C.size_t(len(state)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiProducerConsumers lists the consumers once at least `active_min` are active. Has no default timeout.
+func apiProducerConsumers(ctx context.Context, handle *apiProducer, activeMin uint32) (result []apiConsumerInfo, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cActiveMin := C.uint32_t(activeMin)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_producer_consumers(handle.pointer, cActiveMin, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_consumer_info_list(op.result.op, &count)
+	return apiList(items, count, apiCopyConsumerInfo), nil
+}
+
+// apiChannelPolicySet creates or replaces the policy for `pattern`. Needs the admin permission and a
+// quorum.
+func apiChannelPolicySet(ctx context.Context, node *Node, pattern string, publishPermission string, publishTags []string, subscribePermission string, subscribeTags []string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, retain uint32) error {
+	var in apiInputs
+	defer in.release(node)
+	cPattern := in.text("pattern", pattern)
+	cPublishPermission := in.optionalText("publishPermission", publishPermission)
+	cPublishTags := in.textList("publishTags", publishTags)
+	cSubscribePermission := in.optionalText("subscribePermission", subscribePermission)
+	cSubscribeTags := in.textList("subscribeTags", subscribeTags)
+	cDelivery := C.int32_t(delivery)
+	cOverflow := C.int32_t(overflow)
+	cQueueBytes := C.uint32_t(queueBytes)
+	cQueueMessages := C.uint32_t(queueMessages)
+	cRetain := C.uint32_t(retain)
+	options := C.aspen_channel_policy_options_t{struct_size: C.sizeof_aspen_channel_policy_options_t, timeout_ns: timeout(ctx)}
+	options.publish_permission = cPublishPermission
+	options.publish_tags, options.publish_tags_count = cPublishTags, C.size_t(len(publishTags))
+	options.subscribe_permission = cSubscribePermission
+	options.subscribe_tags, options.subscribe_tags_count = cSubscribeTags, C.size_t(len(subscribeTags))
+	options.delivery = cDelivery
+	options.overflow = cOverflow
+	options.queue_bytes = cQueueBytes
+	options.queue_messages = cQueueMessages
+	options.retain = cRetain
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_channel_policy_set(node.pointer, cPattern, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiChannelPolicyRemove removes the policy for `pattern`.
+func apiChannelPolicyRemove(ctx context.Context, node *Node, pattern string) error {
+	var in apiInputs
+	defer in.release(node)
+	cPattern := in.text("pattern", pattern)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_channel_policy_remove(node.pointer, cPattern, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiChannelPolicies lists the policies by pattern.
+func apiChannelPolicies(ctx context.Context, node *Node) (result []apiChannelPolicy, err error) {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_channel_policies(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_channel_policy_list(op.result.op, &count)
+	return apiList(items, count, apiCopyChannelPolicy), nil
 }

@@ -1260,7 +1260,35 @@ ASPEN_API uint32_t aspen_op_application_status(const aspen_op_t* op);
 enum {
   ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES = 36, /* size of one message */
   ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES = 37, /* size of one batch, with a small overhead per message */
-  ASPEN_LIMIT_CHANNEL_WINDOW_BYTES = 38   /* unread bytes per subscription and publisher */
+  ASPEN_LIMIT_CHANNEL_WINDOW_BYTES = 38,  /* unread bytes per subscription and publisher */
+  ASPEN_LIMIT_CHANNEL_POLICIES = 47,      /* channel policies of a cluster */
+  ASPEN_LIMIT_CHANNEL_RETAIN = 48,        /* retained messages of one channel */
+  ASPEN_LIMIT_CHANNEL_DELTA_BYTES = 49    /* values that a producer keeps after its snapshot */
+};
+
+/* How messages travel to a subscription. */
+enum {
+  ASPEN_DELIVERY_AUTOMATIC = 0, /* as the policy says, or else ordered */
+  ASPEN_DELIVERY_LOSSY = 1,     /* in datagrams, which are not sent again */
+  ASPEN_DELIVERY_ORDERED = 2,   /* nothing is lost while the subscriber keeps reading */
+  ASPEN_DELIVERY_RELIABLE = 3   /* kept until acknowledged */
+};
+
+/* What happens when a subscription's queue is full. */
+enum {
+  ASPEN_OVERFLOW_AUTOMATIC = 0,   /* as the policy says, or else the default of the delivery class */
+  ASPEN_OVERFLOW_BLOCK = 1,       /* publishers wait */
+  ASPEN_OVERFLOW_DROP_OLDEST = 2, /* the oldest unread message is dropped */
+  ASPEN_OVERFLOW_DROP_NEWEST = 3, /* the new message is dropped */
+  ASPEN_OVERFLOW_DISCONNECT = 4   /* the subscription ends with BACKPRESSURE */
+};
+
+/* Why a subscription gets a message. */
+enum {
+  ASPEN_MESSAGE_KIND_LIVE = 0,       /* in the normal course */
+  ASPEN_MESSAGE_KIND_RETAINED = 1,   /* a member kept it for late joiners */
+  ASPEN_MESSAGE_KIND_SNAPSHOT = 2,   /* a producer's state; its later values follow */
+  ASPEN_MESSAGE_KIND_REDELIVERED = 3 /* another member of the queue group did not acknowledge it */
 };
 
 /* A message that a subscription received. */
@@ -1272,9 +1300,74 @@ typedef struct aspen_channel_message {
   uint64_t session;      /* changes when the publisher restarts */
   uint64_t sequence;     /* counts the session's messages on all channels, from 1 */
   uint64_t missed;       /* this publisher's messages that were lost just before this one */
+  int32_t kind;          /* ASPEN_MESSAGE_KIND_* */
+  const aspen_header_t* headers;
+  size_t headers_count;
+  const void* cause; /* of a daemon's output; otherwise empty */
+  size_t cause_size;
+  const char* error; /* with as_json, why data is not JSON; otherwise empty */
 } aspen_channel_message_t;
 ASPEN_API const aspen_channel_message_t* const* aspen_op_channel_message_list(const aspen_op_t* op,
                                                                               size_t* count);
+
+/* What became of one message. A queue group counts as one subscription. */
+typedef struct aspen_publish_report {
+  uint32_t attempted;         /* matching subscriptions */
+  uint32_t delivered;         /* those whose node has queued it */
+  const char* const* refused; /* node ids; the nodes of the others */
+  size_t refused_count;
+  const char* const* reasons; /* for each: denied, tags, queue_full, closed or unconfirmed */
+  size_t reasons_count;
+} aspen_publish_report_t;
+ASPEN_API const aspen_publish_report_t* aspen_op_publish_report(const aspen_op_t* op);
+
+/* The counters of a subscription. */
+typedef struct aspen_subscription_counters {
+  uint64_t delivered; /* messages read */
+  uint64_t delivered_bytes;
+  uint64_t missed; /* messages lost, including those after the last one read */
+  uint64_t queued; /* unread messages */
+  uint64_t queued_bytes;
+  uint64_t publishers; /* those that have sent to it and not left */
+} aspen_subscription_counters_t;
+ASPEN_API const aspen_subscription_counters_t* aspen_op_subscription_counters(const aspen_op_t* op);
+
+/* A subscription as a producer's node sees it. */
+typedef struct aspen_consumer_info {
+  const char* node;      /* a node id */
+  uint64_t subscription; /* unique on that node */
+  const char* state;     /* active, or why not: denied, tags or consumer_limit */
+  uint64_t sent;         /* messages queued for it */
+  uint64_t sent_bytes;
+  uint64_t dropped;      /* by this node */
+  uint64_t queued_bytes; /* not yet received */
+} aspen_consumer_info_t;
+ASPEN_API const aspen_consumer_info_t* const* aspen_op_consumer_info_list(const aspen_op_t* op,
+                                                                          size_t* count);
+
+/* The rules for the channels that match a pattern. */
+typedef struct aspen_channel_policy {
+  const char* pattern;
+  const char* publish_permission;
+  const char* const* publish_tags;
+  size_t publish_tags_count;
+  const char* subscribe_permission;
+  const char* const* subscribe_tags;
+  size_t subscribe_tags_count;
+  int32_t delivery; /* ASPEN_DELIVERY_* */
+  int32_t overflow; /* ASPEN_OVERFLOW_* */
+  uint32_t queue_bytes;
+  uint32_t queue_messages;
+  uint32_t retain;
+} aspen_channel_policy_t;
+ASPEN_API const aspen_channel_policy_t* const* aspen_op_channel_policy_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
+/* The sending end of a typed stream. */
+typedef struct aspen_producer aspen_producer_t;
+ASPEN_API aspen_producer_t* aspen_op_take_producer(aspen_op_t* op);
+ASPEN_API void aspen_producer_close(aspen_producer_t* producer);
+ASPEN_API void aspen_producer_free(aspen_producer_t* producer);
 
 /* A subscription to the channels that match a pattern. */
 typedef struct aspen_subscription aspen_subscription_t;
@@ -1285,17 +1378,20 @@ ASPEN_API void aspen_subscription_free(aspen_subscription_t* subscription);
 typedef struct aspen_publish_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  const aspen_header_t* headers;
+  size_t headers_count;
+  uint8_t no_wait; /* fail with BACKPRESSURE instead of waiting */
 } aspen_publish_options_t;
 ASPEN_API void aspen_publish_options_init(aspen_publish_options_t* options, size_t struct_size);
 
 /* Publishes one message. Completes when it is queued for every subscriber. `message`: at most
- * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
 ASPEN_API int32_t aspen_channel_publish(aspen_node_t* node, const char* channel, const void* message,
                                         size_t message_size, const aspen_publish_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Publishes messages in order. Completes when they are queued for every subscriber. `messages`: at most
- * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
 ASPEN_API int32_t aspen_channel_publish_many(aspen_node_t* node, const char* channel,
                                              const aspen_bytes_t* messages, size_t messages_count,
                                              const aspen_publish_options_t* options, aspen_cq_t* queue,
@@ -1304,16 +1400,28 @@ ASPEN_API int32_t aspen_channel_publish_many(aspen_node_t* node, const char* cha
 typedef struct aspen_flush_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  uint8_t handled;    /* also wait until reliable queue groups have acknowledged */
 } aspen_flush_options_t;
 ASPEN_API void aspen_flush_options_init(aspen_flush_options_t* options, size_t struct_size);
 
-/* Completes when the subscribers' nodes have everything that this node published before. */
+/* Completes when the subscribers' nodes have everything that this node published before. Errors:
+ * UNAVAILABLE. */
 ASPEN_API int32_t aspen_channel_flush(aspen_node_t* node, const aspen_flush_options_t* options,
                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 typedef struct aspen_subscribe_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;                /* 0: the default */
+  const char* group;                 /* a queue group: each message goes to one member */
+  int32_t delivery;                  /* ASPEN_DELIVERY_* */
+  int32_t overflow;                  /* ASPEN_OVERFLOW_* */
+  uint32_t queue_bytes;              /* 0: 16 MiB */
+  uint32_t queue_messages;           /* 0: no limit */
+  const char* publisher;             /* a node id; only this node's messages */
+  const char* const* publisher_tags; /* that publishers must have; with a leading !, must not */
+  size_t publisher_tags_count;
+  uint8_t skip_retained;
+  uint8_t as_json; /* check that data is JSON, and convert CBOR */
 } aspen_subscribe_options_t;
 ASPEN_API void aspen_subscribe_options_init(aspen_subscribe_options_t* options, size_t struct_size);
 
@@ -1330,7 +1438,8 @@ typedef struct aspen_receive_options {
 } aspen_receive_options_t;
 ASPEN_API void aspen_receive_options_init(aspen_receive_options_t* options, size_t struct_size);
 
-/* Waits for messages. An empty batch is the end of the stream. Result: aspen_op_channel_message_list. */
+/* Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream.
+ * Result: aspen_op_channel_message_list. Errors: BACKPRESSURE. */
 ASPEN_API int32_t aspen_subscription_next(aspen_subscription_t* subscription,
                                           const aspen_receive_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
@@ -1474,6 +1583,96 @@ ASPEN_API int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, c
 ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,
                                              const aspen_collection_options_t* options, aspen_cq_t* queue,
                                              uint64_t tag, aspen_op_t** op);
+typedef struct aspen_channel_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_channel_options_t;
+ASPEN_API void aspen_channel_options_init(aspen_channel_options_t* options, size_t struct_size);
+
+/* In a reliable queue group, acknowledges the messages that were read. */
+ASPEN_API int32_t aspen_subscription_ack(aspen_subscription_t* subscription,
+                                         const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Reads the counters. Result: aspen_op_subscription_counters. */
+ASPEN_API int32_t aspen_subscription_statistics(aspen_subscription_t* subscription,
+                                                const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                                uint64_t tag, aspen_op_t** op);
+
+/* Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s.
+ * `message`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Result: aspen_op_publish_report. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
+ASPEN_API int32_t aspen_channel_publish_report(aspen_node_t* node, const char* channel, const void* message,
+                                               size_t message_size, const aspen_publish_options_t* options,
+                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_produce_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;               /* 0: the default */
+  uint8_t cbor;                     /* convert the JSON values to CBOR */
+  const char* to;                   /* a node id; a direct stream to this node */
+  const char* const* consumer_tags; /* that consumers must have; with a leading !, must not */
+  size_t consumer_tags_count;
+  uint32_t consumers_max;    /* 0: no limit */
+  uint64_t bytes_per_second; /* to all consumers together; 0: no limit */
+} aspen_produce_options_t;
+ASPEN_API void aspen_produce_options_init(aspen_produce_options_t* options, size_t struct_size);
+
+/* Opens a producer. Its consumers are the subscriptions that match `channel`. Result:
+ * aspen_op_take_producer. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_produce(aspen_node_t* node, const char* channel,
+                                        const aspen_produce_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Publishes JSON values in order. `values`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
+ASPEN_API int32_t aspen_producer_send(aspen_producer_t* producer, const aspen_bytes_t* values,
+                                      size_t values_count, const aspen_publish_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Sets the state after all values sent so far. A new consumer gets it, and then every later value.
+ * `state`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_producer_snapshot(aspen_producer_t* producer, const void* state, size_t state_size,
+                                          const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Lists the consumers once at least `active_min` are active. Has no default timeout. Result:
+ * aspen_op_consumer_info_list. */
+ASPEN_API int32_t aspen_producer_consumers(aspen_producer_t* producer, uint32_t active_min,
+                                           const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_channel_policy_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;              /* 0: the default */
+  const char* publish_permission;  /* that publishers need as well, such as admin */
+  const char* const* publish_tags; /* that publishers must have; with a leading !, must not */
+  size_t publish_tags_count;
+  const char* subscribe_permission;
+  const char* const* subscribe_tags;
+  size_t subscribe_tags_count;
+  int32_t delivery;        /* ASPEN_DELIVERY_*; the default of subscriptions */
+  int32_t overflow;        /* ASPEN_OVERFLOW_*; imposed on subscriptions */
+  uint32_t queue_bytes;    /* the most that a subscription may choose; 0: no rule */
+  uint32_t queue_messages; /* likewise */
+  uint32_t retain;         /* the last messages of each channel that late joiners get */
+} aspen_channel_policy_options_t;
+ASPEN_API void aspen_channel_policy_options_init(aspen_channel_policy_options_t* options, size_t struct_size);
+
+/* Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_policy_set(aspen_node_t* node, const char* pattern,
+                                           const aspen_channel_policy_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Removes the policy for `pattern`. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_policy_remove(aspen_node_t* node, const char* pattern,
+                                              const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
+
+/* Lists the policies by pattern. Result: aspen_op_channel_policy_list. */
+ASPEN_API int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Daemons ---------------------------------------------------------------------------------------- */
 

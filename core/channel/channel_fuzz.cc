@@ -3,6 +3,7 @@
 
 #include "core/channel/inbox.h"
 #include "core/channel/outbox.h"
+#include "core/channel/value.h"
 
 namespace aspen::channel {
 namespace {
@@ -15,20 +16,21 @@ void fuzz_inbox(const Batch& batch) {
       std::abort();
     const auto payload = std::make_shared<Payload>(Bytes(one.channel), Bytes(one.data), one.sequence);
     for (const Target& target : one.targets)
-      inbox.receive({{}, target.subscription}, target, payload, now += kSecond);
+      inbox.receive({{}, target.subscription}, target, payload, now += kSecond,
+                    static_cast<Overflow>(one.sequence % 5));
   }
   while (!inbox.empty()) inbox.read(0, now);
   if (inbox.bytes() != 0) std::abort();
 }
 
 void fuzz_outbox(const Ack& ack) {
-  PatternTrie<Feed*> routes;
-  Outbox outbox(routes, {}, 0, {.roles = crypto::kRoleClient, .scope = ""});
-  outbox.add("a", {1}, 0);
+  Feeds all;
+  Outbox outbox(all, {.record = {}, .membership = {.roles = crypto::kRoleClient, .scope = ""}});
+  outbox.add("a", {.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"}, 0);
   std::vector<Feed*> feeds;
-  routes.match("a", feeds);
+  all.routes.match("a", feeds);
   for (uint64_t sequence = 1; sequence <= 4; ++sequence) {
-    outbox.push(*feeds.at(0), {std::make_shared<Payload>("a", "x", sequence)}, 0);
+    outbox.append(*feeds.at(0), {std::make_shared<Payload>("a", "x", sequence)}, 0);
     if (sequence == 2) outbox.take_frame();
   }
   outbox.acknowledge(ack, 0);
@@ -45,5 +47,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (!codec::refused_or_canonical<WireMessage>(bytes)) std::abort();
   if (const auto batch = codec::decode<Batch>(bytes, "input")) fuzz_inbox(*batch);
   if (const auto ack = codec::decode<Ack>(bytes, "input")) fuzz_outbox(*ack);
+  if (const auto json = cbor_to_json(bytes); json && !json_to_cbor(*json)) std::abort();
   return 0;
 }

@@ -6,42 +6,65 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/channel/types.h"
 #include "core/mesh/mesh.h"
 
 namespace aspen::channel {
 
-struct Message {
-  std::string channel;
-  Bytes data;
-  NodeId publisher;
-  uint64_t session = 0;   // of the publisher; a restart begins a new one
-  uint64_t sequence = 0;  // counts the session's messages on all channels, from 1
-  uint64_t missed = 0;  // this publisher's messages for the subscription that were lost just before this one
-};
-
 class Channels : public module::Module {
  public:
-  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh);
+  // A member retains messages for late joiners.
+  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, bool is_member);
 
   // Completes when the messages are queued for every subscriber. After an error none of them is queued.
-  virtual module::Ordered<> publish(std::string channel, std::vector<Bytes> messages) = 0;
-  // Completes when the subscribers' nodes have all that was published before. Skips a node that has not
-  // answered for kFreezeTime (limits.h).
-  virtual module::Ordered<> flush() = 0;
+  virtual module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,
+                                         PublishOptions options) = 0;
+  module::Ordered<> publish(std::string channel, std::vector<Bytes> messages) {
+    return publish_with(std::move(channel), std::move(messages), {});
+  }
+  virtual module::Ordered<> publish_stamped(std::string channel, Bytes data, Stamp stamp) = 0;
+  // Completes when each subscriber's node has answered, or has been silent for kFreezeTime.
+  virtual module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) = 0;
+  // Completes when the subscribers' nodes have all that was published before; with `handled`, when reliable
+  // groups have also acknowledged it. Skips a node that has not answered for kFreezeTime, unless its
+  // subscription is reliable. Errors: UNAVAILABLE (such a node has failed).
+  virtual module::Ordered<> flush_with(bool handled) = 0;
+  module::Ordered<> flush() { return flush_with(false); }
 
   // Completes once the known publishers have the subscription.
-  virtual rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern) = 0;
-  // The same with a window smaller than kWindowBytes.
-  virtual rt::Task<Result<uint64_t>> subscribe_with_window(rt::Cx& cx, std::string pattern, size_t bytes) = 0;
+  virtual rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,
+                                                    SubscribeOptions options) = 0;
+  // Without retained messages.
+  rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern) {
+    return subscribe_with(cx, std::move(pattern), {.skip_retained = true});
+  }
   // Waits for a message and returns a bounded batch; empty once the subscription is closed. Cancelling loses
   // nothing. `count_max` 0: sized to the reader's pace. A reader that does not call again within kFreezeTime
-  // is frozen and can lose messages.
+  // is frozen and can lose messages. Errors: BACKPRESSURE (it was disconnected).
   virtual rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t subscription,
                                                       uint32_t count_max) = 0;
+  // In a reliable group, acknowledges the messages that were read. next() does so too.
+  virtual module::Ordered<> acknowledge(uint64_t subscription) = 0;
+  virtual module::Ordered<Statistics> statistics(uint64_t subscription) = 0;
   // Completes once next(), called by another task, has returned or counted as missed all that live publishers
   // had queued for the subscription before this call. Errors: NOT_FOUND (it is closed).
   virtual rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t subscription) = 0;
   virtual void close(uint64_t subscription) = 0;
+
+  // Typed streams (docs/streams.md). A producer publishes on one channel; its consumers are subscriptions.
+  virtual rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options) = 0;
+  virtual module::Ordered<> send(uint64_t producer, std::vector<Bytes> values, PublishOptions options) = 0;
+  // A new consumer gets the last snapshot and all values since.
+  virtual module::Ordered<> set_snapshot(uint64_t producer, Bytes state) = 0;
+  // Completes once at least `active_min` are active.
+  virtual rt::Task<Result<std::vector<ConsumerInfo>>> consumers(rt::Cx& cx, uint64_t producer,
+                                                                uint32_t active_min) = 0;
+  virtual void close_producer(uint64_t producer) = 0;
+
+  // These need the store's quorum. A change completes when it is in force on the nodes in reach.
+  virtual rt::Task<Result<>> set_policy(rt::Cx& cx, std::string pattern, Policy policy) = 0;
+  virtual rt::Task<Result<>> remove_policy(rt::Cx& cx, std::string pattern) = 0;
+  virtual rt::Task<Result<std::vector<Policy>>> policies(rt::Cx& cx) = 0;
 };
 
 }  // namespace aspen::channel

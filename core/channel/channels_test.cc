@@ -41,9 +41,11 @@ class ChannelsTest : public node::ClusterTest {
         .get();
   }
   static Result<> flush(TestNode& at) { return start(at, &Channels::flush).get(); }
-  static Result<uint64_t> subscribe(TestNode& at, const std::string& pattern, size_t window = kWindowBytes) {
-    return at.with<Channels, uint64_t>(
-        [&](Channels& channels, rt::Cx& cx) { return channels.subscribe_with_window(cx, pattern, window); });
+  static Result<uint64_t> subscribe(TestNode& at, const std::string& pattern,
+                                    uint32_t window = kWindowBytes) {
+    return at.with<Channels, uint64_t>([&](Channels& channels, rt::Cx& cx) {
+      return channels.subscribe_with(cx, pattern, {.queue_bytes = window});
+    });
   }
   static Result<std::vector<Message>> next(TestNode& at, uint64_t id, size_t count,
                                            DurationNs timeout = kPatience) {

@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "core/channel/inbox.h"
+#include "core/channel/retained.h"
 #include "core/channel/router.h"
+#include "core/channel/value.h"
 
 namespace aspen::channel {
 namespace {
@@ -10,13 +12,13 @@ namespace {
 class FeedTest : public testing::Test {
  protected:
   static constexpr size_t kCost = kMessageOverheadBytes + 2;
-  static constexpr Terms kTerms{1, 100 * kCost};
+  static inline const Terms kTerms{1, 100 * kCost};
 
   FeedTest() {
-    peer_.membership.roles = crypto::kRoleClient;
+    self_.membership.roles = peer_.membership.roles = crypto::kRoleClient;
     offer(">", kTerms);
   }
-  void offer(const std::string& pattern, Terms terms) {
+  void offer(const std::string& pattern, const Terms& terms) {
     const mesh::Offer added{mesh::OfferKind::subscription, pattern, codec::encode(terms)};
     peer_.record.offers.insert(added);
     router_.update({peer_, {}, {added}}, now_);
@@ -29,20 +31,34 @@ class FeedTest : public testing::Test {
   // How many were accepted.
   size_t publish(size_t count, const std::string& channel = "a") {
     for (size_t i = 0; i < count; ++i) {
-      std::vector<Bytes> one{"x"};
-      if (!router_.try_publish(channel, one, now_)) return i;
+      Publication one{channel, {"x"}};
+      if (!router_.try_publish(one, now_).value()) return i;
     }
     return count;
   }
-  void transmit() {
-    while (outbox().has_unsent()) {
-      const Bytes frame = outbox().take_frame();
-      const Batch batch = codec::decode<Batch>(frame, "batch").value();
-      for (const Delivery& one : batch.messages) {
-        inbox_.receive({}, one.targets.at(0),
-                       std::make_shared<Payload>(Bytes(one.channel), Bytes(one.data), one.sequence), now_);
-      }
+  // Replaces the subscription.
+  void resubscribe(const Terms& terms) {
+    set_state(mesh::State::left);
+    peer_.state = mesh::State::alive;
+    peer_.record.offers.clear();
+    offer(">", terms);
+    inbox_ = Inbox(terms);
+  }
+  void receive(const Bytes& frame) {
+    const Batch batch = codec::decode<Batch>(frame, "batch").value();
+    for (const Delivery& one : batch.messages) {
+      inbox_.receive({}, one.targets.at(0),
+                     std::make_shared<Payload>(Bytes(one.channel), Bytes(one.data), one.sequence), now_,
+                     effective_overflow({}, inbox_.terms(), false));
     }
+  }
+  void transmit() {
+    while (outbox().has_unsent()) receive(outbox().take_frame());
+  }
+  bool flushed(uint64_t sequence, TimeNs now) { return router_.flushed(sequence, false, now).value(); }
+  bool expire() {
+    router_.expire(now_);
+    return router_.expiring();
   }
   void exchange() {
     transmit();
@@ -57,7 +73,9 @@ class FeedTest : public testing::Test {
 
   TimeNs now_ = kSecond;
   mesh::Peer peer_;
-  Router router_;
+  mesh::Peer self_;
+  PolicyTable policies_;
+  Router router_{policies_, self_};
   Inbox inbox_{kTerms};
 };
 
@@ -103,25 +121,25 @@ TEST_F(FeedTest, ANewStreamNeitherLosesNorRepeats) {
   publish(10);
   outbox().take_frame();
   outbox().attach(peer_.membership);
-  EXPECT_FALSE(router_.flushed(1, now_));
+  EXPECT_FALSE(flushed(1, now_));
   exchange();
-  EXPECT_TRUE(router_.flushed(20, now_));
+  EXPECT_TRUE(flushed(20, now_));
   EXPECT_EQ(drain(), "20 read, 0 missed");
 }
 
 TEST_F(FeedTest, ASilentNodeDelaysFlushAndPublishOnlyOnce) {
   publish(1);
-  EXPECT_FALSE(router_.flushed(1, now_ + kFreezeTime - 1));
+  EXPECT_FALSE(flushed(1, now_ + kFreezeTime - 1));
   now_ += kFreezeTime;
   EXPECT_EQ(publish(999), 999u);
-  EXPECT_TRUE(router_.flushed(1000, now_));
+  EXPECT_TRUE(flushed(1000, now_));
 }
 
 TEST_F(FeedTest, AFailedNodeThatReturnsIsToldWhatItMissed) {
   set_state(mesh::State::failed);
   EXPECT_EQ(publish(500), 500u);
   now_ += kFailedWindowTime;
-  EXPECT_TRUE(router_.expire(now_));
+  EXPECT_TRUE(expire());
   set_state(mesh::State::alive);
   exchange();
   EXPECT_EQ(drain(), "1 read, 499 missed");
@@ -129,7 +147,8 @@ TEST_F(FeedTest, AFailedNodeThatReturnsIsToldWhatItMissed) {
   set_state(mesh::State::failed);
   publish(3);
   now_ += kFailedKeepTime;
-  EXPECT_FALSE(router_.expire(now_));
+  expire();
+  EXPECT_FALSE(expire());
   publish(4);
   set_state(mesh::State::alive);
   publish(1);
@@ -174,6 +193,140 @@ TEST_F(FeedTest, ShortLivedPublishersCannotGrowAFrozenInbox) {
   }
   EXPECT_EQ(drain(), "1600 read, 100 missed");
   EXPECT_FALSE(inbox_.knows({{}, 1699}));
+}
+
+TEST_F(FeedTest, AFrozenNodeThatShedsNeverDelaysThePublisherAndEveryLossIsCounted) {
+  for (const Overflow overflow : {Overflow::drop_oldest, Overflow::drop_newest}) {
+    resubscribe({.subscription = 1, .messages_max = 3, .overflow = overflow});
+    for (int i = 0; i < 40; ++i) {
+      Publication large{"a", {Bytes(1u << 20, 'x')}};
+      ASSERT_TRUE(router_.try_publish(large, now_).value());
+      ASSERT_LE(outbox().bytes(), kWindowBytes + (2u << 20));
+    }
+    exchange();
+    EXPECT_EQ(inbox_.statistics().missed, 37u);
+    const bool oldest = overflow == Overflow::drop_oldest;
+    EXPECT_EQ(drain(), oldest ? "1 read, 37 missed" : "1 read, 0 missed");
+    while (!inbox_.empty()) drain();
+    publish(1);
+    exchange();
+    EXPECT_EQ(drain(), oldest ? "1 read, 0 missed" : "1 read, 37 missed");
+  }
+}
+
+TEST_F(FeedTest, AReliableSubscriptionIsNeverSkippedSilently) {
+  resubscribe({.subscription = 1, .messages_max = 5, .delivery = DeliveryClass::reliable});
+  EXPECT_EQ(publish(9), 5u);
+  now_ += 10 * kFreezeTime;
+  EXPECT_FALSE(flushed(5, now_));
+  set_state(mesh::State::failed);
+  EXPECT_EQ(publish(1), 0u);
+  EXPECT_EQ(router_.flushed(5, false, now_).error().code, Code::UNAVAILABLE);
+  set_state(mesh::State::alive);
+  exchange();
+  EXPECT_TRUE(flushed(5, now_));
+  EXPECT_EQ(drain(), "5 read, 0 missed");
+
+  exchange();
+  publish(2);
+  set_state(mesh::State::failed);
+  now_ += kFailedWindowTime;
+  expire();
+  EXPECT_EQ(publish(100), 100u);
+  EXPECT_EQ(router_.flushed(107, false, now_).error().code, Code::UNAVAILABLE);
+  EXPECT_TRUE(flushed(107, now_));
+}
+
+TEST_F(FeedTest, TheLossOfTheLastDatagramsIsReported) {
+  resubscribe({.subscription = 1, .delivery = DeliveryClass::lossy});
+  publish(4);
+  const auto frames = outbox().take_lossy(100, kStreamBytes, now_);
+  ASSERT_EQ(std::ranges::count(frames, true, &Outbox::LossyFrame::datagram), 4);
+  for (const size_t i : {1u, 0u, 1u}) receive(frames[i].batch);
+  exchange();
+  EXPECT_EQ(drain(), "1 read, 1 missed");
+  EXPECT_TRUE(outbox().take_lossy(100, kStreamBytes, now_).empty());
+  const auto repair = outbox().take_lossy(100, kStreamBytes, now_ + kTailRepairTime).at(0);
+  EXPECT_FALSE(repair.datagram);
+  receive(repair.batch);
+  EXPECT_EQ(drain(), "1 read, 1 missed");
+}
+
+TEST_F(FeedTest, AGroupsUnhandledMessagesWaitForTheNextMember) {
+  const Terms member{.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"};
+  resubscribe(member);
+  publish(3);
+  exchange();
+  inbox_.read(1, now_);
+  inbox_.acknowledge();
+  inbox_.read(1, now_);
+  exchange();
+  resubscribe(member);
+  EXPECT_FALSE(flushed(3, now_));
+  exchange();
+  const std::vector<Message> again = inbox_.read(9, now_);
+  ASSERT_EQ(again.size(), 2u);
+  EXPECT_EQ(std::pair(again[0].sequence, again[0].kind), std::pair(uint64_t{2}, MessageKind::redelivered));
+  EXPECT_FALSE(router_.flushed(3, true, now_).value());
+  inbox_.acknowledge();
+  exchange();
+  EXPECT_TRUE(router_.flushed(3, true, now_).value());
+}
+
+TEST_F(FeedTest, AProducerKeepsItsEgressLimit) {
+  resubscribe({1});
+  const uint64_t id = router_.open_producer("a", {.bytes_per_second = 1000}).value();
+  size_t bytes = 0;
+  for (const TimeNs end = now_ + 10 * kSecond; now_ < end; now_ += 10 * kMillisecond) {
+    Publication value{.channel = "a", .messages = {Bytes(100, '1')}, .producer = id};
+    if (router_.try_publish(value, now_).value()) bytes += 100;
+  }
+  EXPECT_GE(bytes, 10'000u);
+  EXPECT_LE(bytes, 10'200u);
+}
+
+TEST_F(FeedTest, ADaemonsOutputIsDeliveredOnceFromAnyHost) {
+  uint64_t host = 0;
+  for (const Stamp& stamp : {Stamp{"d", 1, 1}, Stamp{"d", 1, 2}, Stamp{"d", 1, 2}, Stamp{"d", 2, 1}}) {
+    const auto extras = std::make_shared<Extras>(Extras{.stamp = stamp});
+    inbox_.receive({{}, ++host}, {1, 1}, std::make_shared<Payload>("a", "x", 1u, extras), now_);
+  }
+  EXPECT_EQ(drain(), "3 read, 0 missed");
+}
+
+TEST_F(FeedTest, RetainedMessagesReplaceTheirLiveCopies) {
+  publish(2);
+  transmit();
+  inbox_.prepend({{"a", "x", {}, 0, 2}, {"a", "x", {}, 0, 3}});
+  publish(2);
+  transmit();
+  EXPECT_EQ(drain(), "3 read, 0 missed");
+}
+
+TEST(PolicyTable, TheMostSpecificPolicyBoundsWhatIsRetained) {
+  PolicyTable table;
+  table.assign({{.pattern = ">", .retain = 9}, {.pattern = "a/*", .retain = 2}, {.pattern = "a/b"}});
+  EXPECT_EQ(table.find("a/*").pattern, "a/*");
+  EXPECT_EQ(table.find("a/>").pattern, ">");
+  Retained retained(table);
+  for (const char* channel : {"a/b", "a/c", "a/c", "a/c"}) retained.add({channel, "x", {}});
+  for (int i = 0; i < 5; ++i) retained.add({"large", Bytes(kMessageBytesMax, 'x'), {}});
+  EXPECT_EQ(retained.find("a/>", [](const std::string&) { return true; }).size(), 2u);
+  EXPECT_EQ(retained.size(), 4u);
+  table.assign({{.pattern = "a/*", .retain = 1}});
+  retained.on_policies_changed();
+  EXPECT_EQ(retained.size(), 1u);
+}
+
+// The valid examples are from RFC 8949, appendix A.
+TEST(Value, CborConvertsOrIsRefused) {
+  EXPECT_EQ(json_to_cbor(R"({"a":1,"b":[2,3]})").value(), "\xa2\x61\x61\x01\x61\x62\x82\x02\x03");
+  EXPECT_EQ(cbor_to_json("\x5f\x42\x01\x02\x43\x03\x04\x05\xff").value(), R"("AQIDBAU=")");
+  for (const char fill : {'\x7f', '\x5f', '\x81', '\x9f', '\xc6', '\x9b'})
+    EXPECT_FALSE(cbor_to_json(Bytes(1u << 20, fill)));
+  for (const char* bad : {"", "\x61\xff", "\xa1\x01\x02", "\x01\x01", "\xf9\x7e\x01"})
+    EXPECT_FALSE(cbor_to_json(bad));
+  EXPECT_FALSE(json_to_cbor(Bytes(1u << 20, '[')));
 }
 
 TEST(PatternTrie, AgreesWithTheMatcherOnAllShortNames) {

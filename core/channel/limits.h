@@ -10,6 +10,7 @@ namespace aspen::channel {
 inline constexpr size_t kMessageBytesMax = 4u << 20;
 // The sizes below count a message as its data, its channel name and this overhead.
 inline constexpr size_t kMessageOverheadBytes = 128;
+inline constexpr size_t kHeaderOverheadBytes = 64;
 inline constexpr size_t kPublishBytesMax = 128u << 20;  // of one call
 inline constexpr size_t kWaitingBytesMax = 1u << 30;    // of calls that wait for credit; then OVERLOADED
 
@@ -17,7 +18,7 @@ inline constexpr size_t kWaitingBytesMax = 1u << 30;    // of calls that wait fo
 inline constexpr size_t kWindowBytes = 16u << 20;  // from one publisher; then that one gets no credit
 inline constexpr size_t kCreditWindows = 4;        // from all publishers; then none gets credit
 inline constexpr size_t kFrozenWindowsMax = 16;    // then a frozen subscription drops the oldest
-inline constexpr size_t kInboxWindowsMax = 64;     // then any subscription does
+inline constexpr size_t kInboxWindowsMax = 64;     // of kWindowBytes; then any subscription does
 
 // A subscription that leaves messages unread for this long, or whose node does not answer, is frozen.
 inline constexpr DurationNs kFreezeTime = 3 * kSecond;
@@ -41,5 +42,37 @@ inline constexpr DurationNs kFailedKeepTime = 3600 * kSecond;
 inline constexpr size_t kFailedNodesMax = 256;
 // A subscriber remembers its position for so many disconnected publishers.
 inline constexpr size_t kAbsentPublishersMax = 4096;
+
+// A withdrawn subscription's last receipt is awaited for this long.
+inline constexpr DurationNs kCloseTime = kSecond;
+// The lossy class sends its newest message again if that stays unacknowledged.
+inline constexpr DurationNs kTailRepairTime = 200 * kMillisecond;
+
+// Reliable queue groups.
+inline constexpr size_t kUnhandledBytesMax = 256u << 20;  // kept for one member
+inline constexpr size_t kOrphanBytesMax = 64u << 20;      // kept while groups have no member
+
+// Policies.
+inline constexpr size_t kPoliciesMax = 256;
+inline constexpr size_t kConditionTagsMax = 16;
+inline constexpr DurationNs kPolicyQuorumTime = 300 * kMillisecond;  // then any replica is read
+inline constexpr DurationNs kPolicyReadTime = 3 * kSecond;           // then the node keeps its copy
+inline constexpr DurationNs kPolicyPollPeriod = 10 * kSecond;
+
+// Retained messages.
+inline constexpr size_t kRetainMax = 10'000;            // of one channel
+inline constexpr size_t kRetainedBytesMax = 12u << 20;  // of one policy, and for one late joiner
+inline constexpr size_t kHistoryCallsMax = 128;         // at one member; further callers retry
+inline constexpr size_t kHistoryCallsPerNodeMax = 16;
+
+// Typed streams.
+inline constexpr size_t kProducersMax = 4096;
+inline constexpr size_t kDeltaBytesMax = 32u << 20;  // since a producer's snapshot
+inline constexpr DurationNs kEgressBurstTime = 100 * kMillisecond;
+inline constexpr size_t kValueDepthMax = 128;
+
+// Outputs of daemons.
+inline constexpr size_t kCauseBytesMax = 1024;
+inline constexpr size_t kStampsMax = 4096;  // a subscription remembers at least so many recent daemons
 
 }  // namespace aspen::channel

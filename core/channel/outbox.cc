@@ -1,33 +1,110 @@
 #include "core/channel/outbox.h"
 
+#include "core/base/mutant.h"
+#include "core/base/utf8.h"
+
 namespace aspen::channel {
 namespace {
+
+// Upper bounds of what the encoding adds.
+constexpr size_t kBatchFramingBytes = 8;
+constexpr size_t kDeliveryFramingBytes = 52;
 
 std::pair<uint64_t, uint64_t> unsent_key(const Feed& feed) {
   return {feed.queue[feed.sent].payload->sequence, feed.terms.subscription};
 }
 
+bool is_direct(const Payload& payload) {
+  return payload.producer && payload.producer->to;
+}
+
+bool ends_with(const Batch& batch, const Payload& payload) {
+  return !batch.messages.empty() && batch.messages.back().sequence == payload.sequence;
+}
+
+void add_next_unsent(Batch& batch, Feed& feed) {
+  const Feed::Entry& entry = feed.queue[feed.sent++];
+  const Payload& payload = *entry.payload;
+  if (!ends_with(batch, payload)) {
+    batch.messages.push_back(
+        {payload.channel, payload.sequence, payload.data, {}, payload.tally != nullptr, is_direct(payload)});
+    if (payload.extras) batch.messages.back().extras = *payload.extras;
+  }
+  batch.messages.back().targets.push_back(
+      {feed.terms.subscription, entry.position, feed.acknowledged, entry.overrun, entry.kind});
+}
+
+size_t datagram_size(const Feed::Entry& entry) {
+  return entry.payload->cost() - kMessageOverheadBytes + kDeliveryFramingBytes;
+}
+
+bool fits_datagram(const Feed::Entry& entry, size_t datagram_bytes) {
+  return entry.kind == MessageKind::live && !entry.payload->tally &&
+         datagram_size(entry) + kBatchFramingBytes <= datagram_bytes;
+}
+
+// The next unsent messages that travel the same way.
+Outbox::LossyFrame next_lossy_frame(Feed& feed, size_t datagram_bytes) {
+  const bool datagram = fits_datagram(feed.queue[feed.sent], datagram_bytes);
+  Batch batch;
+  for (size_t bytes = kBatchFramingBytes;
+       feed.sent < feed.queue.size() && batch.messages.size() < kFrameItemsMax;) {
+    const Feed::Entry& entry = feed.queue[feed.sent];
+    bytes += datagram_size(entry);
+    if (fits_datagram(entry, datagram_bytes) != datagram) break;
+    if (!batch.messages.empty() && bytes > (datagram ? datagram_bytes : kFrameBytes)) break;
+    if (!datagram) feed.streamed = entry.position;
+    add_next_unsent(batch, feed);
+  }
+  return {codec::encode(batch), datagram};
+}
+
 }  // namespace
 
-void Outbox::add(const std::string& pattern, Terms terms, uint64_t sequence) {
+void Outbox::add(const std::string& pattern, const Terms& terms, uint64_t start) {
   if (feeds_.contains(terms.subscription) || !check_pattern(pattern) || !allows(pattern)) return;
   Feed feed{.outbox = *this,
             .pattern = pattern,
             .terms = terms,
-            .position = sequence,
-            .acknowledged = sequence,
-            .credit = terms.window};
-  routes_.insert(pattern, &feeds_.emplace(terms.subscription, std::move(feed)).first->second);
+            .serial = ++all_.last_serial,
+            .position = start,
+            .acknowledged = start,
+            .credit = terms.window,
+            .slots = terms.messages_max,
+            .reliable = terms.delivery == DeliveryClass::reliable};
+  all_.routes.insert(pattern, &feeds_.emplace(terms.subscription, std::move(feed)).first->second);
 }
 
-void Outbox::remove(uint64_t subscription) {
+void Outbox::withdraw(uint64_t subscription, TimeNs now) {
   const auto found = feeds_.find(subscription);
   if (found == feeds_.end()) return;
   Feed& feed = found->second;
-  routes_.erase(feed.pattern, &feed);
-  unlist_unsent(feed);
-  bytes_ -= feed.bytes;
-  feeds_.erase(found);
+  if (feed.queue.empty() && feed.unhandled.empty()) return remove(subscription);
+  all_.routes.erase(feed.pattern, &feed);
+  withdrawn_.try_emplace(subscription, now);
+}
+
+void Outbox::remove(uint64_t subscription) {
+  Feed& feed = feeds_.at(subscription);
+  if (feed.terms.redelivers()) release(subscription);
+  all_.dropped += feed.queue.size();
+  while (!feed.queue.empty()) erase(feed, 0, Outcome::closed);
+  all_.routes.erase(feed.pattern, &feed);
+  all_.changed = true;
+  withdrawn_.erase(subscription);
+  feeds_.erase(subscription);
+}
+
+void Outbox::release(uint64_t subscription) {
+  Feed& feed = feeds_.at(subscription);
+  for (Feed::Entry& entry : std::exchange(feed.unhandled, {})) {
+    if (!ASPEN_MUTANT("channel-group-forgets-unhandled"))
+      all_.orphans.push_back({feed.terms.group, std::move(entry.payload), true});
+  }
+  while (!feed.queue.empty())
+    all_.orphans.push_back({feed.terms.group, erase(feed, 0, Outcome::unconfirmed).payload});
+  feed.unhandled_bytes = 0;
+  feed.acknowledged = feed.position;
 }
 
 void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
@@ -40,59 +117,116 @@ void Outbox::keep_only(const std::set<uint64_t>& subscriptions) {
 void Outbox::set_live(bool live, TimeNs now) {
   if (live == this->live()) return;
   failed_at_ = live ? kNever : now;
+  expired_ = false;
   if (live) note_progress(now);
+}
+
+void Outbox::note_loss(const Feed& feed, const char* why) {
+  if (!feed.reliable || all_.loss || expired_) return;
+  all_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
+                    fmt::format("the reliable subscription to {} on node {} lost messages: {}",
+                                quoted(feed.pattern, module::kNameBytesMax), node_.short_string(), why));
+}
+
+void Outbox::abandon(const char* why) {
+  for (const auto& [subscription, feed] : feeds_) {
+    if (!feed.queue.empty() && !feed.terms.redelivers()) note_loss(feed, why);
+  }
 }
 
 bool Outbox::allows(std::string_view name) const {
   return module::authorize(membership_, module::Action::subscribe, name).has_value();
 }
 
-bool Outbox::blocks(Feed& feed, TimeNs now) {
-  if (feed.frozen || feed.bytes < feed.credit) return false;
+bool Outbox::blocks(Feed& feed, Overflow overflow, TimeNs now) {
+  if (!feed.full() || sheds(overflow)) return false;
+  if (overflow == Overflow::block && !ASPEN_MUTANT("channel-reliable-freezes"))
+    return live() || (feed.reliable && !expired_);
+  if (feed.frozen) return false;
   feed.blocked_since = std::min(feed.blocked_since, now);
   // While messages are in transit, the delay is the network's and not the reader's.
   feed.frozen = unresponsive(now) || (feed.queue.empty() && now - feed.blocked_since >= kFreezeTime);
   return !feed.frozen;
 }
 
-void Outbox::push(Feed& feed, const Payloads& payloads, TimeNs now) {
+void Outbox::append(Feed& feed, Feed::Entry entry, TimeNs now) {
   if (bytes_ == 0 && live()) note_progress(now);
-  const bool overrun = feed.bytes >= feed.credit;
-  for (const auto& payload : payloads) {
-    feed.queue.push_back({payload, ++feed.position, overrun});
-    feed.bytes += payload->cost();
-    bytes_ += payload->cost();
+  const size_t cost = entry.payload->cost();
+  feed.bytes += cost;
+  bytes_ += cost;
+  ++feed.messages_total;
+  feed.bytes_total += entry.payload->data.size();
+  feed.reliable |= is_direct(*entry.payload) && !feed.lossy();
+  entry.position = ++feed.position;
+  feed.queue.push_back(std::move(entry));
+  if (feed.sent + 1 == feed.queue.size()) list_unsent(feed);
+}
+
+// A subscription that sheds applies its own limits on arrival, so here only what is in transit is bounded.
+void Outbox::push(Feed& feed, std::span<const SharedPayload> payloads, Overflow overflow, TimeNs now) {
+  const bool overrun = feed.full() && !blocks(feed, overflow, now);
+  for (const SharedPayload& payload : payloads) append(feed, {.payload = payload, .overrun = overrun}, now);
+  if (overrun || expired_)
+    trim(feed, sheds(overflow) ? kWindowBytes : feed.terms.window, overflow >= Overflow::drop_newest);
+}
+
+bool Outbox::expire(TimeNs now) {
+  for (auto it = withdrawn_.begin(); it != withdrawn_.end();) {
+    const auto [subscription, since] = *it++;
+    if (now - since >= kCloseTime) remove(subscription);
   }
-  list_unsent(feed);
-  if (overrun) trim(feed, now);
+  if (!live() && !expired_ && now - failed_at_ >= kFailedWindowTime) {
+    for (auto& [subscription, feed] : feeds_) {
+      if (!feed.queue.empty() || !feed.unhandled.empty()) note_loss(feed, "the node failed a minute ago");
+      all_.dropped += std::exchange(feed.unhandled, {}).size();
+      feed.unhandled_bytes = 0;
+      trim(feed, 0, false);
+    }
+    expired_ = true;
+  }
+  return !live() || !withdrawn_.empty();
 }
 
-void Outbox::expire(TimeNs now) {
-  if (live() || now - failed_at_ < kFailedWindowTime) return;
-  for (auto& [subscription, feed] : feeds_) trim(feed, now);
+void Outbox::trim(Feed& feed, size_t bytes_kept, bool newest) {
+  while (feed.queue.size() > 1) {
+    const size_t index = newest ? feed.queue.size() - 2 : 0;
+    if (!expired_ && feed.bytes - feed.queue[index].payload->cost() < bytes_kept) break;
+    erase(feed, index, index < feed.sent ? Outcome::unconfirmed : Outcome::queue_full);
+    ++feed.dropped_total;
+    ++all_.dropped;
+    note_loss(feed, "its queue overflowed");
+  }
 }
 
-void Outbox::trim(Feed& feed, TimeNs now) {
-  const size_t keep = !live() && now - failed_at_ >= kFailedWindowTime ? 0 : feed.terms.window;
-  while (feed.queue.size() > 1 && feed.bytes - feed.queue.front().payload->cost() >= keep) pop(feed);
-}
-
-void Outbox::pop(Feed& feed) {
-  const bool was_sent = feed.sent > 0;
-  if (!was_sent) unlist_unsent(feed);
-  const size_t cost = feed.queue.front().payload->cost();
+Feed::Entry Outbox::erase(Feed& feed, size_t index, Outcome outcome) {
+  const bool first_unsent = index == feed.sent;
+  if (first_unsent) unlist_unsent(feed);
+  Feed::Entry entry = std::move(feed.queue[index]);
+  feed.queue.erase(feed.queue.begin() + static_cast<ptrdiff_t>(index));
+  const size_t cost = entry.payload->cost();
   feed.bytes -= cost;
   bytes_ -= cost;
-  feed.queue.pop_front();
-  if (was_sent) {
-    --feed.sent;
-  } else {
-    list_unsent(feed);
-  }
+  if (index < feed.sent) --feed.sent;
+  if (first_unsent) list_unsent(feed);
+  if (feed.queue.empty()) lossy_.erase(feed.terms.subscription);
+  tally(feed, entry, outcome);
+  return entry;
+}
+
+// The first outcome counts.
+void Outbox::tally(const Feed& feed, const Feed::Entry& entry, Outcome outcome) const {
+  if (!entry.payload->tally) return;
+  const auto found = entry.payload->tally->find({node_, feed.terms.subscription});
+  if (found != entry.payload->tally->end() && found->second == Outcome::pending) found->second = outcome;
 }
 
 void Outbox::list_unsent(Feed& feed) {
-  if (feed.sent < feed.queue.size()) unsent_.try_emplace(unsent_key(feed), &feed);
+  if (feed.sent == feed.queue.size()) return;
+  if (feed.lossy()) {
+    lossy_.insert(feed.terms.subscription);
+  } else {
+    unsent_.try_emplace(unsent_key(feed), &feed);
+  }
 }
 
 void Outbox::unlist_unsent(const Feed& feed) {
@@ -102,14 +236,15 @@ void Outbox::unlist_unsent(const Feed& feed) {
 void Outbox::attach(const crypto::Membership& membership) {
   was_attached_ = true;
   membership_ = membership;
-  unsent_.clear();
-  bytes_ = 0;
   for (auto& [subscription, feed] : feeds_) {
-    std::erase_if(feed.queue, [this](const Feed::Entry& entry) { return !allows(entry.payload->channel); });
-    feed.sent = 0;
-    feed.bytes = 0;
-    for (const Feed::Entry& entry : feed.queue) feed.bytes += entry.payload->cost();
-    bytes_ += feed.bytes;
+    for (size_t i = feed.queue.size(); i-- > 0;) {
+      // A refusal may have been lost with the old stream.
+      if (i < feed.sent) tally(feed, feed.queue[i], Outcome::unconfirmed);
+      if (!allows(feed.queue[i].payload->channel)) erase(feed, i, Outcome::denied);
+    }
+    unlist_unsent(feed);
+    if (!feed.lossy()) feed.sent = 0;
+    feed.streamed = 0;
     list_unsent(feed);
   }
 }
@@ -119,41 +254,92 @@ Bytes Outbox::take_frame() {
   size_t bytes = 0;
   for (size_t targets = 0; targets < kFrameItemsMax && has_unsent(); ++targets) {
     Feed& feed = *unsent_.begin()->second;
-    const Feed::Entry& entry = feed.queue[feed.sent];
-    const Payload& payload = *entry.payload;
-    if (batch.messages.empty() || batch.messages.back().sequence != payload.sequence) {
+    if (const Payload& payload = *feed.queue[feed.sent].payload; !ends_with(batch, payload)) {
       if (bytes >= kFrameBytes) break;
       bytes += payload.cost();
-      batch.messages.push_back({payload.channel, payload.sequence, payload.data, {}});
     }
-    batch.messages.back().targets.push_back(
-        {feed.terms.subscription, entry.position, feed.acknowledged, entry.overrun});
-    unsent_.erase(unsent_.begin());
-    ++feed.sent;
-    list_unsent(feed);
+    add_next_unsent(batch, feed);
+    auto place = unsent_.extract(unsent_.begin());
+    if (feed.sent == feed.queue.size()) continue;
+    place.key() = unsent_key(feed);
+    unsent_.insert(std::move(place));
   }
   return codec::encode(batch);
 }
 
+std::vector<Outbox::LossyFrame> Outbox::take_lossy(size_t datagram_bytes, size_t stream_bytes, TimeNs now) {
+  std::vector<LossyFrame> frames;
+  size_t streamed_bytes = 0;
+  for (const uint64_t subscription : lossy_) {
+    Feed& feed = feeds_.at(subscription);
+    // No later datagram would reveal the loss of the last ones, so the newest message goes on the stream.
+    const bool repair = feed.sent == feed.queue.size() && feed.streamed < feed.queue.back().position &&
+                        now - feed.sent_at >= kTailRepairTime;
+    if (repair) --feed.sent;
+    const size_t limit = repair ? 0 : datagram_bytes;
+    while (feed.sent < feed.queue.size()) {
+      // A datagram would overtake what is on the stream, which the subscriber would then discard.
+      const bool datagram = fits_datagram(feed.queue[feed.sent], limit);
+      if (datagram ? feed.streamed > feed.acknowledged : streamed_bytes >= stream_bytes) break;
+      frames.push_back(next_lossy_frame(feed, limit));
+      if (!datagram) streamed_bytes += frames.back().batch.size();
+      feed.sent_at = now;
+    }
+  }
+  return frames;
+}
+
 void Outbox::acknowledge(const Ack& ack, TimeNs now) {
   note_progress(now);
-  for (const Receipt& receipt : ack.receipts) {
-    if (receipt.state == ReaderState::closed) remove(receipt.subscription);
-    const auto found = feeds_.find(receipt.subscription);
+  for (const Refusal& refusal : ack.refusals) {
+    const auto found = feeds_.find(refusal.subscription);
     if (found == feeds_.end()) continue;
-    Feed& feed = found->second;
-    feed.acknowledged = std::clamp(receipt.position, feed.acknowledged, feed.position);
-    while (!feed.queue.empty() && feed.queue.front().position <= feed.acknowledged) pop(feed);
-    feed.credit = receipt.credit;
-    feed.frozen = receipt.state == ReaderState::frozen;
-    feed.blocked_since = kNever;
+    const Feed& feed = found->second;
+    const auto entry = std::ranges::lower_bound(feed.queue, refusal.position, {}, &Feed::Entry::position);
+    if (entry != feed.queue.end() && entry->position == refusal.position)
+      tally(feed, *entry, refusal.outcome);
+  }
+  for (const Receipt& receipt : ack.receipts) {
+    if (const auto found = feeds_.find(receipt.subscription); found != feeds_.end())
+      apply(found->second, receipt);
   }
 }
 
-bool Outbox::holds(uint64_t sequence) const {
-  return bytes_ > 0 && std::ranges::any_of(feeds_, [sequence](const auto& one) {
-           return !one.second.queue.empty() && one.second.queue.front().payload->sequence <= sequence;
-         });
+void Outbox::apply(Feed& feed, const Receipt& receipt) {
+  feed.acknowledged = std::clamp(receipt.position, feed.acknowledged, feed.position);
+  while (!feed.queue.empty() && feed.queue.front().position <= feed.acknowledged) {
+    Feed::Entry entry = erase(feed, 0, Outcome::delivered);
+    if (!feed.terms.redelivers()) continue;
+    feed.unhandled_bytes += entry.payload->cost();
+    feed.unhandled.push_back(std::move(entry));
+  }
+  // Only a node that ignores its own queue limit reaches the bound.
+  while (!feed.unhandled.empty() &&
+         (feed.unhandled.front().position <= receipt.handled || feed.unhandled_bytes > kUnhandledBytesMax)) {
+    feed.unhandled_bytes -= feed.unhandled.front().payload->cost();
+    feed.unhandled.pop_front();
+  }
+  feed.credit = receipt.credit;
+  feed.slots = receipt.slots;
+  feed.frozen = receipt.state == ReaderState::frozen;
+  feed.blocked_since = kNever;
+  if (receipt.state == ReaderState::disconnected) {
+    ++all_.disconnected;
+    if (!feed.terms.redelivers()) note_loss(feed, "it was disconnected for reading too slowly");
+  }
+  if (receipt.state >= ReaderState::closed) remove(receipt.subscription);
+}
+
+// Redelivered and replayed messages are older than those before them, so the whole queue counts.
+bool Outbox::holds(uint64_t sequence, bool handled, TimeNs now) const {
+  if (expired_ || (bytes_ == 0 && !handled)) return false;
+  auto due = [sequence](const Feed::Entry& entry) { return entry.payload->sequence <= sequence; };
+  const bool silent = !live() || unresponsive(now);
+  return std::ranges::any_of(feeds_, [&](const auto& one) {
+    const Feed& feed = one.second;
+    if (silent && !feed.reliable) return false;
+    return std::ranges::any_of(feed.queue, due) || (handled && std::ranges::any_of(feed.unhandled, due));
+  });
 }
 
 }  // namespace aspen::channel

@@ -50,13 +50,17 @@ Result<> check_pattern(std::string_view pattern) {
 }
 
 bool matches(std::string_view pattern, std::string_view channel) {
-  while (!pattern.empty() && !channel.empty()) {
-    const std::string_view wanted = take_segment(pattern);
-    const std::string_view segment = take_segment(channel);
-    if (wanted == ">") return true;
-    if (wanted != "*" && wanted != segment) return false;
+  return overlap(pattern, channel);
+}
+
+bool overlap(std::string_view a, std::string_view b) {
+  while (!a.empty() && !b.empty()) {
+    const std::string_view left = take_segment(a);
+    const std::string_view right = take_segment(b);
+    if (left == ">" || right == ">") return true;
+    if (left != right && left != "*" && right != "*") return false;
   }
-  return pattern.empty() && channel.empty();
+  return a.empty() && b.empty();
 }
 
 }  // namespace aspen::channel

@@ -14,6 +14,8 @@ Result<> check_pattern(std::string_view pattern);
 
 // Requires: both are valid.
 bool matches(std::string_view pattern, std::string_view channel);
+// Whether some channel matches both patterns.
+bool overlap(std::string_view a, std::string_view b);
 
 // Removes the first segment and its separator from `rest`, and returns the segment.
 std::string_view take_segment(std::string_view& rest);

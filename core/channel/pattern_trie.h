@@ -30,12 +30,13 @@ class PatternTrie {
     if (child->second->empty()) children_.erase(child);
   }
 
-  // Appends the values of all patterns that match `channel`.
+  // Appends the values of all patterns that match `channel`, most specific first. Given a pattern, it finds
+  // those that cover all of its channels.
   void match(std::string_view channel, std::vector<T>& found) const {
     if (channel.empty()) return void(found.insert(found.end(), values_.begin(), values_.end()));
     const std::string_view segment = take_segment(channel);
-    descend(segment, channel, found);
-    descend("*", channel, found);
+    if (segment != "*" && segment != ">") descend(segment, channel, found);
+    if (segment != ">") descend("*", channel, found);
     descend(">", "", found);
   }
 

@@ -1,13 +1,24 @@
 #include "core/channel/publisher.h"
 
+#include "core/base/codes.h"
 #include "core/base/log.h"
 #include "core/base/utf8.h"
+#include "core/channel/value.h"
 
 namespace aspen::channel {
+namespace {
 
-Publisher::Publisher(const module::Context& context, mesh::Mesh& mesh)
+const char* obstacle(const Publication& publication) {
+  return publication.producer == 0 ? "a slow subscriber" : "a consumer or the egress limit";
+}
+
+}  // namespace
+
+Publisher::Publisher(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies)
     : context_(context),
       mesh_(mesh),
+      policies_(policies),
+      router_(policies.table(), *mesh.peer(context.identity.id())),
       retry_(context.executor, [this] { schedule(); }),
       expiry_(context.executor, [this] { expire(); }) {}
 
@@ -17,57 +28,131 @@ void Publisher::Request::complete(Result<> result) {
   done.set();
 }
 
-Result<size_t> Publisher::check(const std::string& channel, const std::vector<Bytes>& messages) const {
+Result<size_t> Publisher::prepare(Publication& publication, Extras extras) {
   if (phase_ == Phase::stopped)
     return std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing"));
+  std::string& channel = publication.channel;
+  std::vector<Bytes>& messages = publication.messages;
+  if (publication.producer != 0) {
+    ASPEN_TRY(const Producer* producer, router_.producer(publication.producer));
+    channel = producer->channel;
+    if (producer->options->cbor) {
+      for (Bytes& data : messages) {
+        ASPEN_TRY(data, json_to_cbor(data));
+      }
+      std::erase_if(extras.headers, [](const module::Header& one) { return one.name == kContentType; });
+      extras.headers.push_back({kContentType, kCborType});
+    }
+  }
+  if (extras.stamp && extras.stamp->cause.size() > kCauseBytesMax)
+    return fail(Code::LIMIT_EXCEEDED, "a cause is {} bytes; at most {}", extras.stamp->cause.size(),
+                kCauseBytesMax);
+  if (!extras.headers.empty() || extras.stamp) {
+    ASPEN_CHECK(module::check_headers(extras.headers));
+    publication.extras = std::make_shared<Extras>(std::move(extras));
+  }
   ASPEN_CHECK(check_channel(channel));
   ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::publish, channel));
-  size_t bytes = 0;
   for (const Bytes& data : messages) {
     if (data.size() > kMessageBytesMax) {
       return fail(Code::LIMIT_EXCEEDED, "message for channel {} is {} bytes; at most {} (4 MiB)",
                   quoted(channel, module::kNameBytesMax), data.size(), kMessageBytesMax);
     }
-    bytes += cost_of(channel, data);
   }
+  const size_t bytes = publication.cost();
   if (bytes <= kPublishBytesMax) return bytes;
   return fail(Code::LIMIT_EXCEEDED,
               "{} messages for channel {} take {} bytes with overhead; at most {} in one call, so split them",
               messages.size(), quoted(channel, module::kNameBytesMax), bytes, kPublishBytesMax);
 }
 
-module::Ordered<> Publisher::publish(std::string channel, std::vector<Bytes> messages) {
-  Result<size_t> bytes = check(channel, messages);
+module::Ordered<> Publisher::publish(Publication publication, Extras extras, bool no_wait) {
+  Result<size_t> bytes = prepare(publication, std::move(extras));
   if (!bytes) return module::ready<void>(forward_error(std::move(bytes)));
-  if (messages.empty()) return module::ready<void>({});
-  if (phase_ == Phase::running && waiting_.empty() &&
-      router_.try_publish(channel, messages, context_.executor.now())) {
+  if (publication.messages.empty()) return module::ready<void>({});
+  if (ready() && waiting_.empty() && !publication.tally) {
     schedule();
-    return module::ready<void>({});
+    Result<bool> queued = router_.try_publish(publication, context_.executor.now());
+    if (!queued) return module::ready<void>(forward_error(std::move(queued)));
+    if (*queued) return module::ready<void>({});
   }
   if (waiting_bytes_ + *bytes > kWaitingBytesMax) {
     return module::ready<void>(
         fail(Code::OVERLOADED, "{} bytes wait to be published; at most {}, so let earlier calls complete",
              waiting_bytes_, kWaitingBytesMax));
   }
+  auto request = std::make_unique<Request>();
+  request->publication = std::move(publication);
+  request->bytes = *bytes;
+  request->no_wait = no_wait;
+  return enqueue(std::move(request));
+}
+
+module::Ordered<Report> Publisher::publish_report(Publication publication, PublishOptions options) {
+  const auto tally = publication.tally = std::make_shared<Tally>();
+  module::Ordered<> published =
+      publish(std::move(publication), {std::move(options.headers)}, options.no_wait);
+  return [tally, published = std::move(published)](rt::Cx& cx) mutable -> rt::Task<Result<Report>> {
+    ASPEN_CO_CHECK(co_await published(cx));
+    Report report{.attempted = static_cast<uint32_t>(tally->size())};
+    for (const auto& [subscription, outcome] : *tally) {
+      if (outcome == Outcome::delivered) {
+        ++report.delivered;
+      } else {
+        report.refused.push_back(subscription.first);
+        report.reasons.emplace_back(to_string(outcome));
+      }
+    }
+    co_return report;
+  };
+}
+
+module::Ordered<> Publisher::flush(bool handled) {
+  if (phase_ == Phase::stopped) return module::ready<void>(fail(Code::SHUTDOWN, "the node is closing"));
+  if (phase_ == Phase::idle) return module::ready<void>({});
+  auto request = std::make_unique<Request>();
+  request->stage = Request::Stage::flush;
+  request->handled = handled;
+  return enqueue(std::move(request));
+}
+
+rt::Task<Result<uint64_t>> Publisher::produce(rt::Cx& cx, std::string channel, ProducerOptions options) {
+  auto empty = std::make_unique<Request>();
+  empty->publication.channel = channel;
+  ASPEN_CO_CHECK(prepare(empty->publication, {}));
+  ASPEN_CO_CHECK(check_condition(options.consumer_tags));
+  module::Ordered<> announced = enqueue(std::move(empty));
+  ASPEN_CO_CHECK(co_await announced(cx));
+  co_return router_.open_producer(std::move(channel), std::move(options));
+}
+
+rt::Task<Result<std::vector<ConsumerInfo>>> Publisher::consumers(rt::Cx& cx, uint64_t producer,
+                                                                 uint32_t active_min) {
+  for (;;) {
+    ASPEN_CO_TRY(const Producer* source, router_.producer(producer));
+    if (const uint32_t limit = source->options->consumers_max; limit > 0 && active_min > limit)
+      co_return fail(Code::INVALID_ARGUMENT, "cannot wait for {} consumers; consumers_max is {}", active_min,
+                     limit);
+    std::vector<ConsumerInfo> all = router_.consumers(*source, cx.now());
+    const auto active = std::ranges::count(all, std::string_view(kActiveConsumer), &ConsumerInfo::state);
+    if (std::cmp_greater_equal(active, active_min)) co_return all;
+    if (const Result<> woken = co_await subscribers_changed_.wait(cx); !woken)
+      co_return fail(woken.error().code, "{} of {} consumers are there: {}", active, active_min,
+                     woken.error().message);
+  }
+}
+
+void Publisher::close_producer(uint64_t producer) {
+  router_.close_producer(producer);
+  subscribers_changed_.notify_all();
+  schedule();
+}
+
+module::Ordered<> Publisher::enqueue(std::unique_ptr<Request> request) {
   if (phase_ == Phase::idle) {
     phase_ = Phase::announcing;
     context_.background.spawn("announce publisher", [this](rt::Cx& cx) { return announce(cx); });
   }
-  auto request = std::make_unique<Request>();
-  request->channel = std::move(channel);
-  request->messages = std::move(messages);
-  request->bytes = *bytes;
-  return enqueue(std::move(request));
-}
-
-module::Ordered<> Publisher::flush() {
-  if (phase_ == Phase::stopped) return module::ready<void>(fail(Code::SHUTDOWN, "the node is closing"));
-  if (phase_ == Phase::idle) return module::ready<void>({});
-  return enqueue(std::make_unique<Request>());
-}
-
-module::Ordered<> Publisher::enqueue(std::unique_ptr<Request> request) {
   waiting_.push_back(*request);
   waiting_bytes_ += request->bytes;
   schedule();
@@ -76,17 +161,20 @@ module::Ordered<> Publisher::enqueue(std::unique_ptr<Request> request) {
 
 rt::Task<Result<>> Publisher::wait(rt::Cx& cx, Request& request) {
   Result<> woken = co_await request.done.wait(cx);
-  if (!request.done.is_set()) {
+  const bool interrupted = !request.done.is_set();
+  if (interrupted) {
     request.complete(std::move(woken));
     schedule();
   }
-  if (request.outcome || request.is_flush()) co_return request.outcome;
-  const Error& why = request.outcome.error();
-  const char* awaited = phase_ == Phase::running ? "a slow subscriber" : "the mesh";
-  co_return std::unexpected(
-      Error(why.code, Applied::NO,
-            fmt::format("nothing was published on {} while waiting for {}: {}",
-                        quoted(request.channel, module::kNameBytesMax), awaited, why.message)));
+  if (request.outcome) co_return request.outcome;
+  Error& why = request.outcome.error();
+  why.applied = request.stage == Request::Stage::publish ? Applied::NO : Applied::MAYBE;
+  if (interrupted && request.stage == Request::Stage::publish) {
+    why.message = fmt::format("nothing was published on {} while waiting for {}: {}",
+                              quoted(request.publication.channel, module::kNameBytesMax),
+                              ready() ? obstacle(request.publication) : "the mesh", why.message);
+  }
+  co_return request.outcome;
 }
 
 // One offer covers every channel: a subscriber that sees it sends this node each new subscription.
@@ -96,6 +184,7 @@ rt::Task<Result<>> Publisher::announce(rt::Cx& cx) {
   const Result<> offered = mesh_.offer(offer);
   Result<> synced = offered;
   if (offered) synced = co_await mesh_.sync(cx);
+  if (synced) synced = co_await policies_.wait_until_current(cx);
   if (phase_ == Phase::stopped) co_return Result<>();
   if (synced) {
     phase_ = Phase::running;
@@ -115,7 +204,9 @@ void Publisher::fail_waiting(const Error& why) {
 
 void Publisher::step() {
   if (phase_ == Phase::stopped) return;
+  if (ready()) router_.rebalance(context_.executor.now());
   serve_waiting();
+  if (router_.expiring() && !expiry_.armed()) expiry_.arm(context_.executor.now() + kCloseTime);
   for (const NodeId& node : router_.take_changed()) {
     const Outbox* outbox = router_.find(node);
     if (outbox == nullptr) {
@@ -126,20 +217,43 @@ void Publisher::step() {
   }
 }
 
+Result<bool> Publisher::advance(Request& request, const Lines& blocked) {
+  const TimeNs now = context_.executor.now();
+  Publication& publication = request.publication;
+  if (request.stage == Request::Stage::flush) {
+    if (blocked.empty() && !request.flush_through) request.flush_through = router_.sequence();
+    if (!request.flush_through) return false;
+    return router_.flushed(*request.flush_through, request.handled, now);
+  }
+  if (request.stage == Request::Stage::publish) {
+    if (!ready() || publication.messages.empty()) return ready();
+    bool queued = false;
+    if (!blocked.contains({publication.channel, publication.producer})) {
+      ASPEN_TRY(queued, router_.try_publish(publication, now));
+    }
+    if (!queued && !request.no_wait) return false;
+    if (!queued) {
+      ++backpressure_;
+      return fail(code::BACKPRESSURE, "backpressure: a publish on {} would wait for {}; try again later",
+                  quoted(publication.channel, module::kNameBytesMax), obstacle(publication));
+    }
+    request.stage = Request::Stage::report;
+  }
+  return !publication.tally || router_.complete(*publication.tally, now);
+}
+
 void Publisher::serve_waiting() {
   const TimeNs now = context_.executor.now();
-  std::set<std::string_view> blocked;
+  Lines blocked;
   waiting_bytes_ = 0;
   for (Request* next = waiting_.front(); next != nullptr;) {
     Request& request = *std::exchange(next, waiting_.next(*next));
-    if (request.is_flush()) {
-      if (blocked.empty() && !request.flush_through) request.flush_through = router_.sequence();
-      if (request.flush_through && router_.flushed(*request.flush_through, now)) request.complete({});
-    } else if (phase_ == Phase::running && !blocked.contains(request.channel) &&
-               router_.try_publish(request.channel, request.messages, now)) {
+    if (Result<bool> done = advance(request, blocked); !done) {
+      request.complete(forward_error(std::move(done)));
+    } else if (*done) {
       request.complete({});
-    } else {
-      blocked.insert(request.channel);
+    } else if (request.stage == Request::Stage::publish) {
+      blocked.emplace(request.publication.channel, request.publication.producer);
       waiting_bytes_ += request.bytes;
     }
   }
@@ -156,12 +270,19 @@ Tail Publisher::tail(const NodeId& node, uint64_t subscription) {
 void Publisher::on_change(const mesh::Change& change) {
   if (phase_ != Phase::running) return;
   router_.update(change, context_.executor.now());
-  if (!change.peer.live()) expiry_.arm(context_.executor.now());
+  subscribers_changed_.notify_all();
+  schedule();
+}
+
+void Publisher::on_policies_read(bool changed) {
+  if (phase_ != Phase::running) return;
+  if (changed) router_.on_policies_changed();
+  subscribers_changed_.notify_all();
   schedule();
 }
 
 void Publisher::expire() {
-  if (router_.expire(context_.executor.now())) expiry_.arm(context_.executor.now() + kFailedWindowTime / 10);
+  router_.expire(context_.executor.now());
   schedule();
 }
 
@@ -170,8 +291,10 @@ void Publisher::on_connected(const NodeId& node) {
 }
 
 rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
-  module::Ordered<> last = flush();
+  module::Ordered<> last = flush(false);
   Result<> flushed = co_await last(cx);
+  if (!flushed && flushed.error().code == Code::UNAVAILABLE)
+    log(LogLevel::warn, "closing: {}", flushed.error().message);
   for (const auto& [node, outbox] : router_.outboxes()) {
     if (outbox.bytes() == 0 || !outbox.live()) continue;
     log(LogLevel::warn, "closing with {} bytes of messages unacknowledged by {}", outbox.bytes(),
@@ -186,18 +309,9 @@ rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
 }
 
 void Publisher::add_status(module::Counters& counters) const {
-  counters["published"] = router_.sequence();
   counters["waiting_bytes"] = waiting_bytes_;
-  uint64_t& queued = counters["queued_bytes"];
-  uint64_t& subscribers = counters["subscribers"];
-  uint64_t& frozen = counters["frozen_subscribers"];
-  for (const auto& [node, outbox] : router_.outboxes()) {
-    queued += outbox.bytes();
-    subscribers += outbox.feeds().size();
-    for (const auto& [subscription, feed] : outbox.feeds()) {
-      if (feed.frozen || outbox.unresponsive(context_.executor.now())) ++frozen;
-    }
-  }
+  counters["backpressure_total"] = backpressure_;
+  router_.add_status(counters, context_.executor.now());
 }
 
 }  // namespace aspen::channel

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/channel/policy_store.h"
 #include "core/channel/sender.h"
 #include "core/rt/event.h"
 
@@ -13,36 +14,49 @@ namespace aspen::channel {
 
 class Publisher {
  public:
-  Publisher(const module::Context& context, mesh::Mesh& mesh);
+  Publisher(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies);
 
-  module::Ordered<> publish(std::string channel, std::vector<Bytes> messages);
-  module::Ordered<> flush();
+  // With a tally, it completes when the outcomes are known.
+  module::Ordered<> publish(Publication publication, Extras extras, bool no_wait);
+  module::Ordered<Report> publish_report(Publication publication, PublishOptions options);
+  module::Ordered<> flush(bool handled);
+
+  rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options);
+  rt::Task<Result<std::vector<ConsumerInfo>>> consumers(rt::Cx& cx, uint64_t producer, uint32_t active_min);
+  void close_producer(uint64_t producer);
+
   // Flushes, then closes the streams.
   rt::Task<Result<>> stop(rt::Cx& cx);
 
   Tail tail(const NodeId& node, uint64_t subscription);
   void on_change(const mesh::Change& change);
   void on_connected(const NodeId& node);
+  void on_policies_read(bool changed);
   void add_status(module::Counters& counters) const;
 
  private:
   enum class Phase : uint8_t { idle, announcing, running, stopped };
 
+  // Publishes keep their order per channel and producer.
+  using Lines = std::set<std::pair<std::string_view, uint64_t>>;
+
   // A waiting publish, or a flush. Owned by the caller; destroying it leaves the line.
   struct Request : rt::ListNode<Request> {
-    std::string channel;
-    std::vector<Bytes> messages;
+    enum class Stage : uint8_t { publish, report, flush } stage = Stage::publish;
+    Publication publication;
     size_t bytes = 0;
+    bool no_wait = false;
+    bool handled = false;
     std::optional<uint64_t> flush_through;  // known once the earlier publishes are queued
     Result<> outcome;
     rt::Event done;
 
-    bool is_flush() const { return messages.empty(); }
     void complete(Result<> result);
   };
 
-  // The cost of the messages.
-  Result<size_t> check(const std::string& channel, const std::vector<Bytes>& messages) const;
+  bool ready() const { return phase_ == Phase::running && policies_.current(); }
+  // Completes and checks the publication, and returns its cost.
+  Result<size_t> prepare(Publication& publication, Extras extras);
   module::Ordered<> enqueue(std::unique_ptr<Request> request);
   rt::Task<Result<>> wait(rt::Cx& cx, Request& request);
   rt::Task<Result<>> announce(rt::Cx& cx);
@@ -50,15 +64,20 @@ class Publisher {
   void schedule() { context_.executor.at_turn_end(step_); }
   void step();
   void serve_waiting();
+  // True when the request is done. `blocked`: the lines of earlier publishes that wait.
+  Result<bool> advance(Request& request, const Lines& blocked);
   void expire();
 
   module::Context context_;
   mesh::Mesh& mesh_;
+  PolicyStore& policies_;
   Phase phase_ = Phase::idle;
   Router router_;
   std::map<NodeId, Sender> senders_;
   rt::List<Request, Request> waiting_;
   size_t waiting_bytes_ = 0;  // recounted by each step
+  uint64_t backpressure_ = 0;
+  rt::Notify subscribers_changed_;
   rt::Deferred step_{[this] { step(); }};
   rt::Timer retry_;
   rt::Timer expiry_;

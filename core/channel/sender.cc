@@ -20,17 +20,34 @@ void Sender::pump() {
   if (stream_ == nullptr && now >= connect_at_) connect(*outbox);
 
   if (accepted_ && stream_->buffered() < buffered_) outbox->note_progress(now);
+  if (accepted_ && outbox->has_lossy()) send_lossy(*outbox);
   while (stream_ != nullptr && outbox->has_unsent() && stream_->buffered() < kStreamBytes) {
     send(outbox->take_frame());
   }
   if (stream_ == nullptr) {
-    if (outbox->live()) timer_.arm(connect_at_);
+    if (outbox->live() && !outbox->feeds().empty()) timer_.arm(connect_at_);
     return;
   }
   buffered_ = stream_->buffered();
   // A stream does not signal partial progress, and an Ack can arrive before its buffer is released.
   const bool draining = outbox->has_unsent() && !outbox->unresponsive(now);
-  if (outbox->bytes() > 0) timer_.arm(now + (draining ? 2 * kMillisecond : kRedialDelayMax));
+  const DurationNs idle = outbox->has_lossy() ? kProgressInterval : kRedialDelayMax;
+  if (outbox->bytes() > 0) timer_.arm(now + (draining ? 2 * kMillisecond : idle));
+}
+
+void Sender::send_lossy(Outbox& outbox) {
+  net::Connection& connection = stream_->connection();
+  const size_t free_space = kStreamBytes - std::min(kStreamBytes, stream_->buffered());
+  bool congested = false;  // the subscriber counts the datagrams that are skipped then
+  for (auto& frame : outbox.take_lossy(connection.datagram_bytes_max(module::kChannel), free_space,
+                                       context_.executor.now())) {
+    if (stream_ == nullptr) return;
+    if (!frame.datagram) {
+      send(std::move(frame.batch));
+    } else if (!congested) {
+      congested = !connection.send_datagram(module::kChannel, frame.batch);
+    }
+  }
 }
 
 void Sender::on_connected() {
@@ -60,7 +77,7 @@ void Sender::connect(Outbox& outbox) {
     timer_.arm(connect_at_);
   });
   outbox.attach(connection->membership());
-  send(codec::encode(Open{context_.identity.session, outbox.session()}));
+  send(codec::encode(Open{context_.identity.session, outbox.session(), router_.self().record.tags}));
 }
 
 void Sender::disconnect(const Error& why) {

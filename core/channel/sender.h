@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/channel/router.h"
+#include "core/module/module.h"
 
 namespace aspen::channel {
 
@@ -22,6 +23,7 @@ class Sender {
   void connect(Outbox& outbox);
   void disconnect(const Error& why);
   void send(Bytes frame);
+  void send_lossy(Outbox& outbox);
   void receive(const Bytes& frame);
 
   module::Context context_;

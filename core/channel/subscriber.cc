@@ -1,31 +1,63 @@
 #include "core/channel/subscriber.h"
 
-#include "core/channel/pattern.h"
-#include "core/channel/tail_probe.h"
+#include "core/base/codes.h"
+#include "core/base/utf8.h"
+#include "core/channel/query.h"
+#include "core/channel/value.h"
+#include "core/module/peer_table.h"
 
 namespace aspen::channel {
+namespace {
 
-Subscriber::Subscriber(const module::Context& context, mesh::Mesh& mesh)
-    : context_(context), mesh_(mesh), report_(context.executor, [this] { report_reads(); }) {}
+DurationNs poll_delay(DurationNs waited) {
+  return std::clamp(waited / 8, kMillisecond, kProgressInterval);
+}
+
+// UINT64_MAX until the publisher has answered.
+uint64_t tail_position(Query& query, TimeNs now) {
+  const std::optional<Bytes>& answer = query.poll(now);
+  return answer ? codec::decode<Tail>(*answer, "channel tail").value_or(Tail()).position : UINT64_MAX;
+}
+
+}  // namespace
+
+Subscriber::Subscriber(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies)
+    : context_(context),
+      mesh_(mesh),
+      policies_(policies),
+      report_(context.executor, [this] { report_reads(); }) {}
 
 Subscriber::Subscription* Subscriber::find(uint64_t id) {
   const auto found = subscriptions_.find(id);
   return found == subscriptions_.end() ? nullptr : &found->second;
 }
 
-rt::Task<Result<uint64_t>> Subscriber::subscribe(rt::Cx& cx, std::string pattern, size_t window_bytes) {
+Result<uint64_t> Subscriber::open(std::string pattern, Terms terms) {
+  terms.subscription = ++last_id_;
+  mesh::Offer offer{mesh::OfferKind::subscription, std::move(pattern), codec::encode(terms)};
+  ASPEN_CHECK(mesh_.offer(offer));
+  subscriptions_.try_emplace(last_id_, std::move(offer), std::move(terms));
+  return last_id_;
+}
+
+rt::Task<Result<uint64_t>> Subscriber::subscribe(rt::Cx& cx, std::string pattern, SubscribeOptions options) {
   ASPEN_CO_CHECK(check_pattern(pattern));
   ASPEN_CO_CHECK(module::authorize(context_.identity.membership, module::Action::subscribe, pattern));
-  if (window_bytes == 0 || window_bytes > kWindowBytes) {
-    co_return fail(Code::INVALID_ARGUMENT, "window is {} bytes; use 1 to {}", window_bytes, kWindowBytes);
-  }
-  const Terms terms{++last_id_, window_bytes};
-  mesh::Offer offer{mesh::OfferKind::subscription, std::move(pattern), codec::encode(terms)};
-  ASPEN_CO_CHECK(mesh_.offer(offer));
-  subscriptions_.try_emplace(terms.subscription, std::move(offer), terms);
+  ASPEN_CO_CHECK(make_terms({}, options));
+  ASPEN_CO_CHECK(co_await mesh_.enter(cx));
+  ASPEN_CO_CHECK(co_await policies_.wait_until_current(cx));
+  const Policy& policy = policies_.table().find(pattern);
+  ASPEN_CO_CHECK(
+      authorize(policy, context_.identity.membership, own_tags(), module::Action::subscribe, pattern));
+  ASPEN_CO_TRY(Terms terms, make_terms(policy, options));
+  const bool joins_late =
+      !options.skip_retained && options.group.empty() && policies_.table().retains(pattern);
+  ASPEN_CO_TRY(const uint64_t id, open(std::move(pattern), std::move(terms)));
+  subscriptions_.at(id).as_json = options.as_json;
   Result<> announced = co_await announce(cx);
-  if (announced) co_return terms.subscription;
-  close(terms.subscription);
+  if (announced && joins_late) announced = co_await fetch_retained(cx, id);
+  if (announced) co_return id;
+  close(id);
   announced.error().applied = Applied::NO;
   co_return forward_error(std::move(announced));
 }
@@ -40,10 +72,70 @@ rt::Task<Result<>> Subscriber::announce(rt::Cx& cx) {
   co_return co_await mesh_.push(cx, std::move(publishers));
 }
 
+// Retained messages are in memory, so the member that started first has the most. A record's version starts
+// at that time.
+std::optional<NodeId> Subscriber::oldest_keeper() const {
+  std::set<std::pair<uint64_t, NodeId>> keepers;
+  auto consider = [&](const NodeId& node) {
+    const mesh::Peer* peer = mesh_.peer(node);
+    if (peer != nullptr && peer->state == mesh::State::alive) keepers.emplace(peer->record.version, node);
+  };
+  for (const crypto::TicketPeer& member : context_.peers.members()) consider(member.node);
+  if (subscriptions_.begin()->second.inbox.terms().keeper) consider(context_.identity.id());
+  return keepers.empty() ? std::nullopt : std::optional(keepers.begin()->second);
+}
+
+rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
+  std::optional<NodeId> asked;
+  std::optional<Query> query;
+  for (const TimeNs began = cx.now(); Subscription* subscription = find(id);) {
+    const std::optional<NodeId> keeper = oldest_keeper();
+    if (!keeper) break;
+    if (std::exchange(asked, keeper) != keeper || !query)
+      query.emplace(context_.peers, *keeper,
+                    codec::encode(HistoryRequest{subscription->offer.name, own_tags()}));
+    if (const std::optional<Bytes>& answer = query->poll(cx.now())) {
+      ASPEN_CO_TRY(History history, codec::decode<History>(*answer, "retained messages"));
+      const Terms& terms = subscription->inbox.terms();
+      std::erase_if(history.messages, [&](const Message& message) {
+        if (terms.publisher && terms.publisher != message.publisher) return true;
+        const mesh::Peer* peer = mesh_.peer(message.publisher);
+        return peer == nullptr ? !terms.publisher_tags.empty()
+                               : !satisfies(peer->record.tags, terms.publisher_tags);
+      });
+      subscription->inbox.prepend(std::move(history.messages));
+      break;
+    }
+    ASPEN_CO_CHECK(co_await cx.sleep(poll_delay(cx.now() - began)));
+  }
+  co_return Result<>();
+}
+
+Result<> Subscriber::acknowledge(uint64_t id) {
+  Subscription* subscription = find(id);
+  if (subscription == nullptr) return fail(Code::CANCELLED, "the subscription is closed");
+  for (const Origin& origin : subscription->inbox.acknowledge()) owe_ack(origin).insert(id);
+  return {};
+}
+
+Result<Statistics> Subscriber::statistics(uint64_t id) {
+  if (const Subscription* subscription = find(id)) return subscription->inbox.statistics();
+  return fail(Code::CANCELLED, "the subscription is closed");
+}
+
 rt::Task<Result<std::vector<Message>>> Subscriber::next(rt::Cx& cx, uint64_t id, uint32_t count_max) {
   Subscription* subscription = find(id);
-  if (subscription != nullptr) subscription->inbox.begin_read(cx.now());
+  if (subscription != nullptr) {
+    ASPEN_CO_CHECK(acknowledge(id));
+    subscription->inbox.begin_read(cx.now());
+  }
   while (subscription != nullptr && subscription->inbox.empty()) {
+    if (subscription->inbox.disconnected()) {
+      co_return fail(code::BACKPRESSURE,
+                     "the subscription to {} was disconnected because its queue overflowed; subscribe again, "
+                     "and read faster or raise the queue limit",
+                     quoted(subscription->offer.name, module::kNameBytesMax));
+    }
     ASPEN_CO_CHECK(co_await subscription->changed.wait(cx));
     subscription = find(id);
   }
@@ -54,8 +146,11 @@ rt::Task<Result<std::vector<Message>>> Subscriber::next(rt::Cx& cx, uint64_t id,
   }
 
   std::vector<Message> batch = subscription->inbox.read(count_max, cx.now());
-  delivered_ += batch.size();
-  for (const Message& message : batch) missed_ += message.missed;
+  if (!subscription->inbox.terms().keeper) {
+    delivered_ += batch.size();
+    for (const Message& message : batch) ++received_[message.channel];
+  }
+  if (subscription->as_json) std::ranges::for_each(batch, convert_to_json);
   read_.insert(id);
   if (subscription->inbox.report_is_urgent()) {
     report_reads();
@@ -67,9 +162,10 @@ rt::Task<Result<std::vector<Message>>> Subscriber::next(rt::Cx& cx, uint64_t id,
 
 rt::Task<Result<>> Subscriber::barrier(rt::Cx& cx, uint64_t id) {
   ASPEN_CO_CHECK(co_await mesh_.sync(cx));
-  std::map<Origin, TailProbe> probes;
+  std::map<Origin, Query> probes;
   for (const mesh::Peer* peer : mesh_.providers(mesh::OfferKind::publication, "")) {
-    probes.try_emplace(Origin{peer->id(), peer->record.session}, context_.peers, peer->id(), id);
+    probes.try_emplace(Origin{peer->id(), peer->record.session}, context_.peers, peer->id(),
+                       codec::encode(TailRequest{id}));
   }
   std::optional<uint64_t> last_arrival;
   const TimeNs began = cx.now();
@@ -79,12 +175,12 @@ rt::Task<Result<>> Subscriber::barrier(rt::Cx& cx, uint64_t id) {
       auto& [origin, probe] = *it;
       const mesh::Peer* peer = mesh_.peer(origin.node);
       const bool gone = peer == nullptr || !peer->live() || peer->record.session != origin.session;
-      const bool arrived = gone || inbox.position(origin) >= probe.poll(cx.now()).value_or(UINT64_MAX);
+      const bool arrived = gone || inbox.position(origin) >= tail_position(probe, cx.now());
       it = arrived ? probes.erase(it) : std::next(it);
     }
     if (probes.empty() && !last_arrival) last_arrival = inbox.arrivals();
     if (last_arrival && inbox.has_read(*last_arrival)) co_return Result<>();
-    ASPEN_CO_CHECK(co_await cx.sleep(std::clamp((cx.now() - began) / 8, kMillisecond, kProgressInterval)));
+    ASPEN_CO_CHECK(co_await cx.sleep(poll_delay(cx.now() - began)));
   }
   co_return fail(Code::NOT_FOUND, "subscription {} is closed", id);
 }
@@ -92,7 +188,8 @@ rt::Task<Result<>> Subscriber::barrier(rt::Cx& cx, uint64_t id) {
 void Subscriber::close(uint64_t id) {
   Subscription* subscription = find(id);
   if (subscription == nullptr) return;
-  for (const Origin& origin : subscription->inbox.take_short_of_credit()) owe_ack(origin).insert(id);
+  for (const Origin& origin : subscription->inbox.close()) owe_ack(origin).insert(id);
+  send_acks();
   subscription->changed.notify_all();
   mesh_.withdraw(subscription->offer);
   read_.erase(id);
@@ -105,134 +202,19 @@ void Subscriber::stop() {
   send_acks();
 }
 
-const Subscriber::Link* Subscriber::link_of(net::Stream& stream) const {
-  const auto found = links_.find(stream.connection().peer());
-  return found != links_.end() && found->second.stream == &stream ? &found->second : nullptr;
-}
-
-Result<> Subscriber::accept(net::Stream& stream, const Open& opening) {
-  if (opening.subscriber_session != context_.identity.session) {
-    return fail(Code::SESSION_EXPIRED, "the subscriber has restarted");
-  }
-  const Origin origin{stream.connection().peer(), opening.publisher_session};
-  if (const auto old = links_.find(origin.node); old != links_.end()) {
-    reject(*old->second.stream, Error(Code::CANCELLED, "the publisher opened another stream"));
-  }
-  const Link link{&stream, origin};
-  links_[origin.node] = link;
-  stream.on_frame([this, link](const Bytes& frame) {
-    if (const Result<> delivered = deliver(link, frame); !delivered) reject(*link.stream, delivered.error());
-  });
-  stream.on_close([this, &stream](const Error&) { detach(stream); });
-  absent_.erase(origin);
-  std::set<uint64_t>& owed = owe_ack(origin);
-  for (const auto& [id, subscription] : subscriptions_) {
-    if (subscription.inbox.knows(origin)) owed.insert(id);
-  }
-  return {};
-}
-
-Result<> Subscriber::deliver(const Link& link, const Bytes& frame) {
-  ASPEN_TRY(const Batch batch, codec::decode<Batch>(frame, "channel batch"));
-  const crypto::Membership& publisher = link.stream->connection().membership();
-  std::set<uint64_t>& owed = owe_ack(link.origin);
-  std::string_view checked;
-  bool allowed = false;
-  for (const Delivery& message : batch.messages) {
-    if (message.channel != checked) {
-      checked = message.channel;
-      allowed = check_channel(checked) && module::authorize(publisher, module::Action::publish, checked) &&
-                module::authorize(context_.identity.membership, module::Action::subscribe, checked);
-    }
-    const auto payload =
-        std::make_shared<Payload>(std::string(message.channel), Bytes(message.data), message.sequence);
-    for (const Target& target : message.targets) {
-      if (target.subscription > last_id_)
-        return fail(Code::PROTOCOL, "subscription {} was never offered", target.subscription);
-      owed.insert(target.subscription);
-      Subscription* subscription = find(target.subscription);
-      if (subscription == nullptr) continue;
-      const bool wanted = allowed && matches(subscription->offer.name, message.channel);
-      if (!wanted) ++refused_;
-      subscription->inbox.receive(link.origin, target, wanted ? payload : nullptr, context_.executor.now());
-      subscription->changed.notify_all();
-    }
-  }
-  return {};
-}
-
-void Subscriber::reject(net::Stream& stream, const Error& why) {
-  stream.on_frame(nullptr);
-  stream.reset(why.code, why.message);
-  detach(stream);
-}
-
-void Subscriber::detach(net::Stream& stream) {
-  const Link* link = link_of(stream);
-  if (link == nullptr) return;
-  const Origin origin = link->origin;
-  links_.erase(origin.node);
-  absent_[origin] = context_.executor.now();
-  forget_if_left(origin);
-  if (absent_.size() > kAbsentPublishersMax) {
-    forget(std::ranges::min_element(absent_, {}, [](const auto& one) { return one.second; })->first);
-  }
-}
-
-void Subscriber::forget_if_left(const Origin& origin) {
-  const mesh::Peer* peer = absent_.contains(origin) ? mesh_.peer(origin.node) : nullptr;
-  if (peer != nullptr && peer->state == mesh::State::left && peer->record.session == origin.session)
-    forget(origin);
-}
-
-void Subscriber::forget(Origin origin) {
-  absent_.erase(origin);
-  for (auto& [id, subscription] : subscriptions_) subscription.inbox.forget(origin);
-}
-
-std::set<uint64_t>& Subscriber::owe_ack(const Origin& origin) {
-  context_.executor.at_turn_end(ack_);
-  return owed_[origin];
-}
-
-void Subscriber::report_reads() {
-  for (const uint64_t id : std::exchange(read_, {})) {
-    for (const Origin& origin : subscriptions_.at(id).inbox.take_short_of_credit())
-      owe_ack(origin).insert(id);
-  }
-}
-
-void Subscriber::send_acks() {
-  for (const auto& [origin, ids] : std::exchange(owed_, {})) {
-    const auto link = links_.find(origin.node);
-    if (link == links_.end() || link->second.origin != origin) continue;
-    if (const Result<> sent = send_ack(link->second, ids); !sent) reject(*link->second.stream, sent.error());
-  }
-}
-
-Result<> Subscriber::send_ack(const Link& link, const std::set<uint64_t>& ids) {
-  Ack ack;
-  for (const uint64_t id : ids) {
-    if (ack.receipts.size() == kFrameItemsMax) {
-      ASPEN_CHECK(link.stream->send(codec::encode(std::exchange(ack, {}))));
-    }
-    Subscription* subscription = find(id);
-    if (subscription == nullptr) {
-      ack.receipts.push_back({.subscription = id, .state = ReaderState::closed});
-    } else if (subscription->inbox.knows(link.origin)) {
-      ack.receipts.push_back(subscription->inbox.receipt(link.origin, context_.executor.now()));
-    }
-  }
-  return link.stream->send(codec::encode(ack));
-}
-
 void Subscriber::add_status(module::Counters& counters) const {
-  counters["subscriptions"] = subscriptions_.size();
+  counters["disconnected_total"] = disconnected_;
+  counters["datagrams_total"] = datagrams_;
+  received_.report(counters, "received_total", "channel");
   counters["delivered"] = delivered_;
   counters["missed"] = missed_;
   counters["refused"] = refused_;
   uint64_t& unread = counters["unread_bytes"];
-  for (const auto& [id, subscription] : subscriptions_) unread += subscription.inbox.bytes();
+  uint64_t& count = counters["subscriptions"];
+  for (const auto& [id, subscription] : subscriptions_) {
+    unread += subscription.inbox.bytes();
+    if (!subscription.inbox.terms().keeper) ++count;
+  }
 }
 
 }  // namespace aspen::channel

@@ -5,21 +5,29 @@
 #pragma once
 
 #include "core/channel/inbox.h"
+#include "core/channel/policy_store.h"
+#include "core/module/series.h"
 #include "core/rt/notify.h"
 
 namespace aspen::channel {
 
 class Subscriber {
  public:
-  Subscriber(const module::Context& context, mesh::Mesh& mesh);
+  Subscriber(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies);
 
-  rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern, size_t window_bytes);
+  rt::Task<Result<uint64_t>> subscribe(rt::Cx& cx, std::string pattern, SubscribeOptions options);
+  // Offers a subscription, without checks and without waiting for publishers.
+  Result<uint64_t> open(std::string pattern, Terms terms);
   rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t id, uint32_t count_max);
   rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t id);
+  // Errors: CANCELLED (it is closed).
+  Result<> acknowledge(uint64_t id);
+  Result<Statistics> statistics(uint64_t id);
   void close(uint64_t id);
   void stop();
 
   Result<> accept(net::Stream& stream, const Open& opening);
+  void on_datagram(net::Connection& connection, BytesView datagram);
   void on_change(const mesh::Change& change) {
     forget_if_left({change.peer.id(), change.peer.record.session});
   }
@@ -27,20 +35,34 @@ class Subscriber {
 
  private:
   struct Subscription {
-    Subscription(mesh::Offer offered, Terms terms) : offer(std::move(offered)), inbox(terms) {}
+    Subscription(mesh::Offer offered, Terms terms) : offer(std::move(offered)), inbox(std::move(terms)) {}
     mesh::Offer offer;
     Inbox inbox;
     rt::Notify changed;
+    bool as_json = false;
   };
   // A publisher's current stream.
   struct Link {
     net::Stream* stream = nullptr;
     Origin origin;
+    std::set<std::string> tags;
+  };
+  // What applies to a publisher's messages on one channel.
+  struct Access {
+    const Policy* policy = nullptr;
+    bool may_publish = false;
+    bool may_subscribe = false;
   };
 
   Subscription* find(uint64_t id);
   rt::Task<Result<>> announce(rt::Cx& cx);
-  Result<> deliver(const Link& link, const Bytes& frame);
+  rt::Task<Result<>> fetch_retained(rt::Cx& cx, uint64_t id);
+  std::optional<NodeId> oldest_keeper() const;
+  const std::set<std::string>& own_tags() const { return mesh_.peer(context_.identity.id())->record.tags; }
+  Result<> deliver(const Link& link, BytesView frame);
+  Access access(const Link& link, std::string_view channel) const;
+  Outcome deliver(const Link& link, const Access& access, const Target& target,
+                  const std::shared_ptr<Payload>& payload, bool direct);
   const Link* link_of(net::Stream& stream) const;
   void detach(net::Stream& stream);
   void reject(net::Stream& stream, const Error& why);
@@ -54,6 +76,7 @@ class Subscriber {
 
   module::Context context_;
   mesh::Mesh& mesh_;
+  PolicyStore& policies_;
   std::map<uint64_t, Subscription> subscriptions_;
   uint64_t last_id_ = 0;
   std::map<NodeId, Link> links_;
@@ -63,6 +86,9 @@ class Subscriber {
   uint64_t delivered_ = 0;
   uint64_t missed_ = 0;
   uint64_t refused_ = 0;
+  uint64_t disconnected_ = 0;
+  uint64_t datagrams_ = 0;
+  module::CounterByName received_;
   rt::Deferred ack_{[this] { send_acks(); }};
   rt::Timer report_;
 };

@@ -94,6 +94,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::queue, kCoordinateRule, {Need::leader}},
     {module::Area::collection, kCoordinateRule, {Need::leader}},
     {module::Area::registry, kCoordinateRule, {Need::leader}},
+    {module::Area::channel_policy, {Need::ticket}, {Need::admin}},
     {module::Area::daemon_record, kDaemonRule, kDaemonRule},
     {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
     {module::Area::daemon_input, kDaemonRule, kDaemonRule},

@@ -1,6 +1,6 @@
 """channel.json: "Channels" in docs/wire.md. Bindings replay "names" and "matches" through their API."""
 
-from messages import Row, invalid, valid
+from messages import Fixed, Row, invalid, valid
 
 BAD = "INVALID_ARGUMENT"
 # The text, the error of publish, the error of subscribe.
@@ -27,31 +27,42 @@ def batch(delivery: Row) -> Row:
 
 
 def ack(receipt: Row) -> Row:
-    return {"message": 3, "receipts": [receipt]}
+    return {"message": 3, "receipts": [receipt], "refusals": [{"subscription": 1, "position": 3, "outcome": 3}]}
 
 
 def channel() -> Row:
-    target: Row = {"subscription": 1, "position": 300, "base": 298, "overrun": False}
+    target: Row = {"subscription": 1, "position": 300, "base": 298, "overrun": False, "kind": 0}
     targets = [target, target | {"subscription": 2, "overrun": True}]
     delivery: Row = {"channel": "städte/7", "sequence": 301, "data": b"\0\xff", "targets": targets}
-    receipt: Row = {"subscription": 1, "position": 3, "credit": 2**24, "state": 0}
-    terms: Row = {"message": 6, "subscription": 1, "window": 2**24}
+    delivery |= {"report": True, "direct": False, "extras": None}
+    receipt: Row = {"subscription": 1, "position": 3, "credit": 2**24, "state": 0, "slots": 8, "handled": 2}
+    terms: Row = {"message": 6, "subscription": 1, "window": 2**24, "messages_max": 8, "delivery": 3, "overflow": 1}
+    terms |= {"group": "workers", "publisher": None, "publisher_tags": ["!test"], "keeper": False}
+    retained: Row = {"channel": "a", "data": b"x", "publisher": Fixed(bytes(32)), "session": 7, "sequence": 1}
+    retained |= {"headers": [{"name": "unit", "value": "°C"}], "cause": b""}
+    policy: Row = {"message": 9, "pattern": "a/>", "publish_permission": "admin", "publish_tags": ["gpu"]}
+    policy |= {"subscribe_permission": "", "subscribe_tags": [], "delivery": 2, "overflow": 2}
+    policy |= {"queue_bytes": 0, "queue_messages": 100, "retain": 10}
     good: dict[str, Row] = {
-        "open": {"message": 1, "publisher_session": 2**64 - 1, "subscriber_session": 7},
+        "open": {"message": 1, "publisher_session": 2**64 - 1, "subscriber_session": 7, "tags": ["gpu"]},
         "batch": batch(delivery),
         "ack": ack(receipt),
         "ack_closed": ack(receipt | {"position": 0, "credit": 0, "state": 2}),
         "tail_request": {"message": 4, "subscription": 1},
         "tail": {"message": 5, "position": 300},
         "terms": terms,
+        "history_request": {"message": 7, "pattern": "a/>", "tags": []},
+        "history": {"message": 8, "messages": [retained]},
+        "policy": policy,
     }
     bad: list[tuple[str, Row, str]] = [
-        ("kind 7", {"message": 7}, "unknown kind"),
+        ("retain 10,001", policy | {"retain": 10_001}, "out of range"),
+        ("kind 10", {"message": 10}, "unknown kind"),
         ("sequence 0", batch(delivery | {"sequence": 0}), "out of range"),
         ("position 0", batch(delivery | {"targets": [target | {"position": 0}]}), "out of range"),
         ("a long channel", batch(delivery | {"channel": "n" * 256}), "over the limit"),
         ("a binary channel", batch(delivery | {"channel": b"\xff"}), "not UTF-8"),
-        ("state 3", ack(receipt | {"state": 3}), "out of range"),
+        ("state 4", ack(receipt | {"state": 4}), "out of range"),
         ("too much credit", ack(receipt | {"credit": 2**24 + 1}), "out of range"),
         ("window 0", terms | {"window": 0}, "out of range"),
     ]

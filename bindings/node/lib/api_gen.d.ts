@@ -2,6 +2,49 @@
 
 export interface NodeHandle { readonly opaque: 'node' }
 
+/** as the policy says, or else ordered */
+export const DELIVERY_AUTOMATIC: 0;
+
+/** in datagrams, which are not sent again */
+export const DELIVERY_LOSSY: 1;
+
+/** nothing is lost while the subscriber keeps reading */
+export const DELIVERY_ORDERED: 2;
+
+/** kept until acknowledged */
+export const DELIVERY_RELIABLE: 3;
+
+/** as the policy says, or else the default of the delivery class */
+export const OVERFLOW_AUTOMATIC: 0;
+
+/** publishers wait */
+export const OVERFLOW_BLOCK: 1;
+
+/** the oldest unread message is dropped */
+export const OVERFLOW_DROP_OLDEST: 2;
+
+/** the new message is dropped */
+export const OVERFLOW_DROP_NEWEST: 3;
+
+/** the subscription ends with BACKPRESSURE */
+export const OVERFLOW_DISCONNECT: 4;
+
+/** in the normal course */
+export const MESSAGE_KIND_LIVE: 0;
+
+/** a member kept it for late joiners */
+export const MESSAGE_KIND_RETAINED: 1;
+
+/** a producer's state; its later values follow */
+export const MESSAGE_KIND_SNAPSHOT: 2;
+
+/** another member of the queue group did not acknowledge it */
+export const MESSAGE_KIND_REDELIVERED: 3;
+
+/** The sending end of a typed stream. */
+export interface ProducerHandle { readonly opaque: 'producer' }
+export function producerClose(handle: ProducerHandle): void;
+
 /** A subscription to the channels that match a pattern. */
 export interface SubscriptionHandle { readonly opaque: 'subscription' }
 export function subscriptionClose(handle: SubscriptionHandle): void;
@@ -17,30 +60,92 @@ export interface ChannelMessage {
   sequence: bigint;
   /** this publisher's messages that were lost just before this one */
   missed: bigint;
+  kind: number;
+  headers: Readonly<Record<string, string>>;
+  /** of a daemon's output; otherwise empty */
+  cause: Buffer;
+  /** with as_json, why data is not JSON; otherwise empty */
+  error: string;
+}
+
+/** What became of one message. A queue group counts as one subscription. */
+export interface PublishReport {
+  /** matching subscriptions */
+  attempted: number;
+  /** those whose node has queued it */
+  delivered: number;
+  /** the nodes of the others */
+  refused: string[];
+  /** for each: denied, tags, queue_full, closed or unconfirmed */
+  reasons: string[];
+}
+
+/** The counters of a subscription. */
+export interface SubscriptionCounters {
+  /** messages read */
+  delivered: bigint;
+  deliveredBytes: bigint;
+  /** messages lost, including those after the last one read */
+  missed: bigint;
+  /** unread messages */
+  queued: bigint;
+  queuedBytes: bigint;
+  /** those that have sent to it and not left */
+  publishers: bigint;
+}
+
+/** A subscription as a producer's node sees it. */
+export interface ConsumerInfo {
+  node: string;
+  /** unique on that node */
+  subscription: bigint;
+  /** active, or why not: denied, tags or consumer_limit */
+  state: string;
+  /** messages queued for it */
+  sent: bigint;
+  sentBytes: bigint;
+  /** by this node */
+  dropped: bigint;
+  /** not yet received */
+  queuedBytes: bigint;
+}
+
+/** The rules for the channels that match a pattern. */
+export interface ChannelPolicy {
+  pattern: string;
+  publishPermission: string;
+  publishTags: string[];
+  subscribePermission: string;
+  subscribeTags: string[];
+  delivery: number;
+  overflow: number;
+  queueBytes: number;
+  queueMessages: number;
+  retain: number;
 }
 
 /** Publishes one message. Completes when it is queued for every subscriber. */
 export function channelPublish(
-  node: NodeHandle, tag: number, timeoutNs: number, channel: string, message: Uint8Array,
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, message: Uint8Array, headers: readonly string[], noWait: boolean,
 ): Promise<void>;
 
 /** Publishes messages in order. Completes when they are queued for every subscriber. */
 export function channelPublishMany(
-  node: NodeHandle, tag: number, timeoutNs: number, channel: string, messages: readonly Uint8Array[],
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, messages: readonly Uint8Array[], headers: readonly string[], noWait: boolean,
 ): Promise<void>;
 
 /** Completes when the subscribers' nodes have everything that this node published before. */
 export function channelFlush(
-  node: NodeHandle, tag: number, timeoutNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, handled: boolean,
 ): Promise<void>;
 
 /** Subscribes to the channels that match `pattern`. Completes when the known publishers have the
  * subscription. */
 export function channelSubscribe(
-  node: NodeHandle, tag: number, timeoutNs: number, pattern: string,
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, group: string, delivery: number, overflow: number, queueBytes: number, queueMessages: number, publisher: string, publisherTags: readonly string[], skipRetained: boolean, asJson: boolean,
 ): Promise<SubscriptionHandle>;
 
-/** Waits for messages. An empty batch is the end of the stream. */
+/** Acknowledges the previous batch and waits for messages. An empty batch is the end of the stream. */
 export function subscriptionNext(
   subscription: SubscriptionHandle, tag: number, timeoutNs: number, countMax: number,
 ): Promise<ChannelMessage[]>;
@@ -152,6 +257,55 @@ export function collectionFeedOpen(
 export function collectionFeedNext(
   collectionFeed: CollectionFeedHandle, tag: number, timeoutNs: number,
 ): Promise<CollectionItem[]>;
+/** In a reliable queue group, acknowledges the messages that were read. */
+export function subscriptionAck(
+  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Reads the counters. */
+export function subscriptionStatistics(
+  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<SubscriptionCounters>;
+
+/** Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s. */
+export function channelPublishReport(
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, message: Uint8Array, headers: readonly string[], noWait: boolean,
+): Promise<PublishReport>;
+
+/** Opens a producer. Its consumers are the subscriptions that match `channel`. */
+export function channelProduce(
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, cbor: boolean, to: string, consumerTags: readonly string[], consumersMax: number, bytesPerSecond: bigint,
+): Promise<ProducerHandle>;
+
+/** Publishes JSON values in order. */
+export function producerSend(
+  producer: ProducerHandle, tag: number, timeoutNs: number, values: readonly Uint8Array[], headers: readonly string[], noWait: boolean,
+): Promise<void>;
+
+/** Sets the state after all values sent so far. A new consumer gets it, and then every later value. */
+export function producerSnapshot(
+  producer: ProducerHandle, tag: number, timeoutNs: number, state: Uint8Array,
+): Promise<void>;
+
+/** Lists the consumers once at least `active_min` are active. Has no default timeout. */
+export function producerConsumers(
+  producer: ProducerHandle, tag: number, timeoutNs: number, activeMin: number,
+): Promise<ConsumerInfo[]>;
+
+/** Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. */
+export function channelPolicySet(
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, publishPermission: string, publishTags: readonly string[], subscribePermission: string, subscribeTags: readonly string[], delivery: number, overflow: number, queueBytes: number, queueMessages: number, retain: number,
+): Promise<void>;
+
+/** Removes the policy for `pattern`. */
+export function channelPolicyRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string,
+): Promise<void>;
+
+/** Lists the policies by pattern. */
+export function channelPolicies(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<ChannelPolicy[]>;
 
 /** make a new object for `instance`; the answer is empty */
 export const WORK_KIND_CREATE: 1;

@@ -6,7 +6,7 @@ const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 /** @param {unknown[]} flat */
 function readChannelMessageList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 10) {
     records.push({
       channel: flat[at + 0],
       data: flat[at + 1],
@@ -14,11 +14,96 @@ function readChannelMessageList(flat) {
       session: flat[at + 3],
       sequence: flat[at + 4],
       missed: flat[at + 5],
+      kind: flat[at + 6],
+      headers: flat[at + 7] ?? {},
+      cause: flat[at + 8],
+      error: flat[at + 9],
     });
   }
   return records;
 }
 
+/** @param {unknown[]} flat */
+function readSubscriptionCounters(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      delivered: flat[at + 0],
+      deliveredBytes: flat[at + 1],
+      missed: flat[at + 2],
+      queued: flat[at + 3],
+      queuedBytes: flat[at + 4],
+      publishers: flat[at + 5],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readPublishReport(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      attempted: flat[at + 0],
+      delivered: flat[at + 1],
+      refused: flat[at + 2],
+      reasons: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readConsumerInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 7) {
+    records.push({
+      node: flat[at + 0],
+      subscription: flat[at + 1],
+      state: flat[at + 2],
+      sent: flat[at + 3],
+      sentBytes: flat[at + 4],
+      dropped: flat[at + 5],
+      queuedBytes: flat[at + 6],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readChannelPolicyList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 10) {
+    records.push({
+      pattern: flat[at + 0],
+      publishPermission: flat[at + 1],
+      publishTags: flat[at + 2],
+      subscribePermission: flat[at + 3],
+      subscribeTags: flat[at + 4],
+      delivery: flat[at + 5],
+      overflow: flat[at + 6],
+      queueBytes: flat[at + 7],
+      queueMessages: flat[at + 8],
+      retain: flat[at + 9],
+    });
+  }
+  return records;
+}
+
+exports.DELIVERY_AUTOMATIC = 0;
+exports.DELIVERY_LOSSY = 1;
+exports.DELIVERY_ORDERED = 2;
+exports.DELIVERY_RELIABLE = 3;
+exports.OVERFLOW_AUTOMATIC = 0;
+exports.OVERFLOW_BLOCK = 1;
+exports.OVERFLOW_DROP_OLDEST = 2;
+exports.OVERFLOW_DROP_NEWEST = 3;
+exports.OVERFLOW_DISCONNECT = 4;
+exports.MESSAGE_KIND_LIVE = 0;
+exports.MESSAGE_KIND_RETAINED = 1;
+exports.MESSAGE_KIND_SNAPSHOT = 2;
+exports.MESSAGE_KIND_REDELIVERED = 3;
+exports.producerClose = native.producerClose;
 exports.subscriptionClose = native.subscriptionClose;
 exports.channelPublish = native.channelPublish;
 exports.channelPublishMany = native.channelPublishMany;
@@ -26,6 +111,20 @@ exports.channelFlush = native.channelFlush;
 exports.channelSubscribe = native.channelSubscribe;
 /** @param {unknown[]} args */
 exports.subscriptionNext = (...args) => native.subscriptionNext(...args).then(readChannelMessageList);
+exports.subscriptionAck = native.subscriptionAck;
+/** @param {unknown[]} args */
+exports.subscriptionStatistics = (...args) => native.subscriptionStatistics(...args).then(readSubscriptionCounters);
+/** @param {unknown[]} args */
+exports.channelPublishReport = (...args) => native.channelPublishReport(...args).then(readPublishReport);
+exports.channelProduce = native.channelProduce;
+exports.producerSend = native.producerSend;
+exports.producerSnapshot = native.producerSnapshot;
+/** @param {unknown[]} args */
+exports.producerConsumers = (...args) => native.producerConsumers(...args).then(readConsumerInfoList);
+exports.channelPolicySet = native.channelPolicySet;
+exports.channelPolicyRemove = native.channelPolicyRemove;
+/** @param {unknown[]} args */
+exports.channelPolicies = (...args) => native.channelPolicies(...args).then(readChannelPolicyList);
 
 /** @param {unknown[]} flat */
 function readCollectionResult(flat) {

@@ -13,6 +13,12 @@ export interface ModuleLimits {
   readonly collectionValueBytes: number;
   /** items that one write carries, or moves within a list */
   readonly collectionBatchItems: number;
+  /** channel policies of a cluster */
+  readonly channelPolicies: number;
+  /** retained messages of one channel */
+  readonly channelRetain: number;
+  /** values that a producer keeps after its snapshot */
+  readonly channelDeltaBytes: number;
   /** size of an event or a reply */
   readonly daemonEventBytes: number;
   /** size of a snapshot */

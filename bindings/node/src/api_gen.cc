@@ -10,6 +10,49 @@ void flatten_channel_message(FlatArray& to, const aspen_channel_message_t& from)
   to.add(from.session);
   to.add(from.sequence);
   to.add(from.missed);
+  to.add(from.kind);
+  to.add(from.headers, from.headers_count);
+  to.add(from.cause, from.cause_size);
+  to.add(from.error);
+}
+
+void flatten_publish_report(FlatArray& to, const aspen_publish_report_t& from) {
+  to.add(from.attempted);
+  to.add(from.delivered);
+  to.add(from.refused, from.refused_count);
+  to.add(from.reasons, from.reasons_count);
+}
+
+void flatten_subscription_counters(FlatArray& to, const aspen_subscription_counters_t& from) {
+  to.add(from.delivered);
+  to.add(from.delivered_bytes);
+  to.add(from.missed);
+  to.add(from.queued);
+  to.add(from.queued_bytes);
+  to.add(from.publishers);
+}
+
+void flatten_consumer_info(FlatArray& to, const aspen_consumer_info_t& from) {
+  to.add(from.node);
+  to.add(from.subscription);
+  to.add(from.state);
+  to.add(from.sent);
+  to.add(from.sent_bytes);
+  to.add(from.dropped);
+  to.add(from.queued_bytes);
+}
+
+void flatten_channel_policy(FlatArray& to, const aspen_channel_policy_t& from) {
+  to.add(from.pattern);
+  to.add(from.publish_permission);
+  to.add(from.publish_tags, from.publish_tags_count);
+  to.add(from.subscribe_permission);
+  to.add(from.subscribe_tags, from.subscribe_tags_count);
+  to.add(from.delivery);
+  to.add(from.overflow);
+  to.add(from.queue_bytes);
+  to.add(from.queue_messages);
+  to.add(from.retain);
 }
 
 Napi::Value channel_publish(Info info) {
@@ -19,10 +62,15 @@ Napi::Value channel_publish(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_channel = in.text("channel");
   const auto c_message = in.bytes("message");
+  const auto c_headers = in.headers("headers");
+  const auto c_no_wait = in.flag("noWait");
   if (!in.valid()) return in.throw_error();
   aspen_publish_options_t options;
   aspen_publish_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_publish(node, c_channel, c_message.data(), c_message.size(), &options, queue, tag,
                                  op);
@@ -37,10 +85,15 @@ Napi::Value channel_publish_many(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_channel = in.text("channel");
   const auto c_messages = in.bytes_list("messages");
+  const auto c_headers = in.headers("headers");
+  const auto c_no_wait = in.flag("noWait");
   if (!in.valid()) return in.throw_error();
   aspen_publish_options_t options;
   aspen_publish_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_publish_many(node, c_channel, c_messages.data(), c_messages.size(), &options, queue,
                                       tag, op);
@@ -53,10 +106,12 @@ Napi::Value channel_flush(Info info) {
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_handled = in.flag("handled");
   if (!in.valid()) return in.throw_error();
   aspen_flush_options_t options;
   aspen_flush_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.handled = c_handled;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_flush(node, &options, queue, tag, op);
   };
@@ -69,10 +124,29 @@ Napi::Value channel_subscribe(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_pattern = in.text("pattern");
+  const auto c_group = in.text("group");
+  const auto c_delivery = in.number<int32_t>("delivery");
+  const auto c_overflow = in.number<int32_t>("overflow");
+  const auto c_queue_bytes = in.number<uint32_t>("queueBytes");
+  const auto c_queue_messages = in.number<uint32_t>("queueMessages");
+  const auto c_publisher = in.text("publisher");
+  const auto c_publisher_tags = in.text_list("publisherTags");
+  const auto c_skip_retained = in.flag("skipRetained");
+  const auto c_as_json = in.flag("asJson");
   if (!in.valid()) return in.throw_error();
   aspen_subscribe_options_t options;
   aspen_subscribe_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.group = c_group;
+  options.delivery = c_delivery;
+  options.overflow = c_overflow;
+  options.queue_bytes = c_queue_bytes;
+  options.queue_messages = c_queue_messages;
+  options.publisher = c_publisher;
+  options.publisher_tags = c_publisher_tags.data();
+  options.publisher_tags_count = c_publisher_tags.size();
+  options.skip_retained = c_skip_retained;
+  options.as_json = c_as_json;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_subscribe(node, c_pattern, &options, queue, tag, op);
   };
@@ -222,6 +296,210 @@ Napi::Value collection_feed_next(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_collection_item_list, flatten_collection_item>, start);
+Napi::Value subscription_ack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_subscription_t>("subscription");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subscription_ack(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value subscription_statistics(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_subscription_t>("subscription");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subscription_statistics(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_subscription_counters, flatten_subscription_counters>, start);
+}
+
+Napi::Value channel_publish_report(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_channel = in.text("channel");
+  const auto c_message = in.bytes("message");
+  const auto c_headers = in.headers("headers");
+  const auto c_no_wait = in.flag("noWait");
+  if (!in.valid()) return in.throw_error();
+  aspen_publish_options_t options;
+  aspen_publish_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_channel_publish_report(node, c_channel, c_message.data(), c_message.size(), &options, queue,
+                                        tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_publish_report, flatten_publish_report>, start);
+}
+
+Napi::Value channel_produce(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_channel = in.text("channel");
+  const auto c_cbor = in.flag("cbor");
+  const auto c_to = in.text("to");
+  const auto c_consumer_tags = in.text_list("consumerTags");
+  const auto c_consumers_max = in.number<uint32_t>("consumersMax");
+  const auto c_bytes_per_second = in.bigint("bytesPerSecond");
+  if (!in.valid()) return in.throw_error();
+  aspen_produce_options_t options;
+  aspen_produce_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cbor = c_cbor;
+  options.to = c_to;
+  options.consumer_tags = c_consumer_tags.data();
+  options.consumer_tags_count = c_consumer_tags.size();
+  options.consumers_max = c_consumers_max;
+  options.bytes_per_second = c_bytes_per_second;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_channel_produce(node, c_channel, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_producer, aspen_producer_free>, start);
+}
+
+Napi::Value producer_send(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_producer_t>("producer");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_values = in.bytes_list("values");
+  const auto c_headers = in.headers("headers");
+  const auto c_no_wait = in.flag("noWait");
+  if (!in.valid()) return in.throw_error();
+  aspen_publish_options_t options;
+  aspen_publish_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_producer_send(handle, c_values.data(), c_values.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value producer_snapshot(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_producer_t>("producer");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_state = in.bytes("state");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_producer_snapshot(handle, c_state.data(), c_state.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value producer_consumers(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_producer_t>("producer");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_active_min = in.number<uint32_t>("activeMin");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_producer_consumers(handle, c_active_min, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_consumer_info_list, flatten_consumer_info>, start);
+}
+
+Napi::Value channel_policy_set(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_pattern = in.text("pattern");
+  const auto c_publish_permission = in.text("publishPermission");
+  const auto c_publish_tags = in.text_list("publishTags");
+  const auto c_subscribe_permission = in.text("subscribePermission");
+  const auto c_subscribe_tags = in.text_list("subscribeTags");
+  const auto c_delivery = in.number<int32_t>("delivery");
+  const auto c_overflow = in.number<int32_t>("overflow");
+  const auto c_queue_bytes = in.number<uint32_t>("queueBytes");
+  const auto c_queue_messages = in.number<uint32_t>("queueMessages");
+  const auto c_retain = in.number<uint32_t>("retain");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_policy_options_t options;
+  aspen_channel_policy_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.publish_permission = c_publish_permission;
+  options.publish_tags = c_publish_tags.data();
+  options.publish_tags_count = c_publish_tags.size();
+  options.subscribe_permission = c_subscribe_permission;
+  options.subscribe_tags = c_subscribe_tags.data();
+  options.subscribe_tags_count = c_subscribe_tags.size();
+  options.delivery = c_delivery;
+  options.overflow = c_overflow;
+  options.queue_bytes = c_queue_bytes;
+  options.queue_messages = c_queue_messages;
+  options.retain = c_retain;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_channel_policy_set(node, c_pattern, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value channel_policy_remove(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_pattern = in.text("pattern");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_channel_policy_remove(node, c_pattern, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value channel_policies(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_channel_policies(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_channel_policy_list, flatten_channel_policy>,
+                  start);
 }
 
 void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
@@ -2298,6 +2576,17 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "channelFlush", channel_flush);
   add_function(exports, "channelSubscribe", channel_subscribe);
   add_function(exports, "subscriptionNext", subscription_next);
+  add_function(exports, "subscriptionAck", subscription_ack);
+  add_function(exports, "subscriptionStatistics", subscription_statistics);
+  add_function(exports, "channelPublishReport", channel_publish_report);
+  add_function(exports, "channelProduce", channel_produce);
+  add_function(exports, "producerSend", producer_send);
+  add_function(exports, "producerSnapshot", producer_snapshot);
+  add_function(exports, "producerConsumers", producer_consumers);
+  add_function(exports, "channelPolicySet", channel_policy_set);
+  add_function(exports, "channelPolicyRemove", channel_policy_remove);
+  add_function(exports, "channelPolicies", channel_policies);
+  add_function(exports, "producerClose", close_handle<aspen_producer_t, aspen_producer_close>);
   add_function(exports, "subscriptionClose", close_handle<aspen_subscription_t, aspen_subscription_close>);
   add_function(exports, "collectionWrite", collection_write);
   add_function(exports, "collectionRead", collection_read);

@@ -4,22 +4,57 @@
 namespace aspen::python {
 namespace {
 
+using Producer = Handle<aspen_producer_t, aspen_producer_free>;
+
 using Subscription = Handle<aspen_subscription_t, aspen_subscription_free>;
 
 py::tuple channel_message_tuple(const aspen_channel_message_t& from) {
   return py::make_tuple(to_python(from.channel), to_python(from.data, from.data_size),
                         to_python(from.publisher), to_python(from.session), to_python(from.sequence),
-                        to_python(from.missed));
+                        to_python(from.missed), to_python(from.kind),
+                        to_python(from.headers, from.headers_count), to_python(from.cause, from.cause_size),
+                        to_python(from.error));
 }
 
-Op channel_publish(Node& node, const py::str& channel, const py::bytes& message, int64_t timeout_ns,
-                   Queue* queue, uint64_t tag) {
+py::tuple publish_report_tuple(const aspen_publish_report_t& from) {
+  return py::make_tuple(to_python(from.attempted), to_python(from.delivered),
+                        to_python(from.refused, from.refused_count),
+                        to_python(from.reasons, from.reasons_count));
+}
+
+py::tuple subscription_counters_tuple(const aspen_subscription_counters_t& from) {
+  return py::make_tuple(to_python(from.delivered), to_python(from.delivered_bytes), to_python(from.missed),
+                        to_python(from.queued), to_python(from.queued_bytes), to_python(from.publishers));
+}
+
+py::tuple consumer_info_tuple(const aspen_consumer_info_t& from) {
+  return py::make_tuple(to_python(from.node), to_python(from.subscription), to_python(from.state),
+                        to_python(from.sent), to_python(from.sent_bytes), to_python(from.dropped),
+                        to_python(from.queued_bytes));
+}
+
+py::tuple channel_policy_tuple(const aspen_channel_policy_t& from) {
+  return py::make_tuple(to_python(from.pattern), to_python(from.publish_permission),
+                        to_python(from.publish_tags, from.publish_tags_count),
+                        to_python(from.subscribe_permission),
+                        to_python(from.subscribe_tags, from.subscribe_tags_count), to_python(from.delivery),
+                        to_python(from.overflow), to_python(from.queue_bytes), to_python(from.queue_messages),
+                        to_python(from.retain));
+}
+
+Op channel_publish(Node& node, const py::str& channel, const py::bytes& message, const py::dict& headers,
+                   bool no_wait, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_channel = c_text("channel", channel);
   const auto c_message = std::string_view(message);
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
   const auto c_timeout_ns = timeout_ns;
   aspen_publish_options_t options;
   aspen_publish_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_channel_publish(node.handle(), c_channel, c_message.data(), c_message.size(),
                                                &options, queue_of({queue, tag}), tag, &op);
@@ -27,13 +62,19 @@ Op channel_publish(Node& node, const py::str& channel, const py::bytes& message,
 }
 
 Op channel_publish_many(Node& node, const py::str& channel, const std::vector<py::bytes>& messages,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                        const py::dict& headers, bool no_wait, int64_t timeout_ns, Queue* queue,
+                        uint64_t tag) {
   const auto c_channel = c_text("channel", channel);
   const auto c_messages = c_bytes_list(messages);
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
   const auto c_timeout_ns = timeout_ns;
   aspen_publish_options_t options;
   aspen_publish_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_channel_publish_many(node.handle(), c_channel, c_messages.data(), c_messages.size(), &options,
@@ -41,22 +82,46 @@ Op channel_publish_many(Node& node, const py::str& channel, const std::vector<py
   return made(status, op, "aspen_channel_publish_many");
 }
 
-Op channel_flush(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op channel_flush(Node& node, bool handled, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_handled = static_cast<uint8_t>(handled);
   const auto c_timeout_ns = timeout_ns;
   aspen_flush_options_t options;
   aspen_flush_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.handled = c_handled;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_channel_flush(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_channel_flush");
 }
 
-Op channel_subscribe(Node& node, const py::str& pattern, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op channel_subscribe(Node& node, const py::str& pattern, const py::str& group, int32_t delivery,
+                     int32_t overflow, uint32_t queue_bytes, uint32_t queue_messages,
+                     const py::str& publisher, const std::vector<py::str>& publisher_tags, bool skip_retained,
+                     bool as_json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_pattern = c_text("pattern", pattern);
+  const auto c_group = c_text("group", group);
+  const auto c_delivery = delivery;
+  const auto c_overflow = overflow;
+  const auto c_queue_bytes = queue_bytes;
+  const auto c_queue_messages = queue_messages;
+  const auto c_publisher = c_text("publisher", publisher);
+  const auto c_publisher_tags = c_text_list("publisher_tags", publisher_tags);
+  const auto c_skip_retained = static_cast<uint8_t>(skip_retained);
+  const auto c_as_json = static_cast<uint8_t>(as_json);
   const auto c_timeout_ns = timeout_ns;
   aspen_subscribe_options_t options;
   aspen_subscribe_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.group = c_group;
+  options.delivery = c_delivery;
+  options.overflow = c_overflow;
+  options.queue_bytes = c_queue_bytes;
+  options.queue_messages = c_queue_messages;
+  options.publisher = c_publisher;
+  options.publisher_tags = c_publisher_tags.data();
+  options.publisher_tags_count = c_publisher_tags.size();
+  options.skip_retained = c_skip_retained;
+  options.as_json = c_as_json;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_channel_subscribe(node.handle(), c_pattern, &options, queue_of({queue, tag}), tag, &op);
@@ -175,6 +240,174 @@ Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Que
   const int32_t status =
       aspen_collection_feed_next(collection_feed.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_collection_feed_next");
+Op subscription_ack(Subscription& subscription, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_subscription_ack(subscription.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subscription_ack");
+}
+
+Op subscription_statistics(Subscription& subscription, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_subscription_statistics(subscription.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subscription_statistics");
+}
+
+Op channel_publish_report(Node& node, const py::str& channel, const py::bytes& message,
+                          const py::dict& headers, bool no_wait, int64_t timeout_ns, Queue* queue,
+                          uint64_t tag) {
+  const auto c_channel = c_text("channel", channel);
+  const auto c_message = std::string_view(message);
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_publish_options_t options;
+  aspen_publish_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_channel_publish_report(node.handle(), c_channel, c_message.data(), c_message.size(), &options,
+                                   queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_channel_publish_report");
+}
+
+Op channel_produce(Node& node, const py::str& channel, bool cbor, const py::str& to,
+                   const std::vector<py::str>& consumer_tags, uint32_t consumers_max,
+                   uint64_t bytes_per_second, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_channel = c_text("channel", channel);
+  const auto c_cbor = static_cast<uint8_t>(cbor);
+  const auto c_to = c_text("to", to);
+  const auto c_consumer_tags = c_text_list("consumer_tags", consumer_tags);
+  const auto c_consumers_max = consumers_max;
+  const auto c_bytes_per_second = bytes_per_second;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_produce_options_t options;
+  aspen_produce_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cbor = c_cbor;
+  options.to = c_to;
+  options.consumer_tags = c_consumer_tags.data();
+  options.consumer_tags_count = c_consumer_tags.size();
+  options.consumers_max = c_consumers_max;
+  options.bytes_per_second = c_bytes_per_second;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_channel_produce(node.handle(), c_channel, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_channel_produce");
+}
+
+Op producer_send(Producer& producer, const std::vector<py::bytes>& values, const py::dict& headers,
+                 bool no_wait, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_values = c_bytes_list(values);
+  const auto c_headers = c_header_list("headers", headers);
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_publish_options_t options;
+  aspen_publish_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.headers = c_headers.data();
+  options.headers_count = c_headers.size();
+  options.no_wait = c_no_wait;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_producer_send(producer.get(), c_values.data(), c_values.size(), &options,
+                                             queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_producer_send");
+}
+
+Op producer_snapshot(Producer& producer, const py::bytes& state, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
+  const auto c_state = std::string_view(state);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_producer_snapshot(producer.get(), c_state.data(), c_state.size(), &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_producer_snapshot");
+}
+
+Op producer_consumers(Producer& producer, uint32_t active_min, int64_t timeout_ns, Queue* queue,
+                      uint64_t tag) {
+  const auto c_active_min = active_min;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_producer_consumers(producer.get(), c_active_min, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_producer_consumers");
+}
+
+Op channel_policy_set(Node& node, const py::str& pattern, const py::str& publish_permission,
+                      const std::vector<py::str>& publish_tags, const py::str& subscribe_permission,
+                      const std::vector<py::str>& subscribe_tags, int32_t delivery, int32_t overflow,
+                      uint32_t queue_bytes, uint32_t queue_messages, uint32_t retain, int64_t timeout_ns,
+                      Queue* queue, uint64_t tag) {
+  const auto c_pattern = c_text("pattern", pattern);
+  const auto c_publish_permission = c_text("publish_permission", publish_permission);
+  const auto c_publish_tags = c_text_list("publish_tags", publish_tags);
+  const auto c_subscribe_permission = c_text("subscribe_permission", subscribe_permission);
+  const auto c_subscribe_tags = c_text_list("subscribe_tags", subscribe_tags);
+  const auto c_delivery = delivery;
+  const auto c_overflow = overflow;
+  const auto c_queue_bytes = queue_bytes;
+  const auto c_queue_messages = queue_messages;
+  const auto c_retain = retain;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_policy_options_t options;
+  aspen_channel_policy_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.publish_permission = c_publish_permission;
+  options.publish_tags = c_publish_tags.data();
+  options.publish_tags_count = c_publish_tags.size();
+  options.subscribe_permission = c_subscribe_permission;
+  options.subscribe_tags = c_subscribe_tags.data();
+  options.subscribe_tags_count = c_subscribe_tags.size();
+  options.delivery = c_delivery;
+  options.overflow = c_overflow;
+  options.queue_bytes = c_queue_bytes;
+  options.queue_messages = c_queue_messages;
+  options.retain = c_retain;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_channel_policy_set(node.handle(), c_pattern, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_channel_policy_set");
+}
+
+Op channel_policy_remove(Node& node, const py::str& pattern, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_pattern = c_text("pattern", pattern);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_channel_policy_remove(node.handle(), c_pattern, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_channel_policy_remove");
+}
+
+Op channel_policies(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_channel_policies(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_channel_policies");
 }
 
 using DaemonHost = Handle<aspen_daemon_host_t, aspen_daemon_host_free>;
@@ -1769,10 +2002,29 @@ Op rpc_drain(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 }  // namespace
 
 void bind_api(py::module_& module) {
+  module.attr("DELIVERY_AUTOMATIC") = 0;
+  module.attr("DELIVERY_LOSSY") = 1;
+  module.attr("DELIVERY_ORDERED") = 2;
+  module.attr("DELIVERY_RELIABLE") = 3;
+  module.attr("OVERFLOW_AUTOMATIC") = 0;
+  module.attr("OVERFLOW_BLOCK") = 1;
+  module.attr("OVERFLOW_DROP_OLDEST") = 2;
+  module.attr("OVERFLOW_DROP_NEWEST") = 3;
+  module.attr("OVERFLOW_DISCONNECT") = 4;
+  module.attr("MESSAGE_KIND_LIVE") = 0;
+  module.attr("MESSAGE_KIND_RETAINED") = 1;
+  module.attr("MESSAGE_KIND_SNAPSHOT") = 2;
+  module.attr("MESSAGE_KIND_REDELIVERED") = 3;
+  bind_handle<Producer, aspen_op_take_producer, aspen_producer_close>(module, "Producer", "take_producer");
   bind_handle<Subscription, aspen_op_take_subscription, aspen_subscription_close>(module, "Subscription",
                                                                                   "take_subscription");
   module.def("read_channel_message_list",
              &read_records<aspen_op_channel_message_list, channel_message_tuple>);
+  module.def("read_subscription_counters",
+             &read_record<aspen_op_subscription_counters, subscription_counters_tuple>);
+  module.def("read_publish_report", &read_record<aspen_op_publish_report, publish_report_tuple>);
+  module.def("read_consumer_info_list", &read_records<aspen_op_consumer_info_list, consumer_info_tuple>);
+  module.def("read_channel_policy_list", &read_records<aspen_op_channel_policy_list, channel_policy_tuple>);
   module.def("channel_publish", &channel_publish);
   module.def("channel_publish_many", &channel_publish_many);
   module.def("channel_flush", &channel_flush);
@@ -1807,6 +2059,16 @@ void bind_api(py::module_& module) {
   module.def("collection_wait", &collection_wait);
   module.def("collection_feed_open", &collection_feed_open);
   module.def("collection_feed_next", &collection_feed_next);
+  module.def("subscription_ack", &subscription_ack);
+  module.def("subscription_statistics", &subscription_statistics);
+  module.def("channel_publish_report", &channel_publish_report);
+  module.def("channel_produce", &channel_produce);
+  module.def("producer_send", &producer_send);
+  module.def("producer_snapshot", &producer_snapshot);
+  module.def("producer_consumers", &producer_consumers);
+  module.def("channel_policy_set", &channel_policy_set);
+  module.def("channel_policy_remove", &channel_policy_remove);
+  module.def("channel_policies", &channel_policies);
   module.attr("WORK_KIND_CREATE") = 1;
   module.attr("WORK_KIND_RESTORE") = 2;
   module.attr("WORK_KIND_PROCESS") = 3;

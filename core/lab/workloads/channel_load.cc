@@ -119,7 +119,7 @@ rt::Task<Result<>> ChannelLoad::read(rt::Cx& cx, Visit at, Reader& reader) {
   reader.process = Process::of(at);
   for (const auto& [session, writer] : writers_) reader.cursors[session].earliest = writer.queued;
   ASPEN_CO_TRY(const uint64_t id,
-               co_await channels.subscribe_with_window(cx, reader.pattern, kChannelWindowBytes));
+               co_await channels.subscribe_with(cx, reader.pattern, {.queue_bytes = kChannelWindowBytes}));
   if (at.dead()) co_return Result<>();
   reader.version = own_mesh_record(*at.engine).version;
   while (stopped_ || !at.random.chance(0.005)) {
