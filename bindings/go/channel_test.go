@@ -25,7 +25,8 @@ func TestChannelInterruptedReadsLoseNothing(t *testing.T) {
 				wantCode(t, err, ErrDeadlineExceeded)
 				message = must(subscription.Next(ctx))
 			}
-			wantEqual(t, message, Message{"a/b", []byte{i}, publisher.ID(), uint64(i), 0})
+			wantEqual(t, []any{message.Channel, message.Data, message.Publisher, message.Sequence, message.Missed},
+				[]any{"a/b", []byte{i}, publisher.ID(), uint64(i), uint64(0)})
 		}
 	})
 }
@@ -83,4 +84,31 @@ func TestChannelFixtures(t *testing.T) {
 			wantEqual(t, must(subscription.Next(ctx)).Channel, channel)
 		}
 	}
+}
+
+func TestChannelPoliciesReportsAndGroups(t *testing.T) {
+	everywhere(t, func(t *testing.T, reader, writer *Node) {
+		ctx := background(t)
+		policy := ChannelPolicy{Pattern: "kept", Retain: 1, Overflow: OverflowDropNewest, QueueMessages: 1}
+		wantEqual(t, writer.SetChannelPolicy(ctx, policy), nil)
+		wantEqual(t, must(reader.ChannelPolicies(ctx))[0].Overflow, OverflowDropNewest)
+		wantEqual(t, writer.Publish(ctx, "kept", nil, PublishOptions{Headers: map[string]string{"unit": "°C"}}), nil)
+		late := must(reader.Subscribe(ctx, "kept"))
+		first := must(late.Next(ctx))
+		wantEqual(t, []any{first.Kind, first.Headers["unit"]}, []any{MessageRetained, "°C"})
+		wantEqual(t, must(writer.PublishReport(ctx, "kept", nil)), PublishReport{1, 1, nil})
+		wantEqual(t, must(writer.PublishReport(ctx, "kept", nil)).Refused, []Refusal{{reader.ID(), "queue_full"}})
+		wantEqual(t, must(late.Statistics(ctx)).Missed, uint64(1))
+		wantEqual(t, writer.RemoveChannelPolicy(ctx, "kept"), nil)
+
+		options := SubscribeOptions{Group: "g", Delivery: DeliveryReliable, QueueMessages: 1}
+		worker := must(Consume[int](ctx, reader, "jobs", options))
+		producer := must(Produce[int](ctx, writer, "jobs", ProduceOptions{To: reader.ID()}))
+		wantEqual(t, producer.Send(ctx, 1), nil)
+		wantCode(t, producer.Send(ctx, 2, PublishOptions{NoWait: true}), ErrBackpressure)
+		wantEqual(t, must(producer.Consumers(ctx))[0].Sent, uint64(1))
+		wantEqual(t, must(must(worker.Next(ctx)).Value()), 1)
+		wantEqual(t, worker.Ack(ctx), nil)
+		wantEqual(t, writer.FlushHandled(ctx), nil)
+	})
 }

@@ -3,46 +3,160 @@
 
 const api = require('./api_gen.js');
 const { bytes, text } = require('./call.js');
-const { invoke } = require('./operation.js');
+const { headerList, invoke, knownOptions, tagList } = require('./operation.js');
 const { Reader } = require('./reader.js');
 
-/** @import { Bytes, CallOptions, Message, Subscription } from './index.js' */
+/** @import { Bytes, CallOptions, ChannelPolicy, FlushOptions, Message, PublishOptions } from './index.js' */
+/** @import { PublishReport, SubscribeOptions, SubscriptionLimits } from './index.js' */
 /** @import { Owner } from './operation.js' */
 
 const PACED_BATCH = 0;  // the engine sizes batches to the reader's pace
 
-/** @type {(owner: Owner, channel: string, data: Bytes, options?: CallOptions) => Promise<void>} */
-async function publish(owner, channel, data, options) {
-  await invoke(api.channelPublish, owner.handle, options, text(channel, 'channel'), bytes(data, 'a message'));
+// By their numbers in aspen.h.
+const DELIVERIES = /** @type {const} */ ([undefined, 'lossy', 'ordered', 'reliable']);
+const OVERFLOWS = /** @type {const} */ ([undefined, 'block', 'drop_oldest', 'drop_newest', 'disconnect']);
+const KINDS = /** @type {const} */ (['live', 'retained', 'snapshot', 'redelivered']);
+
+const LIMITS = ['delivery', 'overflow', 'queueBytes', 'queueMessages'];
+
+/** @type {(options: CallOptions) => CallOptions} */
+const callOptions = ({ timeoutMs, signal }) => ({ timeoutMs, signal });
+
+/** @type {(what: string, value: unknown, choices: readonly unknown[]) => number} */
+function choice(what, value, choices) {
+  if (!choices.includes(value)) throw new TypeError(`${what} must be one of ${choices.filter(Boolean).join(', ')}`);
+  return choices.indexOf(value);
 }
 
-/** @type {(owner: Owner, channel: string, messages: Iterable<Bytes>, options?: CallOptions) => Promise<void>} */
-async function publishMany(owner, channel, messages, options) {
-  if (typeof messages === 'string' || ArrayBuffer.isView(messages) || !messages?.[Symbol.iterator]) {
-    throw new TypeError('messages must be an array or another iterable; publish() sends a single message');
+/** @type {(what: string, value?: number, max?: number) => number} */
+function whole(what, value = 0, max = 2 ** 32 - 1) {
+  if (Number.isInteger(value) && value >= 0 && value <= max) return value;
+  throw new RangeError(`${what} must be a whole number from 0 to ${max}`);
+}
+
+/** @type {(options: SubscriptionLimits) => [number, number, number, number]} */
+function limits({ delivery, overflow, queueBytes, queueMessages }) {
+  return [choice('delivery', delivery, DELIVERIES), choice('overflow', overflow, OVERFLOWS),
+    whole('queueBytes', queueBytes), whole('queueMessages', queueMessages)];
+}
+
+/** @type {(options?: PublishOptions) => [CallOptions, readonly string[], boolean]} */
+function publishOptions(options) {
+  const { headers, wait = true, ...call } = knownOptions(options, 'headers', 'wait');
+  return [call, headerList(headers), !wait];
+}
+
+/** @type {<T>(items: Iterable<T>, convert: (item: T) => Uint8Array) => Uint8Array[]} */
+function messageList(items, convert) {
+  if (typeof items === 'string' || ArrayBuffer.isView(items) || !items?.[Symbol.iterator]) {
+    throw new TypeError('messages must be an array or another iterable; publish() and send() take a single message');
   }
-  const list = Array.from(messages, (data) => bytes(data, 'a message'));
-  await invoke(api.channelPublishMany, owner.handle, options, text(channel, 'channel'), list);
+  return Array.from(items, (item) => convert(item));
 }
 
-/** @type {(owner: Owner, options?: CallOptions) => Promise<void>} */
+/** @type {(owner: Owner, channel: string, data: Bytes, options?: PublishOptions) => Promise<void>} */
+async function publish(owner, channel, data, options) {
+  const [call, ...rest] = publishOptions(options);
+  await invoke(api.channelPublish, owner.handle, call, text(channel, 'channel'), bytes(data, 'a message'), ...rest);
+}
+
+/** @type {(owner: Owner, channel: string, messages: Iterable<Bytes>, options?: PublishOptions) => Promise<void>} */
+async function publishMany(owner, channel, messages, options) {
+  const [call, ...rest] = publishOptions(options);
+  const list = messageList(messages, (data) => bytes(data, 'a message'));
+  await invoke(api.channelPublishMany, owner.handle, call, text(channel, 'channel'), list, ...rest);
+}
+
+/** @type {(owner: Owner, channel: string, data: Bytes, options?: PublishOptions) => Promise<PublishReport>} */
+async function publishReport(owner, channel, data, options) {
+  const [call, ...rest] = publishOptions(options);
+  const { refused, reasons, ...counts } = await invoke(
+    api.channelPublishReport, owner.handle, call, text(channel, 'channel'), bytes(data, 'a message'), ...rest);
+  return { ...counts, refused: refused.map((node, i) => ({ node, reason: reasons[i] })) };
+}
+
+/** @type {(owner: Owner, options?: FlushOptions) => Promise<void>} */
 async function flush(owner, options) {
-  await invoke(api.channelFlush, owner.handle, options);
+  const { handled, ...call } = knownOptions(options, 'handled');
+  await invoke(api.channelFlush, owner.handle, call, Boolean(handled));
 }
 
 /** @type {(message: api.ChannelMessage) => Message} */
-function toMessage({ channel, data, publisher, sequence, missed }) {
-  return { channel, data, publisher, sequence, missed: Number(missed) };
+function toMessage({ channel, data, publisher, session, sequence, missed, kind, headers, cause }) {
+  return { channel, data, publisher, session, sequence, missed: Number(missed), kind: KINDS[kind], headers, cause };
 }
 
-/** @type {(owner: Owner, pattern: string, options?: CallOptions) => Promise<Subscription>} */
-async function subscribe(owner, pattern, options) {
-  const subscription = await invoke(api.channelSubscribe, owner.handle, options, text(pattern, 'pattern'));
-  return new Reader(
-    owner,
-    async (read) => (await invoke(api.subscriptionNext, subscription, read, PACED_BATCH)).map(toMessage),
-    () => api.subscriptionClose(subscription),
-    options?.signal);
+/** @type {(record: object) => any} */
+function withNumbers(record) {
+  return Object.fromEntries(
+    Object.entries(record).map(([name, value]) => [name, typeof value === 'bigint' ? Number(value) : value]));
 }
 
-module.exports = { flush, publish, publishMany, subscribe };
+/** @extends {Reader<Message>} */
+class Subscription extends Reader {
+  #handle;
+
+  /**
+   * @param {Owner} owner
+   * @param {api.SubscriptionHandle} handle
+   * @param {typeof toMessage} convert
+   * @param {AbortSignal | undefined} signal
+   */
+  constructor(owner, handle, convert, signal) {
+    super(owner, async (read) => (await invoke(api.subscriptionNext, handle, read, PACED_BATCH)).map(convert),
+      () => api.subscriptionClose(handle), signal);
+    this.#handle = handle;
+  }
+
+  /** @param {CallOptions} [options] */
+  async ack(options) {
+    await invoke(api.subscriptionAck, this.#handle, options);
+  }
+
+  /** @param {CallOptions} [options] */
+  async statistics(options) {
+    return withNumbers(await invoke(api.subscriptionStatistics, this.#handle, options));
+  }
+}
+
+/**
+ * @param {Owner} owner
+ * @param {string} pattern
+ * @param {SubscribeOptions} [options]
+ * @param {typeof toMessage} [toTyped] makes it a consumer
+ */
+async function subscribe(owner, pattern, options, toTyped) {
+  const given = knownOptions(options, 'group', ...LIMITS, 'publisher', 'publisherTags', 'retained');
+  const handle = await invoke(
+    api.channelSubscribe, owner.handle, callOptions(given), text(pattern, 'pattern'), text(given.group ?? '', 'group'),
+    ...limits(given), text(given.publisher ?? '', 'publisher'), tagList(given.publisherTags),
+    given.retained === false, toTyped !== undefined);
+  return new Subscription(owner, handle, toTyped ?? toMessage, given.signal);
+}
+
+/** @type {(owner: Owner, pattern: string, options?: ChannelPolicy & CallOptions) => Promise<void>} */
+async function setPolicy(owner, pattern, options) {
+  const given = knownOptions(
+    options, 'publishPermission', 'publishTags', 'subscribePermission', 'subscribeTags', ...LIMITS, 'retain');
+  await invoke(
+    api.channelPolicySet, owner.handle, callOptions(given), text(pattern, 'pattern'),
+    text(given.publishPermission ?? '', 'publishPermission'), tagList(given.publishTags),
+    text(given.subscribePermission ?? '', 'subscribePermission'), tagList(given.subscribeTags),
+    ...limits(given), whole('retain', given.retain));
+}
+
+/** @type {(owner: Owner, pattern: string, options?: CallOptions) => Promise<void>} */
+async function removePolicy(owner, pattern, options) {
+  await invoke(api.channelPolicyRemove, owner.handle, options, text(pattern, 'pattern'));
+}
+
+/** @type {(owner: Owner, options?: CallOptions) => Promise<ChannelPolicy[]>} */
+async function policies(owner, options) {
+  const all = await invoke(api.channelPolicies, owner.handle, options);
+  return all.map((one) => ({ ...one, delivery: DELIVERIES[one.delivery], overflow: OVERFLOWS[one.overflow] }));
+}
+
+module.exports = {
+  callOptions, choice, flush, messageList, policies, publish, publishMany, publishOptions, publishReport, removePolicy,
+  setPolicy, subscribe, toMessage, whole, withNumbers,
+};

@@ -57,6 +57,7 @@ export * from './types/queue.js';
 export * from './types/revocation.js';
 export * from './types/rpc.js';
 export * from './types/schema.js';
+export * from './types/typed_stream.js';
 
 /** Bytes: a string is taken as UTF-8. */
 export type Bytes = string | Uint8Array;

@@ -3,6 +3,7 @@
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const channels = require('./channel.js');
+const typedStreams = require('./typed_stream.js');
 const { Daemons } = require('./daemon.js');
 const { handOver } = require('./supervision.js');
 const { openGroup } = require('./group.js');
@@ -195,6 +196,30 @@ class Node {
 
   publishMany(channel, messages, options) {
     return channels.publishMany(this.#owner, channel, messages, options);
+  }
+
+  publishReport(channel, data, options) {
+    return channels.publishReport(this.#owner, channel, data, options);
+  }
+
+  produce(name, schema, options) {
+    return typedStreams.produce(this.#owner, name, schema, options);
+  }
+
+  consume(pattern, schema, options) {
+    return typedStreams.consume(this.#owner, pattern, schema, options);
+  }
+
+  setChannelPolicy(pattern, options) {
+    return channels.setPolicy(this.#owner, pattern, options);
+  }
+
+  removeChannelPolicy(pattern, options) {
+    return channels.removePolicy(this.#owner, pattern, options);
+  }
+
+  channelPolicies(options) {
+    return channels.policies(this.#owner, options);
   }
 
   flush(options) {

@@ -13,7 +13,8 @@ everywhere('messages arrive in order, and interrupted reads lose none', async (r
     const published = writer.publish('a/b', `ü${i}`);
     if (i % 2n) await published;
     controller.abort();
-    assert.deepEqual(await read ?? await subscription.next(),
+    const { channel, data, publisher, sequence, missed } = await read ?? await subscription.next();
+    assert.deepEqual({ channel, data, publisher, sequence, missed },
       { channel: 'a/b', data: Buffer.from(`ü${i}`), publisher: writer.id, sequence: i, missed: 0 });
   }
 });
@@ -63,4 +64,37 @@ test('names and patterns follow the fixtures', async (t) => {
     for (const channel of matching) assert.equal((await subscription.next()).channel, channel);
     subscription.close();
   }
+});
+
+everywhere('policies, overflow rules, reports and groups', async (reader, writer) => {
+  await writer.setChannelPolicy('kept', { retain: 1, overflow: 'drop_newest', queueMessages: 1 });
+  assert.equal((await reader.channelPolicies())[0].overflow, 'drop_newest');
+  await writer.publishMany('kept', ['1', '2'], { headers: { unit: '°C' } });
+  const late = await reader.subscribe('kept');
+  const { data, kind, headers } = await late.next();
+  assert.deepEqual([String(data), kind, headers.unit], ['2', 'retained', '°C']);
+  await writer.publish('kept', '3');
+  assert.deepEqual(await writer.publishReport('kept', '4'),
+    { attempted: 1, delivered: 0, refused: [{ node: reader.id, reason: 'queue_full' }] });
+  assert.equal((await late.statistics()).missed, 1);
+  await writer.removeChannelPolicy('kept');
+
+  const worker = await reader.subscribe('jobs', { group: 'g', delivery: 'reliable', queueMessages: 1 });
+  await writer.publish('jobs', '1');
+  await rejects(writer.publish('jobs', '2', { wait: false }), { code: 'BACKPRESSURE' });
+  await worker.next();
+  await worker.ack();
+  await writer.flush({ handled: true });
+  await assert.rejects(reader.subscribe('a', { delivery: 'fast' }), /lossy, ordered, reliable/);
+});
+
+everywhere('a producer checks its values and limits its consumers', async (reader, writer) => {
+  const producer = await writer.produce('p', { x: 'integer' }, { consumersMax: 1, to: reader.id });
+  await assert.rejects(producer.send({ x: 0.5 }), { code: 'BAD_REQUEST', field: 'x' });
+  await producer.setSnapshot([1]);
+  const consumers = [await reader.consume('p', 'any'), await reader.consume('p', 'any')];
+  assert.deepEqual((await producer.consumers()).map(({ state }) => state), ['active', 'consumer_limit']);
+  assert.deepEqual((await consumers[0].next()).decode(['integer']), [1]);
+  producer.close();
+  await rejects(producer.send({ x: 1 }), { code: 'CANCELLED' });
 });

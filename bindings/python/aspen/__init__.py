@@ -29,7 +29,7 @@ from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
 from ._calls import NodeOptions, inspect_ticket
 from ._changes import Event, WatchBatch
-from ._channels import Message
+from ._channels import ChannelPolicy, Message, PublishReport, SubscriptionStatistics
 from ._collection_calls import CollectionChange, Endpoint, PriorityItem
 from ._collections import (
     Cell,
@@ -57,8 +57,9 @@ from ._leases import LeaseInfo
 from ._log import log_to_logging
 from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
-from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration, Subscription
+from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
 from ._monitor import Finding, Health
+from ._pubsub import Consumer, Producer, Subscription
 from ._queue import Queue, QueueItem, Worker
 from ._queue_calls import DeadLetter, QueueInfo
 from ._revocation import Revocation, RevokedMember
@@ -66,8 +67,10 @@ from ._rpc import ServiceInfo
 from ._rpc_context import CallContext, StatusError, current_call
 from ._rpc_node import Duplex, Service, Stream
 from ._rpc_options import CallOptions
+from ._schema import DecodeError
 from ._supervision import DaemonExits, DaemonGroup
 from ._transaction import Branch, Transaction
+from ._typed_streams import ConsumerInfo, TypedMessage
 from ._types import (
     BatchResult,
     Bytes,
@@ -213,6 +216,14 @@ _MESSAGING: Sequence[type] = (
     Service,
     ServiceInfo,
     Stream,
+    Consumer,
+    Producer,
+    ChannelPolicy,
+    ConsumerInfo,
+    DecodeError,
+    PublishReport,
+    SubscriptionStatistics,
+    TypedMessage,
     Subscription,
 )
 for _class in (*_WRITES, *_READS, *_LONG_LIVED, *_KEEPING, *_MESSAGING, Member, Node, Peer, Status, Subspace, TicketInfo):
@@ -268,6 +279,7 @@ __all__ = [
     "CasResult",
     "Cell",
     "Change",
+    "ChannelPolicy",
     "CollectionChange",
     "CollectionWatch",
     "Child",
@@ -275,6 +287,8 @@ __all__ = [
     "Compacted",
     "Conflict",
     "ConnectionLost",
+    "Consumer",
+    "ConsumerInfo",
     "Corrupt",
     "Daemon",
     "DaemonEvent",
@@ -286,6 +300,9 @@ __all__ = [
     "DaemonInfo",
     "DaemonStatistics",
     "CausalLink",
+    "DecodeError",
+    "Producer",
+    "PublishReport",
     "QuarantinedEvent",
     "SpawnOptions",
     "DaemonMember",
@@ -368,10 +385,12 @@ __all__ = [
     "StatusError",
     "Stream",
     "Subscription",
+    "SubscriptionStatistics",
     "Subspace",
     "TicketInfo",
     "TicketInvalid",
     "Transaction",
+    "TypedMessage",
     "Unavailable",
     "Unsupported",
     "Verification",

@@ -1,4 +1,4 @@
-"""The asyncio API of the mesh, channels, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
+"""The asyncio API of the mesh, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from asyncio import get_running_loop
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _channels, _daemon_host, _daemons, _mesh, _monitor, _revocation
+from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
+from ._aio_pubsub import PubSub
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
 from ._aio_supervision import Supervised, Supervising
-from ._channels import Message
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import AsyncServing
@@ -26,10 +26,6 @@ from ._types import Bytes
 
 class MeshWatch(AsyncReader[MeshPeer]):
     """As `aspen.MeshWatch`, for asyncio."""
-
-
-class Subscription(AsyncReader[Message]):
-    """As `aspen.Subscription`, for asyncio."""
 
 
 class Registration(AsyncServing):
@@ -144,7 +140,7 @@ class Daemons(Supervising):
         return [info async for info in Items(self._node, _daemons.Listing(self._node, timeout))]
 
 
-class Messaging(Queues, RpcMethods):
+class Messaging(PubSub, Queues, RpcMethods):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property
@@ -184,20 +180,3 @@ class Messaging(Queues, RpcMethods):
     async def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
         """As `aspen.Node.revocations`."""
         return await run(_revocation.revocations(self, timeout))
-
-    async def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
-        """As `aspen.Node.publish`."""
-        await run(_channels.publish(self, channel, data, timeout))
-
-    async def publish_many(self, channel: str, messages: Iterable[Bytes], *, timeout: float | None = None) -> None:
-        """As `aspen.Node.publish_many`."""
-        await run(_channels.publish_many(self, channel, messages, timeout))
-
-    async def flush(self, *, timeout: float | None = None) -> None:
-        """As `aspen.Node.flush`."""
-        await run(_channels.flush(self, timeout))
-
-    @opening
-    async def subscribe(self, pattern: str, group: None = None, *, timeout: float | None = None) -> Subscription:
-        """As `aspen.Node.subscribe`."""
-        return Subscription(await run(_channels.subscribe(self, pattern, group, timeout)))

@@ -1,12 +1,11 @@
-"""The blocking API of the mesh, channels, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
+"""The blocking API of the mesh, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _channels, _daemon_host, _daemons, _mesh, _monitor, _revocation
-from ._channels import Message
+from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import Serving
@@ -14,6 +13,7 @@ from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._monitor import Finding, Health
+from ._pubsub import PubSub
 from ._queue import Queues
 from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
@@ -25,13 +25,6 @@ from ._types import Bytes
 
 class MeshWatch(Reader[MeshPeer]):
     """Yields each peer that changes, until the watch or its node closes. A slow reader gets only the latest states."""
-
-
-class Subscription(Reader[Message]):
-    """Yields each publisher's messages in order, until the subscription or its node closes.
-
-    A reader that stops for 3 s can lose messages; `Message.missed` then counts them.
-    """
 
 
 class Registration(Serving):
@@ -156,7 +149,7 @@ class Daemons(Supervising):
         return list(walk(_daemons.Listing(self._node, timeout)))
 
 
-class Messaging(Queues, RpcMethods):
+class Messaging(PubSub, Queues, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property
@@ -200,25 +193,3 @@ class Messaging(Queues, RpcMethods):
     def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
         """The revoked tickets and nodes, oldest first."""
         return run(_revocation.revocations(self, timeout))
-
-    def publish(self, channel: str, data: Bytes, *, timeout: float | None = None) -> None:
-        """Queues a message of up to 4 MiB for every subscriber, waiting if one is far behind.
-
-        Errors: InvalidArgument (the name), LimitExceeded, PermissionDenied. After an error nothing is queued.
-        """
-        run(_channels.publish(self, channel, data, timeout))
-
-    def publish_many(self, channel: str, messages: Iterable[Bytes], *, timeout: float | None = None) -> None:
-        """Publishes up to 128 MiB of messages in order: all of them, or none. Faster than repeated `publish`."""
-        run(_channels.publish_many(self, channel, messages, timeout))
-
-    def flush(self, *, timeout: float | None = None) -> None:
-        """Waits until the subscribers' nodes have everything published so far. Skips nodes that are silent for 3 s."""
-        run(_channels.flush(self, timeout))
-
-    def subscribe(self, pattern: str, group: None = None, *, timeout: float | None = None) -> Subscription:
-        """Subscribes to the channels that match `pattern`, and returns once the known publishers know.
-
-        `*` matches one segment and a final `>` one or more. `group` is reserved. `timeout` limits only this call.
-        """
-        return Subscription(run(_channels.subscribe(self, pattern, group, timeout)))

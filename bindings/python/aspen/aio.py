@@ -33,7 +33,8 @@ from ._aio_collections import (
 )
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
-from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration, Subscription
+from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration
+from ._aio_pubsub import Consumer, Producer, Subscription
 from ._aio_queue import Queue, QueueItem, Worker
 from ._aio_rpc_node import Duplex, Service, Stream
 from ._aio_run import Items, Range, run
@@ -451,6 +452,7 @@ __all__ = [
     "Branch",
     "Cell",
     "CollectionWatch",
+    "Consumer",
     "DaemonExits",
     "DaemonGroup",
     "DaemonHandle",
@@ -465,6 +467,7 @@ __all__ = [
     "Node",
     "OnceCell",
     "PriorityQueue",
+    "Producer",
     "Queue",
     "QueueItem",
     "Range",
@@ -514,6 +517,8 @@ for _class in (
     Duplex,
     Service,
     Stream,
+    Consumer,
+    Producer,
     Subscription,
 ):
     _class.__module__ = __name__  # where users find them

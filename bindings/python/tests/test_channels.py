@@ -48,8 +48,72 @@ def test_bad_arguments(node):
         node.publish_many("a", "text")
     with pytest.raises(TypeError, match="message is dict"):
         node.publish("a", {})
-    with pytest.raises(aspen.Unsupported, match="group"):
-        node.subscribe("a", group="workers")
+    with pytest.raises(TypeError, match="overflow"):
+        node.subscribe("a", overlfow="block")
+    for options in [{"group": "a b"}, {"delivery": "fast"}, {"delivery": "reliable", "overflow": "drop_oldest"}]:
+        with pytest.raises(aspen.InvalidArgument):
+            node.subscribe("a", **options)
+    with pytest.raises(aspen.InvalidArgument, match="root"):
+        node.set_channel_policy("a", publish_permission="root")
+    with pytest.raises(aspen.NotFound):
+        node.remove_channel_policy("a")
+
+
+@pytest.mark.parametrize(("overflow", "kept"), [("drop_oldest", b"23"), ("drop_newest", b"01")])
+def test_drops_are_counted_and_delivery_resumes(node, overflow, kept):
+    subscription = node.subscribe("a", overflow=overflow, queue_messages=2)
+    reports = [node.publish_report("a", str(number), wait=False) for number in range(4)]
+    assert reports[0] == aspen.PublishReport(1, 1, [])
+    assert reports[3].refused == ([(node.id, "queue_full")] if overflow == "drop_newest" else [])
+    assert (subscription.statistics().missed, subscription.statistics().queued) == (2, 2)
+    messages = [subscription.next(WAIT) for _ in range(2)]
+    node.publish("a", "4", headers={"unit": "°C"})
+    messages.append(subscription.next(WAIT))
+    assert b"".join(message.data for message in messages) == kept + b"4"
+    assert sum(message.missed for message in messages) == 2
+    assert messages[2].headers == {"unit": "°C"}
+
+
+def test_a_full_subscription_blocks_or_is_disconnected(node):
+    blocking = node.subscribe("a", overflow="block", queue_messages=1)
+    strict = node.subscribe("a", overflow="disconnect", queue_messages=1)
+    node.publish("a", "0", wait=False)
+    with pytest.raises(aspen.Backpressure, match="backpressure"):
+        node.publish("a", "refused", wait=False)
+    assert blocking.next(WAIT).data == b"0"
+    node.publish("a", "1")
+    assert (blocking.next(WAIT).data, strict.next(WAIT).data) == (b"1", b"0")
+    with pytest.raises(aspen.Backpressure, match="disconnected"):
+        strict.next(WAIT)
+    counters = node.status().modules["channels"]
+    assert (counters["backpressure_total"], counters["disconnected_total"], counters["missed"]) == (1, 1, 1)
+
+
+def test_a_group_shares_messages_and_redelivers_the_unacknowledged(node):
+    leaving, staying = (node.subscribe("a", "workers", delivery="reliable") for _ in range(2))
+    node.publish_many("a", map(str, range(4)))
+    handled, unhandled = leaving.next(WAIT), leaving.next(WAIT)
+    leaving.close()
+    rest = [staying.next(WAIT) for _ in range(3)]
+    assert sorted(int(message.data) for message in [handled, *rest]) == [0, 1, 2, 3]
+    assert (rest[2].data, rest[2].kind) == (unhandled.data, "redelivered")
+    with pytest.raises(aspen.DeadlineExceeded):
+        node.flush(handled=True, timeout=0.02)
+    staying.ack()
+    node.flush(handled=True)
+
+
+def test_a_policy_survives_a_restart(tmp_path):
+    with aspen.open(tmp_path / "node") as node:
+        node.set_channel_policy("a/*", retain=2, overflow="drop_oldest")
+    with aspen.open(tmp_path / "node") as node:
+        node.publish_many("a/b", ["1", "2", "3"])
+        late = node.subscribe(">")
+        assert [late.next(WAIT).data for _ in range(2)] == [b"2", b"3"]
+        assert node.subscribe(">", retained=False).statistics().queued == 0
+        assert [(one.pattern, one.overflow) for one in node.channel_policies()] == [("a/*", "drop_oldest")]
+        with pytest.raises(aspen.InvalidArgument, match="policy"):
+            node.subscribe("a/b", delivery="reliable")
 
 
 @pytest.mark.parametrize("closing", ["subscription", "node"])
