@@ -10,6 +10,9 @@ type ModuleLimits struct {
 	ChannelMessageBytes  uint64 // size of one message
 	ChannelPublishBytes  uint64 // size of one batch, with a small overhead per message
 	ChannelWindowBytes   uint64 // unread bytes per subscription and publisher
+	ChannelPolicies      uint64 // channel policies of a cluster
+	ChannelRetain        uint64 // retained messages of one channel
+	ChannelDeltaBytes    uint64 // values that a producer keeps after its snapshot
 	CollectionKeyBytes   uint64 // bytes of a key or set member
 	CollectionValueBytes uint64 // bytes of a collection's value
 	CollectionBatchItems uint64 // items that one write carries, or moves within a list
@@ -35,35 +38,18 @@ type ModuleLimits struct {
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
 	RPCServiceCalls      uint64 // queued and running calls per service and node
-	ChannelMessageBytes uint64 // size of one message
-	ChannelPublishBytes uint64 // size of one batch, with a small overhead per message
-	ChannelWindowBytes  uint64 // unread bytes per subscription and publisher
-	ChannelPolicies     uint64 // channel policies of a cluster
-	ChannelRetain       uint64 // retained messages of one channel
-	ChannelDeltaBytes   uint64 // values that a producer keeps after its snapshot
-	DaemonEventBytes    uint64 // size of an event or a reply
-	DaemonStateBytes    uint64 // size of a snapshot
-	DaemonSubscriptions uint64 // subscriptions of one daemon
-	DaemonInstances     uint64 // daemons on one host
-	MeshTags            uint64 // tags of one node
-	MeshPeers           uint64 // peers that one node knows
-	MeshWatches         uint64 // open watches on one node
-	RPCBodyBytes        uint64 // size of a request, a reply or a part
-	RPCMethods          uint64 // methods of one service
-	RPCServices         uint64 // services that one node provides
-	RPCServiceCalls     uint64 // queued and running calls per service and node
 }
 
 func moduleLimits() (limits ModuleLimits) {
 	limits.ChannelMessageBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES))
 	limits.ChannelPublishBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES))
 	limits.ChannelWindowBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_WINDOW_BYTES))
-	limits.CollectionKeyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_KEY_BYTES))
-	limits.CollectionValueBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_VALUE_BYTES))
-	limits.CollectionBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_BATCH_ITEMS))
 	limits.ChannelPolicies = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_POLICIES))
 	limits.ChannelRetain = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_RETAIN))
 	limits.ChannelDeltaBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_DELTA_BYTES))
+	limits.CollectionKeyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_KEY_BYTES))
+	limits.CollectionValueBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_VALUE_BYTES))
+	limits.CollectionBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_COLLECTION_BATCH_ITEMS))
 	limits.DaemonEventBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_EVENT_BYTES))
 	limits.DaemonStateBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_STATE_BYTES))
 	limits.DaemonSubscriptions = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_SUBSCRIPTIONS))

@@ -1261,9 +1261,9 @@ enum {
   ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES = 36, /* size of one message */
   ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES = 37, /* size of one batch, with a small overhead per message */
   ASPEN_LIMIT_CHANNEL_WINDOW_BYTES = 38,  /* unread bytes per subscription and publisher */
-  ASPEN_LIMIT_CHANNEL_POLICIES = 47,      /* channel policies of a cluster */
-  ASPEN_LIMIT_CHANNEL_RETAIN = 48,        /* retained messages of one channel */
-  ASPEN_LIMIT_CHANNEL_DELTA_BYTES = 49    /* values that a producer keeps after its snapshot */
+  ASPEN_LIMIT_CHANNEL_POLICIES = 53,      /* channel policies of a cluster */
+  ASPEN_LIMIT_CHANNEL_RETAIN = 54,        /* retained messages of one channel */
+  ASPEN_LIMIT_CHANNEL_DELTA_BYTES = 55    /* values that a producer keeps after its snapshot */
 };
 
 /* How messages travel to a subscription. */
@@ -1444,6 +1444,97 @@ ASPEN_API int32_t aspen_subscription_next(aspen_subscription_t* subscription,
                                           const aspen_receive_options_t* options, aspen_cq_t* queue,
                                           uint64_t tag, aspen_op_t** op);
 
+typedef struct aspen_channel_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_channel_options_t;
+ASPEN_API void aspen_channel_options_init(aspen_channel_options_t* options, size_t struct_size);
+
+/* In a reliable queue group, acknowledges the messages that were read. */
+ASPEN_API int32_t aspen_subscription_ack(aspen_subscription_t* subscription,
+                                         const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Reads the counters. Result: aspen_op_subscription_counters. */
+ASPEN_API int32_t aspen_subscription_statistics(aspen_subscription_t* subscription,
+                                                const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                                uint64_t tag, aspen_op_t** op);
+
+/* Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s.
+ * `message`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Result: aspen_op_publish_report. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
+ASPEN_API int32_t aspen_channel_publish_report(aspen_node_t* node, const char* channel, const void* message,
+                                               size_t message_size, const aspen_publish_options_t* options,
+                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_produce_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;               /* 0: the default */
+  uint8_t cbor;                     /* convert the JSON values to CBOR */
+  const char* to;                   /* a node id; a direct stream to this node */
+  const char* const* consumer_tags; /* that consumers must have; with a leading !, must not */
+  size_t consumer_tags_count;
+  uint32_t consumers_max;    /* 0: no limit */
+  uint64_t bytes_per_second; /* to all consumers together; 0: no limit */
+} aspen_produce_options_t;
+ASPEN_API void aspen_produce_options_init(aspen_produce_options_t* options, size_t struct_size);
+
+/* Opens a producer. Its consumers are the subscriptions that match `channel`. Result:
+ * aspen_op_take_producer. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_produce(aspen_node_t* node, const char* channel,
+                                        const aspen_produce_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+/* Publishes JSON values in order. `values`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
+ASPEN_API int32_t aspen_producer_send(aspen_producer_t* producer, const aspen_bytes_t* values,
+                                      size_t values_count, const aspen_publish_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Sets the state after all values sent so far. A new consumer gets it, and then every later value.
+ * `state`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_producer_snapshot(aspen_producer_t* producer, const void* state, size_t state_size,
+                                          const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Lists the consumers once at least `active_min` are active. Has no default timeout. Result:
+ * aspen_op_consumer_info_list. */
+ASPEN_API int32_t aspen_producer_consumers(aspen_producer_t* producer, uint32_t active_min,
+                                           const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_channel_policy_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;              /* 0: the default */
+  const char* publish_permission;  /* that publishers need as well, such as admin */
+  const char* const* publish_tags; /* that publishers must have; with a leading !, must not */
+  size_t publish_tags_count;
+  const char* subscribe_permission;
+  const char* const* subscribe_tags;
+  size_t subscribe_tags_count;
+  int32_t delivery;        /* ASPEN_DELIVERY_*; the default of subscriptions */
+  int32_t overflow;        /* ASPEN_OVERFLOW_*; imposed on subscriptions */
+  uint32_t queue_bytes;    /* the most that a subscription may choose; 0: no rule */
+  uint32_t queue_messages; /* likewise */
+  uint32_t retain;         /* the last messages of each channel that late joiners get */
+} aspen_channel_policy_options_t;
+ASPEN_API void aspen_channel_policy_options_init(aspen_channel_policy_options_t* options, size_t struct_size);
+
+/* Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_policy_set(aspen_node_t* node, const char* pattern,
+                                           const aspen_channel_policy_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Removes the policy for `pattern`. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_channel_policy_remove(aspen_node_t* node, const char* pattern,
+                                              const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
+
+/* Lists the policies by pattern. Result: aspen_op_channel_policy_list. */
+ASPEN_API int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Collections ------------------------------------------------------------------------------------ */
 
 /* Replicated maps, sets, lists, cells and priority queues. A collection exists while it has items. */
@@ -1583,96 +1674,6 @@ ASPEN_API int32_t aspen_collection_feed_open(aspen_node_t* node, int32_t kind, c
 ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection_feed,
                                              const aspen_collection_options_t* options, aspen_cq_t* queue,
                                              uint64_t tag, aspen_op_t** op);
-typedef struct aspen_channel_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-} aspen_channel_options_t;
-ASPEN_API void aspen_channel_options_init(aspen_channel_options_t* options, size_t struct_size);
-
-/* In a reliable queue group, acknowledges the messages that were read. */
-ASPEN_API int32_t aspen_subscription_ack(aspen_subscription_t* subscription,
-                                         const aspen_channel_options_t* options, aspen_cq_t* queue,
-                                         uint64_t tag, aspen_op_t** op);
-
-/* Reads the counters. Result: aspen_op_subscription_counters. */
-ASPEN_API int32_t aspen_subscription_statistics(aspen_subscription_t* subscription,
-                                                const aspen_channel_options_t* options, aspen_cq_t* queue,
-                                                uint64_t tag, aspen_op_t** op);
-
-/* Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s.
- * `message`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Result: aspen_op_publish_report. Errors:
- * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
-ASPEN_API int32_t aspen_channel_publish_report(aspen_node_t* node, const char* channel, const void* message,
-                                               size_t message_size, const aspen_publish_options_t* options,
-                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-typedef struct aspen_produce_options {
-  uint32_t struct_size;
-  int64_t timeout_ns;               /* 0: the default */
-  uint8_t cbor;                     /* convert the JSON values to CBOR */
-  const char* to;                   /* a node id; a direct stream to this node */
-  const char* const* consumer_tags; /* that consumers must have; with a leading !, must not */
-  size_t consumer_tags_count;
-  uint32_t consumers_max;    /* 0: no limit */
-  uint64_t bytes_per_second; /* to all consumers together; 0: no limit */
-} aspen_produce_options_t;
-ASPEN_API void aspen_produce_options_init(aspen_produce_options_t* options, size_t struct_size);
-
-/* Opens a producer. Its consumers are the subscriptions that match `channel`. Result:
- * aspen_op_take_producer. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_channel_produce(aspen_node_t* node, const char* channel,
-                                        const aspen_produce_options_t* options, aspen_cq_t* queue,
-                                        uint64_t tag, aspen_op_t** op);
-
-/* Publishes JSON values in order. `values`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES each. Errors:
- * LIMIT_EXCEEDED, PERMISSION_DENIED, BACKPRESSURE. */
-ASPEN_API int32_t aspen_producer_send(aspen_producer_t* producer, const aspen_bytes_t* values,
-                                      size_t values_count, const aspen_publish_options_t* options,
-                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-/* Sets the state after all values sent so far. A new consumer gets it, and then every later value.
- * `state`: at most ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_producer_snapshot(aspen_producer_t* producer, const void* state, size_t state_size,
-                                          const aspen_channel_options_t* options, aspen_cq_t* queue,
-                                          uint64_t tag, aspen_op_t** op);
-
-/* Lists the consumers once at least `active_min` are active. Has no default timeout. Result:
- * aspen_op_consumer_info_list. */
-ASPEN_API int32_t aspen_producer_consumers(aspen_producer_t* producer, uint32_t active_min,
-                                           const aspen_channel_options_t* options, aspen_cq_t* queue,
-                                           uint64_t tag, aspen_op_t** op);
-
-typedef struct aspen_channel_policy_options {
-  uint32_t struct_size;
-  int64_t timeout_ns;              /* 0: the default */
-  const char* publish_permission;  /* that publishers need as well, such as admin */
-  const char* const* publish_tags; /* that publishers must have; with a leading !, must not */
-  size_t publish_tags_count;
-  const char* subscribe_permission;
-  const char* const* subscribe_tags;
-  size_t subscribe_tags_count;
-  int32_t delivery;        /* ASPEN_DELIVERY_*; the default of subscriptions */
-  int32_t overflow;        /* ASPEN_OVERFLOW_*; imposed on subscriptions */
-  uint32_t queue_bytes;    /* the most that a subscription may choose; 0: no rule */
-  uint32_t queue_messages; /* likewise */
-  uint32_t retain;         /* the last messages of each channel that late joiners get */
-} aspen_channel_policy_options_t;
-ASPEN_API void aspen_channel_policy_options_init(aspen_channel_policy_options_t* options, size_t struct_size);
-
-/* Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. Errors:
- * LIMIT_EXCEEDED, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_channel_policy_set(aspen_node_t* node, const char* pattern,
-                                           const aspen_channel_policy_options_t* options, aspen_cq_t* queue,
-                                           uint64_t tag, aspen_op_t** op);
-
-/* Removes the policy for `pattern`. Errors: NOT_FOUND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_channel_policy_remove(aspen_node_t* node, const char* pattern,
-                                              const aspen_channel_options_t* options, aspen_cq_t* queue,
-                                              uint64_t tag, aspen_op_t** op);
-
-/* Lists the policies by pattern. Result: aspen_op_channel_policy_list. */
-ASPEN_API int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t* options,
-                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Daemons ---------------------------------------------------------------------------------------- */
 

@@ -230,6 +230,30 @@ TEST_F(ChannelsTest, WorkWithoutAQuorum) {
   EXPECT_THAT(read(reader, id, 2), ElementsAre("one member", "no member"));
 }
 
+TEST_F(ChannelsTest, PoliciesAndRetainedMessagesOutliveThePublisherAndTheQuorum) {
+  auto members = cluster(3);
+  auto set_policy = [](TestNode& at) {
+    return at.with<Channels>([](Channels& channels, rt::Cx& cx) {
+      return channels.set_policy(cx, "app/*", {.publish_permission = "admin", .retain = 2});
+    });
+  };
+  TestNode writer = client();
+  ASSERT_TRUE(set_policy(writer));
+  ASSERT_TRUE(publish(writer, "app/a", numbers(5)));
+  writer.close();
+  ticket_ = members[0].ticket({.scope = "app/"}).value();
+  TestNode app = client();
+  EXPECT_THAT(error_of(set_policy(app)), HasSubstr("PERMISSION_DENIED"));
+  ASSERT_TRUE(members[2].put("replicated", ""));
+  ASSERT_TRUE(eventually([&] { return counter(members[2], "retained") == 2; }));
+  members[0].close();
+  members[1].close();
+  EXPECT_THAT(error_of(publish(app, "app/a", {"x"})), HasSubstr("the permission admin"));
+  const auto id = app.with<Channels, uint64_t>(
+      [](Channels& channels, rt::Cx& cx) { return channels.subscribe_with(cx, "app/>", {}); });
+  EXPECT_THAT(read(app, id.value(), 2), ElementsAre("3", "4"));
+}
+
 TEST_F(ChannelsTest, APrefixTicketLimitsPatternsAndChannels) {
   auto members = cluster(1);
   ticket_ = members[0].ticket({.scope = "app/"}).value();

@@ -374,7 +374,7 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 100 * kMillisecond,
        .load = load<QueueLoad>},
-      {.info = {"channel", "fast, slow and frozen subscribers; order holds and every loss is reported"},
+      {.info = {"channel", "delivery classes, queue groups and late joiners; every loss is reported"},
        .clients = 1,
        .duration = 12 * kSecond,
        .cluster = {.client_machines = 3, .clients_fail = true},

@@ -150,6 +150,56 @@ export function subscriptionNext(
   subscription: SubscriptionHandle, tag: number, timeoutNs: number, countMax: number,
 ): Promise<ChannelMessage[]>;
 
+/** In a reliable queue group, acknowledges the messages that were read. */
+export function subscriptionAck(
+  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Reads the counters. */
+export function subscriptionStatistics(
+  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<SubscriptionCounters>;
+
+/** Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s. */
+export function channelPublishReport(
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, message: Uint8Array, headers: readonly string[], noWait: boolean,
+): Promise<PublishReport>;
+
+/** Opens a producer. Its consumers are the subscriptions that match `channel`. */
+export function channelProduce(
+  node: NodeHandle, tag: number, timeoutNs: number, channel: string, cbor: boolean, to: string, consumerTags: readonly string[], consumersMax: number, bytesPerSecond: bigint,
+): Promise<ProducerHandle>;
+
+/** Publishes JSON values in order. */
+export function producerSend(
+  producer: ProducerHandle, tag: number, timeoutNs: number, values: readonly Uint8Array[], headers: readonly string[], noWait: boolean,
+): Promise<void>;
+
+/** Sets the state after all values sent so far. A new consumer gets it, and then every later value. */
+export function producerSnapshot(
+  producer: ProducerHandle, tag: number, timeoutNs: number, state: Uint8Array,
+): Promise<void>;
+
+/** Lists the consumers once at least `active_min` are active. Has no default timeout. */
+export function producerConsumers(
+  producer: ProducerHandle, tag: number, timeoutNs: number, activeMin: number,
+): Promise<ConsumerInfo[]>;
+
+/** Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. */
+export function channelPolicySet(
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, publishPermission: string, publishTags: readonly string[], subscribePermission: string, subscribeTags: readonly string[], delivery: number, overflow: number, queueBytes: number, queueMessages: number, retain: number,
+): Promise<void>;
+
+/** Removes the policy for `pattern`. */
+export function channelPolicyRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string,
+): Promise<void>;
+
+/** Lists the policies by pattern. */
+export function channelPolicies(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<ChannelPolicy[]>;
+
 /** keys with values */
 export const COLLECTION_KIND_MAP: 0;
 
@@ -257,55 +307,6 @@ export function collectionFeedOpen(
 export function collectionFeedNext(
   collectionFeed: CollectionFeedHandle, tag: number, timeoutNs: number,
 ): Promise<CollectionItem[]>;
-/** In a reliable queue group, acknowledges the messages that were read. */
-export function subscriptionAck(
-  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
-): Promise<void>;
-
-/** Reads the counters. */
-export function subscriptionStatistics(
-  subscription: SubscriptionHandle, tag: number, timeoutNs: number,
-): Promise<SubscriptionCounters>;
-
-/** Publishes one message. Completes when each subscriber's node has answered, or was silent for 3 s. */
-export function channelPublishReport(
-  node: NodeHandle, tag: number, timeoutNs: number, channel: string, message: Uint8Array, headers: readonly string[], noWait: boolean,
-): Promise<PublishReport>;
-
-/** Opens a producer. Its consumers are the subscriptions that match `channel`. */
-export function channelProduce(
-  node: NodeHandle, tag: number, timeoutNs: number, channel: string, cbor: boolean, to: string, consumerTags: readonly string[], consumersMax: number, bytesPerSecond: bigint,
-): Promise<ProducerHandle>;
-
-/** Publishes JSON values in order. */
-export function producerSend(
-  producer: ProducerHandle, tag: number, timeoutNs: number, values: readonly Uint8Array[], headers: readonly string[], noWait: boolean,
-): Promise<void>;
-
-/** Sets the state after all values sent so far. A new consumer gets it, and then every later value. */
-export function producerSnapshot(
-  producer: ProducerHandle, tag: number, timeoutNs: number, state: Uint8Array,
-): Promise<void>;
-
-/** Lists the consumers once at least `active_min` are active. Has no default timeout. */
-export function producerConsumers(
-  producer: ProducerHandle, tag: number, timeoutNs: number, activeMin: number,
-): Promise<ConsumerInfo[]>;
-
-/** Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. */
-export function channelPolicySet(
-  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, publishPermission: string, publishTags: readonly string[], subscribePermission: string, subscribeTags: readonly string[], delivery: number, overflow: number, queueBytes: number, queueMessages: number, retain: number,
-): Promise<void>;
-
-/** Removes the policy for `pattern`. */
-export function channelPolicyRemove(
-  node: NodeHandle, tag: number, timeoutNs: number, pattern: string,
-): Promise<void>;
-
-/** Lists the policies by pattern. */
-export function channelPolicies(
-  node: NodeHandle, tag: number, timeoutNs: number,
-): Promise<ChannelPolicy[]>;
 
 /** make a new object for `instance`; the answer is empty */
 export const WORK_KIND_CREATE: 1;

@@ -7,18 +7,18 @@ export interface ModuleLimits {
   readonly channelPublishBytes: number;
   /** unread bytes per subscription and publisher */
   readonly channelWindowBytes: number;
-  /** bytes of a key or set member */
-  readonly collectionKeyBytes: number;
-  /** bytes of a collection's value */
-  readonly collectionValueBytes: number;
-  /** items that one write carries, or moves within a list */
-  readonly collectionBatchItems: number;
   /** channel policies of a cluster */
   readonly channelPolicies: number;
   /** retained messages of one channel */
   readonly channelRetain: number;
   /** values that a producer keeps after its snapshot */
   readonly channelDeltaBytes: number;
+  /** bytes of a key or set member */
+  readonly collectionKeyBytes: number;
+  /** bytes of a collection's value */
+  readonly collectionValueBytes: number;
+  /** items that one write carries, or moves within a list */
+  readonly collectionBatchItems: number;
   /** size of an event or a reply */
   readonly daemonEventBytes: number;
   /** size of a snapshot */

@@ -172,130 +172,6 @@ Napi::Value subscription_next(Info info) {
       .promise(c_tag, convert_records<aspen_op_channel_message_list, flatten_channel_message>, start);
 }
 
-void flatten_collection_result(FlatArray& to, const aspen_collection_result_t& from) {
-  to.add(from.count);
-  to.add(from.size);
-  to.add(from.key, from.key_size);
-  to.add(from.value, from.value_size);
-  to.add_signed(from.priority);
-}
-
-void flatten_collection_item(FlatArray& to, const aspen_collection_item_t& from) {
-  to.add(from.change);
-  to.add(from.key, from.key_size);
-  to.add(from.value, from.value_size);
-  to.add(from.index);
-  to.add_signed(from.priority);
-  to.add(from.revision);
-}
-
-Napi::Value collection_write(Info info) {
-  Inputs in(info);
-  auto* handle = in.external<HandlePtr>("node");
-  const auto c_tag = in.number<uint64_t>("tag");
-  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
-  const auto c_kind = in.number<int32_t>("kind");
-  const auto c_name = in.text("name");
-  const auto c_action = in.number<int32_t>("action");
-  const auto c_keys = in.bytes_list("keys");
-  const auto c_values = in.bytes_list("values");
-  const auto c_number = in.signed_bigint("number");
-  const auto c_expected = in.bytes_list("expected");
-  if (!in.valid()) return in.throw_error();
-  aspen_collection_write_options_t options;
-  aspen_collection_write_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.number = c_number;
-  options.expected = c_expected.data();
-  options.expected_count = c_expected.size();
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_collection_write(node, c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
-                                  c_values.data(), c_values.size(), &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
-                  start);
-}
-
-Napi::Value collection_read(Info info) {
-  Inputs in(info);
-  auto* handle = in.external<HandlePtr>("node");
-  const auto c_tag = in.number<uint64_t>("tag");
-  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
-  const auto c_kind = in.number<int32_t>("kind");
-  const auto c_name = in.text("name");
-  const auto c_query = in.number<int32_t>("query");
-  const auto c_key = in.bytes("key");
-  const auto c_index = in.signed_bigint("index");
-  const auto c_local = in.flag("local");
-  if (!in.valid()) return in.throw_error();
-  aspen_collection_read_options_t options;
-  aspen_collection_read_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.local = c_local;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_collection_read(node, c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index, &options,
-                                 queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
-                  start);
-}
-
-Napi::Value collection_wait(Info info) {
-  Inputs in(info);
-  auto* handle = in.external<HandlePtr>("node");
-  const auto c_tag = in.number<uint64_t>("tag");
-  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
-  const auto c_kind = in.number<int32_t>("kind");
-  const auto c_name = in.text("name");
-  if (!in.valid()) return in.throw_error();
-  aspen_collection_options_t options;
-  aspen_collection_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_collection_wait(node, c_kind, c_name, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
-}
-
-Napi::Value collection_feed_open(Info info) {
-  Inputs in(info);
-  auto* handle = in.external<HandlePtr>("node");
-  const auto c_tag = in.number<uint64_t>("tag");
-  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
-  const auto c_kind = in.number<int32_t>("kind");
-  const auto c_name = in.text("name");
-  const auto c_initial = in.flag("initial");
-  const auto c_follow = in.flag("follow");
-  const auto c_local = in.flag("local");
-  if (!in.valid()) return in.throw_error();
-  aspen_collection_read_options_t options;
-  aspen_collection_read_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.local = c_local;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_collection_feed_open(node, c_kind, c_name, c_initial, c_follow, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_collection_feed, aspen_collection_feed_free>,
-                  start);
-}
-
-Napi::Value collection_feed_next(Info info) {
-  Inputs in(info);
-  auto* handle = in.external<aspen_collection_feed_t>("collectionFeed");
-  const auto c_tag = in.number<uint64_t>("tag");
-  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
-  if (!in.valid()) return in.throw_error();
-  aspen_collection_options_t options;
-  aspen_collection_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_collection_feed_next(handle, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise(c_tag, convert_records<aspen_op_collection_item_list, flatten_collection_item>, start);
 Napi::Value subscription_ack(Info info) {
   Inputs in(info);
   auto* handle = in.external<aspen_subscription_t>("subscription");
@@ -500,6 +376,132 @@ Napi::Value channel_policies(Info info) {
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_channel_policy_list, flatten_channel_policy>,
                   start);
+}
+
+void flatten_collection_result(FlatArray& to, const aspen_collection_result_t& from) {
+  to.add(from.count);
+  to.add(from.size);
+  to.add(from.key, from.key_size);
+  to.add(from.value, from.value_size);
+  to.add_signed(from.priority);
+}
+
+void flatten_collection_item(FlatArray& to, const aspen_collection_item_t& from) {
+  to.add(from.change);
+  to.add(from.key, from.key_size);
+  to.add(from.value, from.value_size);
+  to.add(from.index);
+  to.add_signed(from.priority);
+  to.add(from.revision);
+}
+
+Napi::Value collection_write(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_action = in.number<int32_t>("action");
+  const auto c_keys = in.bytes_list("keys");
+  const auto c_values = in.bytes_list("values");
+  const auto c_number = in.signed_bigint("number");
+  const auto c_expected = in.bytes_list("expected");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_write_options_t options;
+  aspen_collection_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.number = c_number;
+  options.expected = c_expected.data();
+  options.expected_count = c_expected.size();
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_write(node, c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
+                                  c_values.data(), c_values.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
+                  start);
+}
+
+Napi::Value collection_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_query = in.number<int32_t>("query");
+  const auto c_key = in.bytes("key");
+  const auto c_index = in.signed_bigint("index");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_read(node, c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index, &options,
+                                 queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_collection_result, flatten_collection_result>,
+                  start);
+}
+
+Napi::Value collection_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_wait(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value collection_feed_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  const auto c_initial = in.flag("initial");
+  const auto c_follow = in.flag("follow");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_feed_open(node, c_kind, c_name, c_initial, c_follow, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_collection_feed, aspen_collection_feed_free>,
+                  start);
+}
+
+Napi::Value collection_feed_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_collection_feed_t>("collectionFeed");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_collection_feed_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_collection_item_list, flatten_collection_item>, start);
 }
 
 void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {

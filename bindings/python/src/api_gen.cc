@@ -142,104 +142,6 @@ Op subscription_next(Subscription& subscription, uint32_t count_max, int64_t tim
   return made(status, op, "aspen_subscription_next");
 }
 
-using CollectionFeed = Handle<aspen_collection_feed_t, aspen_collection_feed_free>;
-
-py::tuple collection_result_tuple(const aspen_collection_result_t& from) {
-  return py::make_tuple(to_python(from.count), to_python(from.size), to_python(from.key, from.key_size),
-                        to_python(from.value, from.value_size), to_python(from.priority));
-}
-
-py::tuple collection_item_tuple(const aspen_collection_item_t& from) {
-  return py::make_tuple(to_python(from.change), to_python(from.key, from.key_size),
-                        to_python(from.value, from.value_size), to_python(from.index),
-                        to_python(from.priority), to_python(from.revision));
-}
-
-Op collection_write(Node& node, int32_t kind, const py::str& name, int32_t action,
-                    const std::vector<py::bytes>& keys, const std::vector<py::bytes>& values, int64_t number,
-                    const std::vector<py::bytes>& expected, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_kind = kind;
-  const auto c_name = c_text("name", name);
-  const auto c_action = action;
-  const auto c_keys = c_bytes_list(keys);
-  const auto c_values = c_bytes_list(values);
-  const auto c_number = number;
-  const auto c_expected = c_bytes_list(expected);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_collection_write_options_t options;
-  aspen_collection_write_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.number = c_number;
-  options.expected = c_expected.data();
-  options.expected_count = c_expected.size();
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_collection_write(node.handle(), c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
-                             c_values.data(), c_values.size(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_collection_write");
-}
-
-Op collection_read(Node& node, int32_t kind, const py::str& name, int32_t query, const py::bytes& key,
-                   int64_t index, bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_kind = kind;
-  const auto c_name = c_text("name", name);
-  const auto c_query = query;
-  const auto c_key = std::string_view(key);
-  const auto c_index = index;
-  const auto c_local = static_cast<uint8_t>(local);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_collection_read_options_t options;
-  aspen_collection_read_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.local = c_local;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_collection_read(node.handle(), c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index,
-                            &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_collection_read");
-}
-
-Op collection_wait(Node& node, int32_t kind, const py::str& name, int64_t timeout_ns, Queue* queue,
-                   uint64_t tag) {
-  const auto c_kind = kind;
-  const auto c_name = c_text("name", name);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_collection_options_t options;
-  aspen_collection_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_collection_wait(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_collection_wait");
-}
-
-Op collection_feed_open(Node& node, int32_t kind, const py::str& name, bool initial, bool follow, bool local,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_kind = kind;
-  const auto c_name = c_text("name", name);
-  const auto c_initial = static_cast<uint8_t>(initial);
-  const auto c_follow = static_cast<uint8_t>(follow);
-  const auto c_local = static_cast<uint8_t>(local);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_collection_read_options_t options;
-  aspen_collection_read_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.local = c_local;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_collection_feed_open(node.handle(), c_kind, c_name, c_initial, c_follow,
-                                                    &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_collection_feed_open");
-}
-
-Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_timeout_ns = timeout_ns;
-  aspen_collection_options_t options;
-  aspen_collection_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_collection_feed_next(collection_feed.get(), &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_collection_feed_next");
 Op subscription_ack(Subscription& subscription, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_timeout_ns = timeout_ns;
   aspen_channel_options_t options;
@@ -408,6 +310,106 @@ Op channel_policies(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) 
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_channel_policies(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_channel_policies");
+}
+
+using CollectionFeed = Handle<aspen_collection_feed_t, aspen_collection_feed_free>;
+
+py::tuple collection_result_tuple(const aspen_collection_result_t& from) {
+  return py::make_tuple(to_python(from.count), to_python(from.size), to_python(from.key, from.key_size),
+                        to_python(from.value, from.value_size), to_python(from.priority));
+}
+
+py::tuple collection_item_tuple(const aspen_collection_item_t& from) {
+  return py::make_tuple(to_python(from.change), to_python(from.key, from.key_size),
+                        to_python(from.value, from.value_size), to_python(from.index),
+                        to_python(from.priority), to_python(from.revision));
+}
+
+Op collection_write(Node& node, int32_t kind, const py::str& name, int32_t action,
+                    const std::vector<py::bytes>& keys, const std::vector<py::bytes>& values, int64_t number,
+                    const std::vector<py::bytes>& expected, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_action = action;
+  const auto c_keys = c_bytes_list(keys);
+  const auto c_values = c_bytes_list(values);
+  const auto c_number = number;
+  const auto c_expected = c_bytes_list(expected);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_write_options_t options;
+  aspen_collection_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.number = c_number;
+  options.expected = c_expected.data();
+  options.expected_count = c_expected.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_write(node.handle(), c_kind, c_name, c_action, c_keys.data(), c_keys.size(),
+                             c_values.data(), c_values.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_write");
+}
+
+Op collection_read(Node& node, int32_t kind, const py::str& name, int32_t query, const py::bytes& key,
+                   int64_t index, bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_query = query;
+  const auto c_key = std::string_view(key);
+  const auto c_index = index;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_read(node.handle(), c_kind, c_name, c_query, c_key.data(), c_key.size(), c_index,
+                            &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_read");
+}
+
+Op collection_wait(Node& node, int32_t kind, const py::str& name, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_wait(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_wait");
+}
+
+Op collection_feed_open(Node& node, int32_t kind, const py::str& name, bool initial, bool follow, bool local,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_initial = static_cast<uint8_t>(initial);
+  const auto c_follow = static_cast<uint8_t>(follow);
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_read_options_t options;
+  aspen_collection_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_collection_feed_open(node.handle(), c_kind, c_name, c_initial, c_follow,
+                                                    &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_feed_open");
+}
+
+Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_collection_options_t options;
+  aspen_collection_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_collection_feed_next(collection_feed.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_collection_feed_next");
 }
 
 using DaemonHost = Handle<aspen_daemon_host_t, aspen_daemon_host_free>;
@@ -2030,6 +2032,16 @@ void bind_api(py::module_& module) {
   module.def("channel_flush", &channel_flush);
   module.def("channel_subscribe", &channel_subscribe);
   module.def("subscription_next", &subscription_next);
+  module.def("subscription_ack", &subscription_ack);
+  module.def("subscription_statistics", &subscription_statistics);
+  module.def("channel_publish_report", &channel_publish_report);
+  module.def("channel_produce", &channel_produce);
+  module.def("producer_send", &producer_send);
+  module.def("producer_snapshot", &producer_snapshot);
+  module.def("producer_consumers", &producer_consumers);
+  module.def("channel_policy_set", &channel_policy_set);
+  module.def("channel_policy_remove", &channel_policy_remove);
+  module.def("channel_policies", &channel_policies);
   module.attr("COLLECTION_KIND_MAP") = 0;
   module.attr("COLLECTION_KIND_SET") = 1;
   module.attr("COLLECTION_KIND_LIST") = 2;
@@ -2059,16 +2071,6 @@ void bind_api(py::module_& module) {
   module.def("collection_wait", &collection_wait);
   module.def("collection_feed_open", &collection_feed_open);
   module.def("collection_feed_next", &collection_feed_next);
-  module.def("subscription_ack", &subscription_ack);
-  module.def("subscription_statistics", &subscription_statistics);
-  module.def("channel_publish_report", &channel_publish_report);
-  module.def("channel_produce", &channel_produce);
-  module.def("producer_send", &producer_send);
-  module.def("producer_snapshot", &producer_snapshot);
-  module.def("producer_consumers", &producer_consumers);
-  module.def("channel_policy_set", &channel_policy_set);
-  module.def("channel_policy_remove", &channel_policy_remove);
-  module.def("channel_policies", &channel_policies);
   module.attr("WORK_KIND_CREATE") = 1;
   module.attr("WORK_KIND_RESTORE") = 2;
   module.attr("WORK_KIND_PROCESS") = 3;

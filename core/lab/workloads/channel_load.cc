@@ -10,23 +10,22 @@ constexpr const char* kChannelOrder = "channel order";
 constexpr const char* kChannelLoss = "channel loss is reported";
 constexpr const char* kChannelLossless = "channel readers lose nothing";
 
+// The channels of ChannelJoinLoad have one segment.
 constexpr std::array kChannelNames = {"a/x", "a/y", "b/x", "a/x/z"};
-constexpr std::array kChannelPatterns = {">", "a/>", "*/x", "a/y"};
+constexpr std::array kChannelPatterns = {"*/>", "a/>", "*/x", "a/y"};
+constexpr std::array kChannelClasses = {channel::DeliveryClass::lossy, channel::DeliveryClass::ordered,
+                                        channel::DeliveryClass::ordered, channel::DeliveryClass::reliable};
 constexpr size_t kChannelWindowBytes = 1000;
 constexpr size_t kChannelReadersMax = 5;
 constexpr DurationNs kChannelSlowPace = 50 * kMillisecond;
-constexpr DurationNs kChannelDeliveryTime = 60 * kSecond;
-
-const mesh::Record& own_mesh_record(node::Engine& engine) {
-  return engine.modules().get<mesh::Mesh>().peer(engine.id())->record;
-}
+constexpr DurationNs kChannelDeliveryTime = channel::kFailedWindowTime + 30 * kSecond;
 
 bool all_see_each_other(const std::vector<Machine*>& machines) {
   for (Machine* viewer : machines) {
     for (Machine* other : machines) {
       const mesh::Peer* peer = viewer->engine()->modules().get<mesh::Mesh>().peer(other->engine()->id());
       if (peer != nullptr && peer->state != mesh::State::alive &&
-          peer->record.session == own_mesh_record(*other->engine()).session)
+          peer->record.session == ChannelProcess::record_of(*other->engine()).session)
         return false;
     }
   }
@@ -46,11 +45,8 @@ void isolate_machine(World& world, Cluster& cluster, Random& random) {
   world.events().after(lasts, [&world] { world.network().heal(); });
 }
 
-ChannelLoad::Process ChannelLoad::Process::of(const Visit& at) {
-  return {at.machine, at.machine->incarnation(), at.engine->id(), own_mesh_record(*at.engine).session};
-}
-
 void ChannelLoad::visit(Random& random) {
+  joiners_.visit(random);
   lab::visit(world_, cluster_, random, "publisher", [this](rt::Cx& cx, Visit at) { return write(cx, at); });
   const auto open = std::ranges::count_if(
       readers_, [](const Reader& one) { return one.version != 0 && one.process.running(); });
@@ -60,7 +56,8 @@ void ChannelLoad::visit(Random& random) {
   start_reader(machine, random,
                {.pattern = kChannelPatterns[random.below(kChannelPatterns.size())],
                 .pace = random.chance(0.3) ? kChannelSlowPace : 0,
-                .freezes = random.chance(0.4)});
+                .freezes = random.chance(0.4),
+                .delivery = kChannelClasses[random.below(kChannelClasses.size())]});
 }
 
 rt::Task<Result<>> ChannelLoad::write(rt::Cx& cx, Visit at) {
@@ -83,16 +80,15 @@ rt::Task<Result<>> ChannelLoad::write(rt::Cx& cx, Visit at) {
 rt::Task<Result<>> ChannelLoad::publish(rt::Cx& cx, Visit& at, Writer& writer) {
   for (Reader& reader : readers_) {
     if (reader.version == 0) continue;
-    const mesh::Peer* peer = at.engine->modules().get<mesh::Mesh>().peer(reader.process.node);
-    const bool known = peer != nullptr && peer->record.session == reader.process.session &&
-                       peer->record.version >= reader.version;
+    const bool known = reader.process.known_to(*at.engine, reader.version);
     size_t& latest = reader.cursors[writer.process.session].latest;
     if (known || reader.lossless) latest = std::min(latest, writer.queued);
   }
   const std::string name = kChannelNames[at.random.below(kChannelNames.size())];
   std::vector<Bytes> messages(1 + at.random.below(5));
   for (Bytes& data : messages) {
-    data = std::to_string(++messages_) + Bytes(at.random.chance(0.05) ? kChannelWindowBytes : 0, '.');
+    data = fmt::format("{} {}", writer.log.size(), ++messages_) +
+           Bytes(at.random.chance(0.05) ? kChannelWindowBytes : 0, '.');
     writer.log.emplace_back(name, data);
   }
   module::Ordered<> call = at.engine->modules().get<channel::Channels>().publish(name, std::move(messages));
@@ -118,10 +114,11 @@ rt::Task<Result<>> ChannelLoad::read(rt::Cx& cx, Visit at, Reader& reader) {
   auto& channels = at.engine->modules().get<channel::Channels>();
   reader.process = Process::of(at);
   for (const auto& [session, writer] : writers_) reader.cursors[session].earliest = writer.queued;
-  ASPEN_CO_TRY(const uint64_t id,
-               co_await channels.subscribe_with(cx, reader.pattern, {.queue_bytes = kChannelWindowBytes}));
+  channel::SubscribeOptions options{.delivery = reader.delivery};
+  if (reader.delivery != channel::DeliveryClass::lossy) options.queue_bytes = kChannelWindowBytes;
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, reader.pattern, options));
   if (at.dead()) co_return Result<>();
-  reader.version = own_mesh_record(*at.engine).version;
+  reader.version = ChannelProcess::record_of(*at.engine).version;
   while (stopped_ || !at.random.chance(0.005)) {
     ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 0));
     if (at.dead()) co_return Result<>();
@@ -156,7 +153,7 @@ void ChannelLoad::check(Reader& reader, const channel::Message& message) {
     return violate(kChannelOrder, "has an unknown publisher");
   const Writer& writer = found->second;
   Cursor& cursor = reader.cursors[message.session];
-  const size_t index = message.sequence - 1;
+  const size_t index = std::stoull(message.data);
   if (index >= writer.log.size() || writer.log[index] != std::pair(message.channel, message.data)) {
     return violate(kChannelOrder, "was not published");
   }
@@ -167,7 +164,8 @@ void ChannelLoad::check(Reader& reader, const channel::Message& message) {
   if (message.missed < least || message.missed > most) {
     return violate(kChannelLoss, fmt::format("follows {} to {} lost messages", least, most));
   }
-  if (message.missed > 0 && reader.lossless) return violate(kChannelLossless, "follows a loss");
+  if (message.missed > 0 && (reader.lossless || reader.delivery == channel::DeliveryClass::reliable))
+    return violate(kChannelLossless, "follows a loss");
   if (message.missed > 0) world_.note(reader.process.machine->index(), "missed", "{}", message.missed);
   cursor = {index + 1, index + 1};
 }
@@ -198,6 +196,7 @@ void ChannelLoad::await_delivery(const char* oracle) {
 }
 
 void ChannelLoad::finish() {
+  joiners_.finish_jobs();
   await_delivery(kChannelLoss);
   const std::vector<Machine*> machines = cluster_.machines();
   // Connections and dials that the faults left half dead have to end first.
@@ -205,10 +204,11 @@ void ChannelLoad::finish() {
   if (!world_.run_until([&] { return all_see_each_other(machines); }, kChannelDeliveryTime)) {
     return world_.violate("liveness", "the mesh does not heal");
   }
+  joiners_.check_retained();
   Random random = world_.random("channel finish");
   Machine& home = *machines[random.below(machines.size())];
   const Reader& reader =
-      start_reader(home, random, {.pattern = ">", .pace = kChannelSlowPace, .lossless = true});
+      start_reader(home, random, {.pattern = "*/>", .pace = kChannelSlowPace, .lossless = true});
   if (!world_.run_until([&] { return reader.version != 0; }, kChannelDeliveryTime)) {
     return world_.violate(kChannelLossless, "subscribe does not complete");
   }

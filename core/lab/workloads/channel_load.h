@@ -1,15 +1,17 @@
-// Nodes publish to fast, slow and freezing readers while members and storeless nodes fail. Oracles:
+// Nodes publish to fast, slow and freezing readers of each class while members and storeless nodes fail.
+// Oracles:
 //
 // - "channel order": a reader gets only matching messages of successful publishes, in order, each once.
 // - "channel loss is reported": `missed` is exact, and after the faults every reader has read or been told of
 //   all that running publishers owe it, without a further publish.
 // - "channel readers lose nothing": after the faults, a new slow reader gets all that every node publishes
 //   right after it subscribed, while its connections are reset.
+//   A reliable reader loses nothing at any time, although it freezes.
 #pragma once
 
 #include <deque>
 
-#include "core/channel/channels.h"
+#include "core/lab/workloads/channel_join_load.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
 
@@ -23,19 +25,10 @@ class ChannelLoad final : public Load {
   void finish() override;
 
  private:
-  // One run of a node.
-  struct Process {
-    Machine* machine = nullptr;
-    uint64_t incarnation = 0;
-    NodeId node;
-    uint64_t session = 0;
-
-    static Process of(const Visit& at);
-    bool running() const { return machine->incarnation() == incarnation && machine->engine() != nullptr; }
-  };
+  using Process = ChannelProcess;
   struct Writer {
     Process process;
-    std::vector<std::pair<std::string, Bytes>> log = {};  // by sequence; includes the call in progress
+    std::vector<std::pair<std::string, Bytes>> log = {};  // includes the call in progress
     size_t queued = 0;                                    // of the log, by completed calls
     bool busy = false;
   };
@@ -49,6 +42,7 @@ class ChannelLoad final : public Load {
     DurationNs pace = 0;  // for each message
     bool freezes = false;
     bool lossless = false;
+    channel::DeliveryClass delivery = channel::DeliveryClass::ordered;
     Process process = {};
     uint64_t version = 0;  // of a record with the subscription; 0 unless it is open
     std::map<uint64_t, Cursor> cursors = {};
@@ -66,6 +60,7 @@ class ChannelLoad final : public Load {
 
   World& world_;
   Cluster& cluster_;
+  ChannelJoinLoad joiners_{world_, cluster_};
   std::map<uint64_t, Writer> writers_;  // by session
   std::deque<Reader> readers_;
   uint64_t messages_ = 0;

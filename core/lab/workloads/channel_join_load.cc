@@ -1,0 +1,175 @@
+#include "core/lab/workloads/channel_join_load.h"
+
+namespace aspen::lab {
+namespace {
+
+constexpr const char* kQueueGroup = "queue group";
+constexpr const char* kLateJoiner = "late joiner";
+constexpr uint32_t kJoinRetain = 3;
+constexpr uint64_t kJoinMessages = 60;
+constexpr size_t kLateJoiners = 4;
+constexpr DurationNs kJoinTime = 60 * kSecond;
+
+channel::Channels& channels_at(const Visit& at) {
+  return at.engine->modules().get<channel::Channels>();
+}
+
+rt::Task<Result<>> await_ordered(rt::Cx& cx, module::Ordered<> call) {
+  co_return co_await call(cx);
+}
+
+}  // namespace
+
+const mesh::Record& ChannelProcess::record_of(node::Engine& engine) {
+  return engine.modules().get<mesh::Mesh>().peer(engine.id())->record;
+}
+
+ChannelProcess ChannelProcess::of(const Visit& at) {
+  return {at.machine, at.machine->incarnation(), at.engine->id(), record_of(*at.engine).session};
+}
+
+bool ChannelProcess::known_to(node::Engine& viewer, uint64_t version) const {
+  const mesh::Peer* peer = viewer.modules().get<mesh::Mesh>().peer(node);
+  return peer != nullptr && peer->record.session == session && peer->record.version >= version;
+}
+
+void ChannelJoinLoad::start(Random& random, Role role) {
+  const std::vector<Machine*> machines = cluster_.machines();
+  Machine& machine = *machines[random.below(machines.size())];
+  lab::visit(world_, cluster_, machine, Random(random.next()), kNever, "channel user",
+             [this, role](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+               if (at.dead()) co_return Result<>();
+               co_return co_await (this->*role)(cx, at);
+             });
+}
+
+void ChannelJoinLoad::visit(Random& random) {
+  if (random.chance(0.6)) start(random, &ChannelJoinLoad::submit);
+  if (random.chance(0.08)) start(random, &ChannelJoinLoad::work);
+  if (random.chance(0.04)) start(random, &ChannelJoinLoad::produce);
+  if (random.chance(0.06)) start(random, &ChannelJoinLoad::consume);
+}
+
+rt::Task<Result<>> ChannelJoinLoad::submit(rt::Cx& cx, Visit at) {
+  const Member* known = nullptr;
+  for (const Member& member : members_) {
+    if (member.version != 0 && member.process.running() &&
+        member.process.known_to(*at.engine, member.version))
+      known = &member;
+  }
+  Job& job = jobs_.emplace_back(ChannelProcess::of(at));
+  ASPEN_CO_CHECK(
+      co_await await_ordered(cx, channels_at(at).publish("jobs", {std::to_string(jobs_.size() - 1)})));
+  if (!at.dead()) job.owed = known != nullptr && known->version != 0 && known->process.running();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ChannelJoinLoad::work(rt::Cx& cx, Visit at) {
+  channel::Channels& channels = channels_at(at);
+  const channel::SubscribeOptions options{.group = "workers", .delivery = channel::DeliveryClass::reliable};
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, "jobs", options));
+  if (at.dead()) co_return Result<>();
+  Member& member =
+      members_.emplace_back(ChannelProcess::of(at), ChannelProcess::record_of(*at.engine).version);
+  for (;;) {
+    ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 0));
+    if (at.dead() || batch.empty()) co_return Result<>();
+    const channel::Message& message = batch.front();
+    Job& job = jobs_.at(std::stoull(message.data));
+    if (message.kind == channel::MessageKind::live && std::exchange(job.delivered, true))
+      world_.violate(kQueueGroup, "job " + message.data + " was delivered twice");
+    ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 200) * kMillisecond));
+    if (at.dead()) co_return Result<>();
+    if (!finishing_ && at.random.chance(0.05)) break;
+    job.handled = true;
+  }
+  member.version = 0;
+  channels.close(id);
+  co_return Result<>();
+}
+
+// The values count up, and a snapshot is the last of them.
+rt::Task<Result<>> ChannelJoinLoad::produce(rt::Cx& cx, Visit at) {
+  if (!producers_.insert(ChannelProcess::of(at).session).second) co_return Result<>();
+  channel::Channels& channels = channels_at(at);
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.produce(cx, "state", {}));
+  for (uint64_t value = 0; !at.dead() && value < kJoinMessages; ++value) {
+    if (value % 8 == 0)
+      ASPEN_CO_CHECK(co_await await_ordered(cx, channels.set_snapshot(id, std::to_string(value))));
+    if (!at.dead())
+      ASPEN_CO_CHECK(co_await await_ordered(cx, channels.send(id, {std::to_string(value + 1)}, {})));
+    ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 300) * kMillisecond));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ChannelJoinLoad::consume(rt::Cx& cx, Visit at) {
+  channel::Channels& channels = channels_at(at);
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe(cx, "state"));
+  std::map<uint64_t, uint64_t> last;  // by session
+  while (!at.dead()) {
+    ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 0));
+    if (at.dead() || batch.empty()) break;
+    for (const channel::Message& message : batch) {
+      const uint64_t value = std::stoull(message.data);
+      const auto [before, first] = last.try_emplace(message.session, value - 1);
+      if (first != (message.kind == channel::MessageKind::snapshot) || value != before->second + 1)
+        world_.violate(kLateJoiner, fmt::format("value {} follows {}", value,
+                                                first ? "no snapshot" : std::to_string(before->second)));
+      before->second = value;
+    }
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ChannelJoinLoad::publish_retained(rt::Cx& cx, Visit at) {
+  channel::Channels& channels = channels_at(at);
+  ASPEN_CO_CHECK(co_await channels.set_policy(cx, "kept", {.retain = kJoinRetain}));
+  while (!at.dead() && retained_ < kJoinMessages) {
+    ASPEN_CO_CHECK(co_await await_ordered(cx, channels.publish("kept", {std::to_string(retained_)})));
+    ++retained_;
+    ASPEN_CO_CHECK(co_await cx.sleep(at.random.between(0, 6) * kMillisecond));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ChannelJoinLoad::join_late(rt::Cx& cx, Visit at) {
+  channel::Channels& channels = channels_at(at);
+  ASPEN_CO_TRY(const uint64_t id, co_await channels.subscribe_with(cx, "kept", {}));
+  for (uint64_t count = 0, expected = 0; !at.dead() && expected < kJoinMessages; ++count) {
+    ASPEN_CO_TRY(const auto batch, co_await channels.next(cx, id, 1));
+    if (at.dead() || batch.empty()) co_return Result<>();
+    const uint64_t value = std::stoull(batch.front().data);
+    const bool retained = batch.front().kind == channel::MessageKind::retained;
+    if ((count > 0 && value != expected) || retained != (count < kJoinRetain))
+      world_.violate(kLateJoiner, fmt::format("message {} is {} (retained: {}); expected {}", count, value,
+                                              retained, expected));
+    expected = value + 1;
+  }
+  ++joined_;
+  co_return Result<>();
+}
+
+void ChannelJoinLoad::finish_jobs() {
+  finishing_ = true;
+  Random random = world_.random("last worker");
+  start(random, &ChannelJoinLoad::work);
+  auto open = [](const Job& job) { return job.owed && !job.handled && job.publisher.running(); };
+  if (!world_.run_until([&] { return std::ranges::none_of(jobs_, open); }, kJoinTime))
+    world_.violate(kQueueGroup,
+                   fmt::format("{} jobs were never handled", std::ranges::count_if(jobs_, open)));
+}
+
+void ChannelJoinLoad::check_retained() {
+  Random random = world_.random("late joiners");
+  start(random, &ChannelJoinLoad::publish_retained);
+  for (size_t i = 1; i <= kLateJoiners; ++i) {
+    if (world_.run_until([&] { return retained_ >= i * kJoinMessages / kLateJoiners; }, kJoinTime))
+      start(random, &ChannelJoinLoad::join_late);
+  }
+  if (!world_.run_until([&] { return joined_ == kLateJoiners; }, kJoinTime))
+    world_.violate(kLateJoiner,
+                   fmt::format("{} subscribers got the last of {} messages", joined_, retained_));
+}
+
+}  // namespace aspen::lab
