@@ -1,5 +1,6 @@
 // aspen pub and aspen sub.
 #include "tools/channel_options.h"
+#include "tools/line_input.h"
 
 namespace aspen::tools {
 namespace {
@@ -28,6 +29,7 @@ struct ChannelArguments {
   std::string data;
   const CLI::Option* data_option = nullptr;
   std::vector<std::string> headers;
+  std::vector<std::string> tags;
   bool no_wait = false;
   bool report = false;
   bool handled = false;
@@ -70,37 +72,9 @@ void print_publish_report(const aspen_publish_report_t& report, Format format) {
   if (!refused.empty()) print_rows(format, "refused", refused, {"node", "reason"});
 }
 
-Result<size_t> publish_lines(MeshClient& client, const std::string& channel,
-                             const aspen_publish_options_t& options) {
-  TOOLS_CHECK(publish_batch(client, channel, options, {}));  // a bad name fails before there is input
-  const uint64_t bytes_max = aspen_limit_get(ASPEN_LIMIT_VALUE_BYTES);
-  std::string pending;
-  size_t count = 0;
-  for (bool more = true; more;) {
-    TOOLS_TRY(const std::string input, client.read_input());
-    client.restart_deadline();
-    more = !input.empty();
-    pending += input;
-    if (!more && !pending.empty() && !client.interrupted()) pending += '\n';
-    std::vector<aspen_bytes_t> lines;
-    std::string_view rest = pending;
-    for (size_t end = rest.find('\n'); end != std::string_view::npos; end = rest.find('\n')) {
-      lines.push_back({rest.data(), rest.substr(0, end).ends_with('\r') ? end - 1 : end});
-      rest.remove_prefix(end + 1);
-    }
-    TOOLS_CHECK(publish_batch(client, channel, options, lines));
-    count += lines.size();
-    pending.erase(0, pending.size() - rest.size());
-    if (pending.size() > bytes_max) {
-      return fail(ASPEN_LIMIT_EXCEEDED, "line {} is over {} bytes; the lines before it were published",
-                  count + 1, bytes_max);
-    }
-  }
-  return count;
-}
-
-Result<int> publish(const Common& common, ChannelArguments& arguments) {
+Result<int> publish(Common common, ChannelArguments& arguments) {
   TOOLS_TRY(const std::string data, read_value(arguments.data));
+  common.tags = arguments.tags;
   MeshClient client(common);
   size_t count = 1;
   TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
@@ -116,7 +90,8 @@ Result<int> publish(const Common& common, ChannelArguments& arguments) {
   } else if (arguments.data_option->count() > 0) {
     TOOLS_CHECK(publish_batch(client, arguments.name, options, {{data.data(), data.size()}}));
   } else {
-    TOOLS_TRY(count, publish_lines(client, arguments.name, options));
+    auto send = [&](const auto& lines) { return publish_batch(client, arguments.name, options, lines); };
+    TOOLS_TRY(count, send_lines(client, aspen_limit_get(ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES), send));
   }
   aspen_flush_options_t flush = client.options(aspen_flush_options_init);
   flush.handled = arguments.handled ? 1 : 0;
@@ -141,7 +116,8 @@ std::string message_line(const aspen_channel_message_t& message, Format format) 
   return json_text(document) + "\n";
 }
 
-Result<int> subscribe(const Common& common, ChannelArguments& arguments) {
+Result<int> subscribe(Common common, ChannelArguments& arguments) {
+  common.tags = arguments.tags;
   MeshClient client(common);
   aspen_subscribe_options_t& options = arguments.subscription;
   options.group = arguments.group.c_str();
@@ -204,6 +180,12 @@ void add_channel(Program& program) {
   sub->add_flag("--no-retained", arguments->skip_retained, "skip the messages kept for late joiners");
   sub->add_flag("--typed", arguments->as_json, "read a typed stream: print CBOR values as JSON");
   program.add_network(sub, "until it is subscribed");
+  for (CLI::App* command : {pub, sub}) {
+    command
+        ->add_option("--tag", arguments->tags, "a tag of this node, for policies and conditions; repeatable")
+        ->option_text("TAG")
+        ->allow_extra_args(false);
+  }
   add_channel_policy(program);
 }
 

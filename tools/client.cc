@@ -73,6 +73,10 @@ Result<Node> open_client(const Common& common, const Deadline& deadline, Kind ki
   aspen_node_options_init(&options, sizeof options);
   options.mode = ASPEN_MODE_CLIENT;
   options.ticket = ticket.c_str();
+  std::vector<const char*> tags(common.tags.size());
+  std::ranges::transform(common.tags, tags.begin(), &std::string::c_str);
+  options.tags = tags.data();
+  options.tags_count = tags.size();
   options.open_timeout_ns = deadline.left_ns();
   Result<Op> op =
       call(Kind::READ, [&](aspen_op_t** out) { return aspen_node_open(&options, nullptr, 0, out); });

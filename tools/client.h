@@ -56,6 +56,7 @@ struct Common {
   std::string ticket;  // text, @FILE, or empty: $ASPEN_TICKET
   Format format = Format::TABLE;
   int64_t timeout_ns = 10'000'000'000;
+  std::vector<std::string> tags = {};  // of the command's own node
 };
 
 // The time a command may take altogether.
