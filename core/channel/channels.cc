@@ -2,6 +2,7 @@
 
 #include "core/channel/keeper.h"
 #include "core/channel/publisher.h"
+#include "core/channel/rejoin_period.h"
 
 namespace aspen::channel {
 namespace {
@@ -14,8 +15,8 @@ std::vector<Bytes> list_of(Bytes data) {
 
 class ChannelModule final : public Channels {
  public:
-  ChannelModule(const module::Context& context, mesh::Mesh& mesh, bool is_member)
-      : is_member_(is_member),
+  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role)
+      : role_(role),
         policies_(context, mesh,
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
@@ -23,7 +24,8 @@ class ChannelModule final : public Channels {
                   }),
         publisher_(context, mesh, policies_),
         subscriber_(context, mesh, policies_),
-        keeper_(context, mesh, policies_, subscriber_) {
+        keeper_(context, mesh, policies_, subscriber_),
+        rejoin_(context, mesh) {
     mesh.listen([this](const mesh::Change& change) {
       policies_.on_change(change);
       publisher_.on_change(change);
@@ -39,8 +41,12 @@ class ChannelModule final : public Channels {
              .on_datagram = [this](net::Connection& from,
                                    BytesView datagram) { subscriber_.on_datagram(from, datagram); }}};
   }
-  rt::Task<Result<>> start(rt::Cx& /*cx*/) override { co_return is_member_ ? keeper_.start() : Result<>(); }
+  rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
+    if (role_.restarted) ASPEN_CO_CHECK(rejoin_.begin());
+    co_return role_.member ? keeper_.start() : Result<>();
+  }
   rt::Task<Result<>> stop(rt::Cx& cx) override {
+    rejoin_.end();
     subscriber_.stop();
     return publisher_.stop(cx);
   }
@@ -129,17 +135,18 @@ class ChannelModule final : public Channels {
     return {};
   }
 
-  const bool is_member_;
+  const Role role_;
   PolicyStore policies_;
   Publisher publisher_;
   Subscriber subscriber_;
   Keeper keeper_;
+  RejoinPeriod rejoin_;
 };
 
 }  // namespace
 
-std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, bool is_member) {
-  return std::make_unique<ChannelModule>(context, mesh, is_member);
+std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role) {
+  return std::make_unique<ChannelModule>(context, mesh, role);
 }
 
 }  // namespace aspen::channel

@@ -11,10 +11,14 @@
 
 namespace aspen::channel {
 
+struct Role {
+  bool member = false;     // it retains messages for late joiners
+  bool restarted = false;  // a member that may have forgotten running subscribers
+};
+
 class Channels : public module::Module {
  public:
-  // A member retains messages for late joiners.
-  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, bool is_member);
+  static std::unique_ptr<Channels> make(const module::Context& context, mesh::Mesh& mesh, Role role);
 
   // Completes when the messages are queued for every subscriber. After an error none of them is queued.
   virtual module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,

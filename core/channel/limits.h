@@ -43,6 +43,8 @@ inline constexpr size_t kFailedNodesMax = 256;
 // A subscriber remembers its position for so many disconnected publishers.
 inline constexpr size_t kAbsentPublishersMax = 4096;
 
+// How long storeless nodes get to find a member again after it restarted.
+inline constexpr DurationNs kRejoinTime = 3 * kSecond;
 // A withdrawn subscription's last receipt is awaited for this long.
 inline constexpr DurationNs kCloseTime = kSecond;
 // The lossy class sends its newest message again if that stays unacknowledged.

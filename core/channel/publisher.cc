@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/log.h"
 #include "core/base/utf8.h"
+#include "core/channel/rejoin_period.h"
 #include "core/channel/value.h"
 
 namespace aspen::channel {
@@ -183,7 +184,7 @@ rt::Task<Result<>> Publisher::announce(rt::Cx& cx) {
   const mesh::Offer offer{mesh::OfferKind::publication, ""};
   const Result<> offered = mesh_.offer(offer);
   Result<> synced = offered;
-  if (offered) synced = co_await mesh_.sync(cx);
+  if (offered) synced = co_await sync_after_rejoin(cx, context_, mesh_);
   if (synced) synced = co_await policies_.wait_until_current(cx);
   if (phase_ == Phase::stopped) co_return Result<>();
   if (synced) {

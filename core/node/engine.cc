@@ -195,7 +195,7 @@ Result<> Engine::make_modules() {
   revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
   modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
   router_->may_retry = [this] { return check_grant(); };
-  ASPEN_CHECK(add_modules(*modules_, context, options_));
+  ASPEN_CHECK(add_modules(*modules_, context, options_, identity_->has_log));
   // Last, so that it reports only on modules that run.
   modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
   return {};

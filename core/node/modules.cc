@@ -14,14 +14,15 @@
 
 namespace aspen::node {
 
-Result<> add_modules(module::ModuleSet& modules, const module::Context& context, const NodeOptions& options) {
+Result<> add_modules(module::ModuleSet& modules, const module::Context& context, const NodeOptions& options,
+                     bool reopened) {
   const bool wants_to_be_found =
       !options.tags.empty() || !options.listen.empty() || !options.advertise.empty();
   ASPEN_TRY(auto made,
             mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
   mesh::Mesh& mesh = modules.add(std::move(made));
-  channel::Channels& channels =
-      modules.add(channel::Channels::make(context, mesh, options.mode != Mode::client));
+  channel::Channels& channels = modules.add(channel::Channels::make(
+      context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));
   modules.add(rpc::Rpc::make(context, mesh));
   coord::Client& steps = modules.add(coord::Client::make(context));
   modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
