@@ -1,6 +1,7 @@
 """mesh.json: "The mesh" in docs/wire.md."""
 
 from itertools import groupby
+from typing import Any
 
 import ed25519
 from aspen_wire import domain_hash
@@ -21,7 +22,7 @@ RECORD: Row = {
 }
 
 
-def digest(offers: list[Row]) -> bytes:
+def digest(offers: Any) -> bytes:
     leaves = sorted(domain_hash("aspen/offer/1", bytes([o["kind"]]), o["name"].encode(), o["detail"]) for o in offers)
     buckets = (b"".join(bucket) for _, bucket in groupby(leaves, key=lambda leaf: leaf[0]))
     return domain_hash("aspen/offers/1", b"".join(domain_hash("aspen/offer-bucket/1", one) for one in buckets))

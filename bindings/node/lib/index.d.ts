@@ -82,6 +82,8 @@ export class AspenError extends Error {
   readonly retryable: boolean;
   /** Of COMPACTED: the oldest revision that is kept, the first that can be read or watched. */
   readonly firstRevision?: bigint;
+  /** Of a value that does not match its schema: the path of the field. */
+  readonly field?: string;
   /** The reason of the signal, when it was aborted. */
   readonly cause?: unknown;
 }
