@@ -1,5 +1,6 @@
 // aspen pub and aspen sub.
 #include "tools/channel_options.h"
+#include "tools/headers.h"
 #include "tools/line_input.h"
 
 namespace aspen::tools {
@@ -41,18 +42,6 @@ struct ChannelArguments {
   bool as_json = false;
   aspen_subscribe_options_t subscription = {};
 };
-
-// The result points into `texts`.
-Result<std::vector<aspen_header_t>> split_headers(std::vector<std::string>& texts) {
-  std::vector<aspen_header_t> headers;
-  for (std::string& text : texts) {
-    const size_t split = text.find_first_of("=:");
-    if (split == std::string::npos) return fail(kUsage, "--header {} has no value; use NAME=VALUE", text);
-    text[split] = '\0';
-    headers.push_back({text.c_str(), &text[std::min(text.find_first_not_of(' ', split + 1), text.size())]});
-  }
-  return headers;
-}
 
 Result<> publish_batch(MeshClient& client, const std::string& channel, const aspen_publish_options_t& options,
                        const std::vector<aspen_bytes_t>& batch) {

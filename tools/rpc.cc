@@ -1,4 +1,5 @@
 // aspen call and aspen services.
+#include "tools/headers.h"
 #include "tools/json_input.h"
 #include "tools/mesh_client.h"
 #include "tools/request_sender.h"
@@ -65,14 +66,7 @@ Result<std::string> read_request(const CallArguments& arguments) {
 Result<Op> start_call(MeshClient& client, CallArguments arguments) {
   TOOLS_TRY(const std::string request, read_request(arguments));
   client.restart_deadline();
-  std::vector<aspen_header_t> headers;
-  for (std::string& header : arguments.headers) {
-    const size_t split = header.find_first_of("=:");
-    if (split == std::string::npos) return fail(kUsage, "--header {} has no value; use NAME=VALUE", header);
-    header[split] = '\0';
-    headers.push_back(
-        {header.c_str(), &header[std::min(header.find_first_not_of(' ', split + 1), header.size())]});
-  }
+  TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
   std::vector<const char*> tags(arguments.tags.size());
   std::ranges::transform(arguments.tags, tags.begin(), &std::string::c_str);
   aspen_rpc_call_options_t& options = arguments.options;
