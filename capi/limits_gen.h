@@ -39,9 +39,7 @@
   X(METRIC_SERIES, aspen::module::kSeriesMax) \
   X(METRIC_NODES, aspen::monitor::kNodesMax) \
   X(DAEMON_GROUP_MEMBERS, aspen::daemon::kMembersMax) \
-  X(DAEMON_RELATIONS, aspen::daemon::kRelationsMax)
-  X(METRIC_NODES, aspen::monitor::kNodesMax)
-  X(REGISTRY_ENDPOINTS, aspen::collections::kEndpointsMax)
+  X(DAEMON_RELATIONS, aspen::daemon::kRelationsMax) \
   X(CHANNEL_POLICIES, aspen::channel::kPoliciesMax) \
   X(CHANNEL_RETAIN, aspen::channel::kRetainMax) \
   X(CHANNEL_DELTA_BYTES, aspen::channel::kDeltaBytesMax)

@@ -1261,9 +1261,9 @@ enum {
   ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES = 36, /* size of one message */
   ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES = 37, /* size of one batch, with a small overhead per message */
   ASPEN_LIMIT_CHANNEL_WINDOW_BYTES = 38,  /* unread bytes per subscription and publisher */
-  ASPEN_LIMIT_CHANNEL_POLICIES = 59,      /* channel policies of a cluster */
-  ASPEN_LIMIT_CHANNEL_RETAIN = 60,        /* retained messages of one channel */
-  ASPEN_LIMIT_CHANNEL_DELTA_BYTES = 61    /* values that a producer keeps after its snapshot */
+  ASPEN_LIMIT_CHANNEL_POLICIES = 61,      /* channel policies of a cluster */
+  ASPEN_LIMIT_CHANNEL_RETAIN = 62,        /* retained messages of one channel */
+  ASPEN_LIMIT_CHANNEL_DELTA_BYTES = 63    /* values that a producer keeps after its snapshot */
 };
 
 /* How messages travel to a subscription. */

@@ -70,7 +70,10 @@ class ChannelModule final : public Channels {
   module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) override {
     return publisher_.publish_report({std::move(channel), list_of(std::move(data))}, std::move(options));
   }
-  module::Ordered<> flush_with(bool handled) override { return publisher_.flush(handled); }
+  module::Ordered<> flush_with(bool handled) override {
+    return publisher_.flush(handled ? Flush::handled : Flush::received);
+  }
+  module::Ordered<> flush() override { return publisher_.flush(Flush::live_nodes); }
 
   rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,
                                             SubscribeOptions options) override {

@@ -33,7 +33,8 @@ class Channels : public module::Module {
   // groups have also acknowledged it. Skips a node that has not answered for kFreezeTime, unless its
   // subscription is reliable. Errors: UNAVAILABLE (such a node has failed).
   virtual module::Ordered<> flush_with(bool handled) = 0;
-  module::Ordered<> flush() { return flush_with(false); }
+  // For modules: skips failed nodes, and leaves their errors to the program's own flush.
+  virtual module::Ordered<> flush() = 0;
 
   // Completes once the known publishers have the subscription.
   virtual rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,

@@ -55,7 +55,9 @@ class FeedTest : public testing::Test {
   void transmit() {
     while (outbox().has_unsent()) receive(outbox().take_frame());
   }
-  bool flushed(uint64_t sequence, TimeNs now) { return router_.flushed(sequence, false, now).value(); }
+  bool flushed(uint64_t sequence, TimeNs now) {
+    return router_.flushed(sequence, Flush::received, now).value();
+  }
   bool expire() {
     router_.expire(now_);
     return router_.expiring();
@@ -221,7 +223,7 @@ TEST_F(FeedTest, AReliableSubscriptionIsNeverSkippedSilently) {
   EXPECT_FALSE(flushed(5, now_));
   set_state(mesh::State::failed);
   EXPECT_EQ(publish(1), 0u);
-  EXPECT_EQ(router_.flushed(5, false, now_).error().code, Code::UNAVAILABLE);
+  EXPECT_EQ(router_.flushed(5, Flush::received, now_).error().code, Code::UNAVAILABLE);
   set_state(mesh::State::alive);
   exchange();
   EXPECT_TRUE(flushed(5, now_));
@@ -233,7 +235,8 @@ TEST_F(FeedTest, AReliableSubscriptionIsNeverSkippedSilently) {
   now_ += kFailedWindowTime;
   expire();
   EXPECT_EQ(publish(100), 100u);
-  EXPECT_EQ(router_.flushed(107, false, now_).error().code, Code::UNAVAILABLE);
+  EXPECT_TRUE(router_.flushed(107, Flush::live_nodes, now_).value());
+  EXPECT_EQ(router_.flushed(107, Flush::received, now_).error().code, Code::UNAVAILABLE);
   EXPECT_TRUE(flushed(107, now_));
 }
 
@@ -267,10 +270,10 @@ TEST_F(FeedTest, AGroupsUnhandledMessagesWaitForTheNextMember) {
   const std::vector<Message> again = inbox_.read(9, now_);
   ASSERT_EQ(again.size(), 2u);
   EXPECT_EQ(std::pair(again[0].sequence, again[0].kind), std::pair(uint64_t{2}, MessageKind::redelivered));
-  EXPECT_FALSE(router_.flushed(3, true, now_).value());
+  EXPECT_FALSE(router_.flushed(3, Flush::handled, now_).value());
   inbox_.acknowledge();
   exchange();
-  EXPECT_TRUE(router_.flushed(3, true, now_).value());
+  EXPECT_TRUE(router_.flushed(3, Flush::handled, now_).value());
 }
 
 TEST_F(FeedTest, AProducerKeepsItsEgressLimit) {

@@ -108,12 +108,12 @@ module::Ordered<Report> Publisher::publish_report(Publication publication, Publi
   };
 }
 
-module::Ordered<> Publisher::flush(bool handled) {
+module::Ordered<> Publisher::flush(Flush level) {
   if (phase_ == Phase::stopped) return module::ready<void>(fail(Code::SHUTDOWN, "the node is closing"));
   if (phase_ == Phase::idle) return module::ready<void>({});
   auto request = std::make_unique<Request>();
   request->stage = Request::Stage::flush;
-  request->handled = handled;
+  request->level = level;
   return enqueue(std::move(request));
 }
 
@@ -224,7 +224,7 @@ Result<bool> Publisher::advance(Request& request, const Lines& blocked) {
   if (request.stage == Request::Stage::flush) {
     if (blocked.empty() && !request.flush_through) request.flush_through = router_.sequence();
     if (!request.flush_through) return false;
-    return router_.flushed(*request.flush_through, request.handled, now);
+    return router_.flushed(*request.flush_through, request.level, now);
   }
   if (request.stage == Request::Stage::publish) {
     if (!ready() || publication.messages.empty()) return ready();
@@ -292,7 +292,7 @@ void Publisher::on_connected(const NodeId& node) {
 }
 
 rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
-  module::Ordered<> last = flush(false);
+  module::Ordered<> last = flush(Flush::received);
   Result<> flushed = co_await last(cx);
   if (!flushed && flushed.error().code == Code::UNAVAILABLE)
     log(LogLevel::warn, "closing: {}", flushed.error().message);

@@ -19,7 +19,7 @@ class Publisher {
   // With a tally, it completes when the outcomes are known.
   module::Ordered<> publish(Publication publication, Extras extras, bool no_wait);
   module::Ordered<Report> publish_report(Publication publication, PublishOptions options);
-  module::Ordered<> flush(bool handled);
+  module::Ordered<> flush(Flush level);
 
   rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options);
   rt::Task<Result<std::vector<ConsumerInfo>>> consumers(rt::Cx& cx, uint64_t producer, uint32_t active_min);
@@ -46,7 +46,7 @@ class Publisher {
     Publication publication;
     size_t bytes = 0;
     bool no_wait = false;
-    bool handled = false;
+    Flush level = Flush::received;
     std::optional<uint64_t> flush_through;  // known once the earlier publishes are queued
     Result<> outcome;
     rt::Event done;

@@ -193,7 +193,8 @@ Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
   return true;
 }
 
-Result<bool> Router::flushed(uint64_t sequence, bool handled, TimeNs now) {
+Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
+  const bool handled = level == Flush::handled;
   rebalance(now);
   const Outbox* failed = nullptr;
   for (const auto& [node, outbox] : outboxes_) {
@@ -201,6 +202,7 @@ Result<bool> Router::flushed(uint64_t sequence, bool handled, TimeNs now) {
     if (outbox.live()) return false;
     failed = &outbox;
   }
+  if (level == Flush::live_nodes) return true;
   if (auto loss = std::exchange(feeds_.loss, {})) return std::unexpected(*std::move(loss));
   if (failed == nullptr) return orphans_flushed(sequence, handled);
   return fail(Code::UNAVAILABLE,

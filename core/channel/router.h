@@ -36,6 +36,9 @@ struct Producer {
   void charge(size_t bytes, TimeNs now);
 };
 
+// `live_nodes` ignores failures; `handled` also waits for reliable groups' acknowledgements.
+enum class Flush : uint8_t { live_nodes, received, handled };
+
 class Router {
  public:
   // Both outlive the router.
@@ -55,7 +58,7 @@ class Router {
   Result<bool> try_publish(Publication& publication, TimeNs now);
   // Whether no outbox holds a message up to `sequence`. Errors: UNAVAILABLE, once live nodes have theirs and
   // a reliable subscription has not.
-  Result<bool> flushed(uint64_t sequence, bool handled, TimeNs now);
+  Result<bool> flushed(uint64_t sequence, Flush level, TimeNs now);
   // Whether every outcome is known, or its node is unresponsive.
   bool complete(const Tally& tally, TimeNs now);
 
