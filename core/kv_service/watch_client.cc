@@ -38,11 +38,14 @@ Watch::~Watch() {
 }
 
 rt::Task<Result<WatchItem>> Watch::next(rt::Cx& cx) {
-  for (;;) {
+  for (TimeNs attach_at = 0;;) {
     if (auto item = poll()) co_return std::move(*item);
     if (end_) co_return std::unexpected(*end_);
     if (place_ == Place::nowhere || !cursor_.opened()) {
+      // A member that opens the watch and then fails it would otherwise be asked again without a pause.
+      if (cx.now() < attach_at) ASPEN_CO_CHECK(co_await cx.sleep_until(attach_at));
       ASPEN_CO_CHECK(co_await attach(cx));
+      attach_at = cx.after(kBackoffMin);
     } else {
       ASPEN_CO_CHECK(co_await news_.wait(cx));
     }
