@@ -21,6 +21,7 @@ class Keeper {
         subscriber_(subscriber),
         retained_(policies.table()) {}
 
+  // Requires: the node has no subscription yet, because late joiners look for number 1.
   Result<> start();
   // Errors: UNSUPPORTED (not started), INVALID_ARGUMENT, PERMISSION_DENIED, OVERLOADED.
   Result<> accept(net::Stream& stream, HistoryRequest request);

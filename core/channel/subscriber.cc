@@ -4,7 +4,6 @@
 #include "core/base/utf8.h"
 #include "core/channel/query.h"
 #include "core/channel/value.h"
-#include "core/module/peer_table.h"
 
 namespace aspen::channel {
 namespace {
@@ -73,16 +72,16 @@ rt::Task<Result<>> Subscriber::announce(rt::Cx& cx) {
 }
 
 // Retained messages are in memory, so the member that started first has the most. A record's version starts
-// at that time.
+// at that time. The mesh is asked, because a storeless node's list of members can be out of date.
 std::optional<NodeId> Subscriber::oldest_keeper() const {
-  std::set<std::pair<uint64_t, NodeId>> keepers;
-  auto consider = [&](const NodeId& node) {
-    const mesh::Peer* peer = mesh_.peer(node);
-    if (peer != nullptr && peer->state == mesh::State::alive) keepers.emplace(peer->record.version, node);
-  };
-  for (const crypto::TicketPeer& member : context_.peers.members()) consider(member.node);
-  if (subscriptions_.begin()->second.inbox.terms().keeper) consider(context_.identity.id());
-  return keepers.empty() ? std::nullopt : std::optional(keepers.begin()->second);
+  std::set<std::tuple<mesh::State, uint64_t, NodeId>> keepers;
+  const mesh::Offer wanted{mesh::OfferKind::subscription, ">",
+                           codec::encode(Terms{.subscription = 1, .keeper = true})};
+  for (const mesh::Peer* peer : mesh_.providers(wanted.kind, wanted.name)) {
+    if (peer->membership.is_member() && peer->record.offers.contains(wanted))
+      keepers.emplace(peer->state, peer->record.version, peer->id());
+  }
+  return keepers.empty() ? std::nullopt : std::optional(std::get<NodeId>(*keepers.begin()));
 }
 
 rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
