@@ -2,6 +2,7 @@
 #include "tools/channel_options.h"
 #include "tools/headers.h"
 #include "tools/line_input.h"
+#include "tools/node_ids.h"
 
 namespace aspen::tools {
 namespace {
@@ -110,6 +111,7 @@ Result<int> subscribe(Common common, ChannelArguments& arguments) {
   MeshClient client(common);
   aspen_subscribe_options_t& options = arguments.subscription;
   options.group = arguments.group.c_str();
+  TOOLS_TRY(arguments.publisher, peer_id(client, arguments.publisher));
   options.publisher = arguments.publisher.c_str();
   options.skip_retained = arguments.skip_retained ? 1 : 0;
   options.as_json = arguments.as_json ? 1 : 0;
