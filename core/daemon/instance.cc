@@ -182,12 +182,16 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
     ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance()));
     if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
     for (channel::Message& message : messages) {
+      std::optional<Source> source;
+      if (const auto& stamp = message.stamp)
+        source = Source{stamp->daemon, stamp->life, stamp->sequence, 0, stamp->cause};
       feed_.receive(
           {.origin = {.node = message.publisher, .session = message.session, .subscription = index + 1},
            .sequence = message.sequence,
            .channel = std::move(message.channel),
            .missed = message.missed,
-           .data = std::move(message.data)});
+           .data = std::move(message.data),
+           .source = std::move(source)});
     }
     commit_inputs();
   }

@@ -59,7 +59,8 @@ rt::Task<Result<>> Instance::publish_outputs(rt::Cx& cx) {
   size_t published = 0;
   Result<> outcome;
   for (const Output& output : outputs_.queues().at("")) {
-    auto publish = services_.channels.publish(output.to.name, {output.data});
+    auto publish = services_.channels.publish_stamped(output.to.name, output.data,
+                                                      {name_, from_.life, output.sequence, output.cause});
     outcome = count_delivery(output.to, co_await publish(cx));
     if (!outcome || ++published == kWindowEvents) break;
   }

@@ -108,3 +108,21 @@ def test_async_methods_run_one_at_a_time(tmp_path):
         assert asyncio.all_tasks() == {asyncio.current_task()}
 
     asyncio.run(main())
+
+
+def test_an_output_on_a_channel_carries_its_cause(embedded):
+    events = []
+
+    class Relay(Counter):
+        def process(self, event):
+            events.append(event)
+            if event.channel is None:
+                event.publish("relayed", event.data)
+
+    embedded.daemons.register("relay", Relay)
+    embedded.daemons.spawn("relay", "second").subscribe("relayed")
+    subscription = embedded.subscribe("relayed")
+    embedded.daemons.spawn("relay", "first").send("x")
+    cause = subscription.next(WAIT).cause
+    wait_until(lambda: len(events) == 2)
+    assert cause and (events[1].source, events[1].cause) == ("first", cause)
