@@ -67,6 +67,9 @@ rt::Task<Result<>> PolicyStore::follow(rt::Cx& cx) {
     const bool confirmed = !awaited || listing.has_value();
     if (!awaited || !listing) listing = co_await rt::timeout(cx, kPolicyReadTime, from_replica);
     ASPEN_CO_CHECK(cx.checkpoint());
+    if (!listing)
+      log(awaited ? LogLevel::info : LogLevel::debug, "cannot read the channel policies: {}",
+          listing.error().to_string());
     const bool newer = listing && listing->revision >= revision_;
     if (newer) revision_ = listing->revision;
     finished_ = wanted;

@@ -23,7 +23,9 @@ Result<> Query::ask() {
   ASPEN_TRY(stream_, connection->open_stream(module::kChannel));
   stream_->on_frame([this](Bytes frame) { answer_ = std::move(frame); });
   stream_->on_close([this](const Error&) { stream_ = nullptr; });
-  return stream_->send(request_);
+  Result<> sent = stream_->send(request_);
+  if (!sent) stream_->reset(sent.error().code);
+  return sent;
 }
 
 }  // namespace aspen::channel
