@@ -105,6 +105,7 @@ rt::Task<Result<>> DaemonLoad::spawn(rt::Cx& cx, Visit at, std::string name) {
   if (at.dead() || spawned_.contains(name)) co_return Result<>();
   // Random crashes must not be blamed on an event.
   const daemon::SpawnOptions options{
+      .on = name == kForwarder ? std::optional(at.engine->id()) : std::nullopt,
       .settings = {.is_volatile = name == kVolatileDaemon, .attempts_max = daemon::kAttemptsMax},
       .snapshot = std::vector<Bytes>(name == kRespawned ? at.random.below(2) : 0)};
   const auto spawned =
