@@ -51,7 +51,7 @@ RECORD: Row = {
         "relations": [],
         "standbys": [],
     },
-    "exit": {"count": 0, "exit_kind": 0, "reason": ""},
+    "exit": {"count": 0, "exit_kind": 0, "reason": "", "cause": 0, "is_final": False},
     "exit_position": 0,
     "target": NODE,
     "forced": False,

@@ -64,6 +64,14 @@ def test_groups_survive_a_killed_host(programs, run):
     wait_until(lambda: set(members("pool", "host")) == set(hosts))
     run("daemon group fork warm trial 1")
     assert run("daemon group call trial 1 --key k")["reply"] == "3"
+    run("daemon spawn counter solo")
+    for line in "monitor warm solo", "demonitor warm solo", "link solo warm", "kill warm why":
+        run(f"daemon {line}")
+    assert run("daemon exits solo --count 1")["message"] == "warm: killed: why"
+    run("daemon unlink solo warm")
+    run("daemon resume solo")
+    assert run("daemon call solo 1")["reply"] == "1"
+    run("daemon stop solo")
     for group in run("daemon group list")["groups"]:
         run(f"daemon group stop {group['name']}")
     assert run("daemon list") == {"daemons": []}
