@@ -305,6 +305,8 @@ void Link::fail(int status) {
     case NGTCP2_ERR_DRAINING:
       return peer_closed();
     case NGTCP2_ERR_IDLE_CLOSE:
+      if (!tls_->peer())
+        return end(Error(Code::CONNECTION_LOST, "no answer from " + remote().to_string()), {});
       return end(Error(Code::CONNECTION_LOST,
                        fmt::format("node {} at {} fell silent", peer_name, remote().to_string())),
                  {});
