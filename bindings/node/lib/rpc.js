@@ -1,6 +1,7 @@
 // The caller's side of RPC, and the encoding of bodies. See types/rpc.d.ts.
 'use strict';
 
+const { Readable } = require('node:stream');
 const { isAnyArrayBuffer, isGeneratorObject } = require('node:util/types');
 const api = require('./api_gen.js');
 const { checkSignal, nanoseconds, text } = require('./call.js');
@@ -41,7 +42,7 @@ const isStream = (value) => typeof value === 'object' && value !== null
 
 /** @type {(owner: Owner, target: string, request: unknown, options?: aspen.RpcOptions) => Promise<unknown>} */
 async function call(owner, target, request, options) {
-  if (isStream(request)) return upload(await open(owner, target, false, options), request);
+  if (isStream(request)) return upload(open(owner, target, false, options), request);
   const { common, rest } = callOptions(options);
   const body = encode(request);
   return decode(await invoke(api.rpcCall, owner.handle, common, text(target, 'target'), ...body, 0, ...rest));
@@ -139,14 +140,19 @@ async function sendAll(duplex, parts) {
   await duplex.finish();
 }
 
-/** @type {(duplex: Duplex, parts: AsyncIterable<unknown> | Generator) => Promise<unknown>} */
-async function upload(duplex, parts) {
+/** @type {(opening: Promise<Duplex>, parts: AsyncIterable<unknown> | Generator) => Promise<unknown>} */
+async function upload(opening, parts) {
+  // Without a listener, an error before the first read would end the process. The read reports it.
+  const readable = parts instanceof Readable ? parts.on('error', () => {}) : undefined;
+  let duplex;
   try {
+    duplex = await opening;
     const reply = duplex.next();
     await Promise.race([reply, sendAll(duplex, parts)]);  // the call ends on time even if `parts` stalls
     return (await reply).value;
   } finally {
-    duplex.close();
+    duplex?.close();
+    readable?.destroy();
   }
 }
 

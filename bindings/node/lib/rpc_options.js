@@ -3,7 +3,7 @@
 
 const { AsyncLocalStorage } = require('node:async_hooks');
 const api = require('./api_gen.js');
-const { count, nanoseconds, text } = require('./call.js');
+const { checkOptions, count, nanoseconds, text } = require('./call.js');
 const { headerList, knownOptions, tagList } = require('./operation.js');
 
 /** @import { CallOptions, RpcOptions } from './index.js' */
@@ -45,8 +45,8 @@ function headersWithTrace(headers) {
  */
 
 /** @type {(options: RpcOptions | undefined) => CheckedOptions} */
-function callOptions(options) {
-  const given = options === undefined ? {} : knownOptions(options, ...NAMES);
+function convert(options) {
+  const given = knownOptions(options, ...NAMES);
   const routing = ROUTINGS.get(given.routing ?? 'round_robin');
   if (routing === undefined) throw new TypeError(`routing must be one of ${[...ROUTINGS.keys()].join(', ')}`);
   return {
@@ -66,6 +66,16 @@ function callOptions(options) {
       nanoseconds(given.breakerCooldownMs, 'breakerCooldownMs'),
     ],
   };
+}
+
+const PLAIN = convert({}).rest;
+
+/** @type {typeof convert} */
+function callOptions(options) {
+  const common = checkOptions(options);
+  const plain = trace.getStore() === undefined && !(common instanceof AbortSignal)
+    && Object.keys(common).every((name) => name === 'timeoutMs' || name === 'signal');
+  return plain ? { common, rest: PLAIN } : convert(options);
 }
 
 module.exports = { callOptions, traced };

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createReadStream } from 'node:fs';
 import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -142,6 +143,7 @@ test('a streamed request ends when its source stalls or fails, or the handler an
   await rejects(node.call('s.all', repeat(forever), { timeoutMs: 50 }), { code: 'DEADLINE_EXCEEDED' });
   await rejects(node.call('s.all', repeat(forever), { signal: AbortSignal.timeout(50) }), { code: 'CANCELLED' });
   await assert.rejects(node.call('s.all', repeat(() => JSON.parse('{'))), SyntaxError);
+  await assert.rejects(node.call('s.all', createReadStream('no such file')), { code: 'ENOENT' });
 });
 
 test('shedding, the breaker, retries and draining', async (t) => {

@@ -37,7 +37,7 @@ class Duplex(Stream):
 
 async def _upload(call: Duplex, parts: Iterator[object] | AsyncIterator[object]) -> Any:
     async def send_all() -> None:
-        async for part in parts if isinstance(parts, AsyncIterator) else as_async(parts):
+        async for part in parts if isinstance(parts, AsyncIterator) else as_async(_rpc.in_parts(parts)):
             try:
                 await call.send(part)
             except Cancelled:  # the handler has answered early

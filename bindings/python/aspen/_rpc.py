@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
@@ -17,6 +18,7 @@ from ._rpc_options import CallOptions, to_native
 from ._schema import to_plain
 from .errors import InvalidArgument, LimitExceeded
 
+_FILE_CHUNK_BYTES = 256 << 10
 _JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_plain)
 
 
@@ -45,6 +47,13 @@ def encode(value: object, what: str) -> tuple[bytes, int]:
 
 def decode(data: bytes, encoding: int) -> Any:
     return json.loads(data.decode()) if encoding == _native.ENCODING_JSON else data
+
+
+def in_parts(request: Iterator[object]) -> Iterator[object]:
+    """A binary file is read in chunks, because its lines can have any size."""
+    if isinstance(request, (io.BufferedIOBase, io.RawIOBase)):
+        return iter(partial(request.read, _FILE_CHUNK_BYTES), b"")
+    return request
 
 
 async def as_async(parts: Iterator[object]) -> AsyncIterator[object]:

@@ -41,7 +41,7 @@ class Duplex(Stream):
 
 def _upload(call: Duplex, parts: Iterator[object]) -> Any:
     with call:
-        for part in parts:
+        for part in _rpc.in_parts(parts):
             try:
                 call.send(part)
             except Cancelled:  # the handler has answered early
@@ -91,7 +91,7 @@ class RpcMethods(NodeBase):
     ) -> Any:
         """Calls "service.method" and returns the reply. Bytes travel raw, and anything else as JSON.
 
-        Waits for a provider until `timeout` (10 s when None). A request that is an iterator is sent in parts, with
+        Waits for a provider until `timeout` (10 s when None). An iterator or a binary file is sent in parts, with
         `timeout` as in `call_stream`. `aspen.CallOptions` lists the options.
 
         Errors: RemoteError (the handler raised), BadRequest, NotFound (the method), Overloaded, DeadlineExceeded,

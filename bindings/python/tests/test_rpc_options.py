@@ -2,6 +2,7 @@
 
 import asyncio
 import functools
+import io
 import itertools
 import pickle
 import queue
@@ -66,6 +67,7 @@ def test_bad_options_name_their_cause(embedded):
 def test_a_request_is_paced_and_may_be_answered_early(node):
     node.serve("s", {"first": next, "deaf": lambda _: aspen.current_call().wait_cancelled()})
     assert node.call("s.first", itertools.count(7)) == 7
+    assert node.call("s.first", io.BytesIO(bytes(5 << 20))) == bytes(1 << 18)
     made = itertools.count()
     with pytest.raises(aspen.DeadlineExceeded):
         node.call("s.deaf", (bytes(1 << 18) for _ in made), timeout=0.2)
