@@ -1,14 +1,22 @@
 /* The C program of test_matrix.py. One thread serves the calls, one after the other. */
+#include <aspen.h>
 #include <pthread.h>
 #include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-
-#include "../../../examples/c/example.h"
 
 #define SERVICE "cross_lang_echo_sum"
 enum { kTextMax = 1024, kItemsMax = 16 };
 
 static aspen_service_t* service;
+
+static aspen_op_t* wait_for(aspen_op_t* op) {
+  aspen_op_wait(op, -1);
+  if (aspen_op_status(op) == ASPEN_OK) return op;
+  fprintf(stderr, "echo_sum: %s\n", aspen_op_message(op));
+  exit(1);
+}
 
 static bool is(const char* a, const char* b) {
   return strcmp(a, b) == 0;
@@ -234,12 +242,18 @@ static bool receive(aspen_subscription_t* subscription) {
   return show(op) >= 0;
 }
 
-int main(int argc, char** argv) {
+int main(void) {
   setvbuf(stdout, NULL, _IOLBF, 0);
-  aspen_node_t* node = open_node(argc, argv);
+  aspen_node_options_t options;
+  aspen_node_options_init(&options, sizeof options);
+  options.mode = ASPEN_MODE_CLIENT;
+  options.ticket = getenv("ASPEN_TICKET");
+  aspen_op_t* op = NULL;
+  aspen_node_open(&options, NULL, 0, &op);
+  aspen_node_t* node = aspen_op_take_node(wait_for(op));
+  aspen_op_free(op);
   char line[kTextMax];
   snprintf(line, sizeof line, "matrix/%s", aspen_node_id(node));
-  aspen_op_t* op = NULL;
   aspen_channel_subscribe(node, line, NULL, NULL, 0, &op);
   aspen_subscription_t* subscription = aspen_op_take_subscription(wait_for(op));
   aspen_op_free(op);
