@@ -63,7 +63,7 @@ TEST_F(SystemStoreTest, AnEmbeddedNodeRaisesTheVersionOnFirstUse) {
   EXPECT_EQ(run(node, put), Code::OK);
   node.close();
   reopen(node);
-  EXPECT_EQ(node.status()["cluster_version"], 2);
+  EXPECT_EQ(node.status()["cluster_version"], kv::kClusterVersionMax);
   EXPECT_EQ(run(node, find), Code::OK);
   EXPECT_TRUE(node.range({})->entries.empty());
 }

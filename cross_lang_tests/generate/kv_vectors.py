@@ -265,6 +265,7 @@ SCANNED = {"entries": [FOUND_BY], "continuation": None, "revision": 300}
 LISTED = {"id": 200, "row": {"name": b"i", "prefix": b"k", "extractor": b"value", "state": 2, "cursor": b"", "records": 3}}
 
 KV_VALID = [
+    ("command", "a step", write([{"kind": 9, "key": b"name", "value": b"opaque"}])),
     ("command", "raise the cluster version", numbered(32, cluster_version=2)),
     ("command", "system write", write([PUT], [ABSENT], 300, 7, 5) | {"kind": 66}),
     ("command", "system lease grant", numbered(69, ttl=10**9, prefix=b"p")),
@@ -353,7 +354,7 @@ KV_INVALID = [
     ("command", "kind 0", message(0, b""), "kind"),
     ("command", "kind 13", message(13, b""), "kind"),
     ("command", "system compact", numbered(68, revision=1), "kind"),
-    ("command", "an unknown cluster version", numbered(32, cluster_version=3), "limit"),
+    ("command", "an unknown cluster version", numbered(32, cluster_version=4), "limit"),
     ("command", "an index's name over the limit", CREATE | {"name": b"n" * 256}, "limit"),
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),
     ("command", "a field too many in index_step", message(11, bytes(3) + b"\1\0"), "left_over"),
@@ -366,7 +367,7 @@ KV_INVALID = [
     ("command", "a field too many", message(2, command_fields(write()) + b"\1\0"), "left_over"),
     ("command", "bytes after it", command(write()) + b"\0", "left_over"),
     ("command", "operation 0", write([PUT | {"kind": 0}]), "value"),
-    ("command", "operation 9", write([{"kind": 9, "key": b"k"}]), "value"),
+    ("command", "operation 10", write([{"kind": 10, "key": b"k"}]), "value"),
     ("command", "target 0", write([], [ABSENT | {"target": 0}]), "value"),
     ("command", "target 8", write([], [ABSENT | {"target": 8}]), "value"),
     ("command", "relation 0", write([], [REVISION | {"relation": 0}]), "value"),

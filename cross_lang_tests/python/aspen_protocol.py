@@ -297,7 +297,7 @@ def compare(d: Decoder) -> Row:
 def operation(depth: int) -> Callable[[Decoder], Row]:
     def read(d: Decoder) -> Row:
         kind = d.u8()
-        require(1 <= kind <= 8)
+        require(1 <= kind <= 9)
         row: Row = {"kind": kind}
         if kind == 1:
             row.update(fields(d, key=KEY, value=VALUE, lease="u64", previous="bool"))
@@ -312,6 +312,8 @@ def operation(depth: int) -> Callable[[Decoder], Row]:
             require(row["range"]["revision"] == 0)
         elif kind == 7:
             row.update(fields(d, key=KEY, lease="u64"))
+        elif kind == 9:
+            row.update(fields(d, key=KEY, value=VALUE))
         elif kind == 8:
             row.update(fields(d, start=BOUND, end=BOUND, revision="u64"))
         else:
@@ -387,7 +389,7 @@ COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
     12: numbered(rows_max),
-    32: numbered(lambda d: {"cluster_version": d.limited(2)}),
+    32: numbered(lambda d: {"cluster_version": d.limited(3)}),
 }
 COMMANDS.update({64 + kind: COMMANDS[kind] for kind in (2, 5, 6, 7)})
 
@@ -511,7 +513,7 @@ def get_reply(d: Decoder) -> Row:
 
 def request(d: Decoder) -> Row:
     form = lambda d: fields(d, id="u64", freshness={"u64": {"max": 2}}, age_max={"u64": {"max": 2**63 - 1}}, body=FRAME)
-    row = message(d, {kind: form for kind in (*range(1, 16), 65, 66, 67, 74)})
+    row = message(d, {kind: form for kind in (*range(1, 16), 65, 66, 67, 74, 80)})
     require(row["kind"] in (2, 3, 66, 67) or row["freshness"] == 0)
     require(row["freshness"] == 1 or row["age_max"] == 0)
     require(row["kind"] not in (4, 5, 7, 9) or row["body"] == b"")
@@ -697,7 +699,7 @@ def snapshot_row(key: bytes, value: bytes, compacted: int) -> Row:
         require(row["progress"]["compacted"] <= row["progress"]["applied"])
         if decoder.position != decoder.end:
             row["cluster_version"] = decoder.u64()
-            require(row["cluster_version"] == 2)
+            require(row["cluster_version"] in (2, 3))
     elif key[:1] == b"\3":
         row = history_row(key[1:], decoder, compacted)
     elif key[:1] == b"\4":
