@@ -26,7 +26,7 @@ SAME(backup_options_size, sizeof(aspen_backup_options_t) == 24);
 SAME(backup_options_stream, offsetof(aspen_backup_options_t, stream) == 16);
 SAME(backup_options_consistency, offsetof(aspen_backup_options_t, consistency) == 4);
 SAME(backup_options_timeout, offsetof(aspen_backup_options_t, timeout_ns) == 8);
-SAME(call_options_size, sizeof(aspen_call_options_t) == 48);
+SAME(call_options_size, sizeof(aspen_call_options_t) == 64);
 SAME(call_options_timeout, offsetof(aspen_call_options_t, timeout_ns) == 8);
 SAME(call_options_first_release, offsetof(aspen_call_options_t, revision) == 16);
 SAME(call_options_previous, offsetof(aspen_call_options_t, previous) == 32);

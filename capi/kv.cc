@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "capi/kv_call.h"
+#include "capi/steps.h"
 
 using aspen::Bytes;
 using aspen::Result;
@@ -94,19 +95,22 @@ int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t star
   if (valid) valid = aspen::capi::check_bound(start_size);
   if (valid) valid = aspen::capi::check_bound(end_size);
   if (!valid) return refuse(*state, valid.error());
-  auto id = node->handle->node->erase_range({copy(start, start_size), copy(end, end_size)},
-                                            aspen::capi::timeout_or_default(call.timeout_ns),
-                                            [state](Result<aspen::node::RangeErased> erased) {
-                                              if (!erased) return complete_with_error(*state, erased.error());
-                                              aspen::capi::OpResult result;
-                                              result.succeeded = true;
-                                              result.revision = erased->revision;
-                                              aspen_result_t count{};
-                                              count.kind = ASPEN_RESULT_DELETE_RANGE;
-                                              count.count = erased->keys;
-                                              result.results.push_back(count);
-                                              state->complete(std::move(result));
-                                            });
+  auto fences = aspen::capi::fence_ops(call.fence_name, call.fence_token);
+  if (!fences) return refuse(*state, fences.error());
+  auto id = node->handle->node->erase_range(
+      {copy(start, start_size), copy(end, end_size)}, aspen::capi::timeout_or_default(call.timeout_ns),
+      [state](Result<aspen::node::RangeErased> erased) {
+        if (!erased) return complete_with_error(*state, erased.error());
+        aspen::capi::OpResult result;
+        result.succeeded = true;
+        result.revision = erased->revision;
+        aspen_result_t count{};
+        count.kind = ASPEN_RESULT_DELETE_RANGE;
+        count.count = erased->keys;
+        result.results.push_back(count);
+        state->complete(std::move(result));
+      },
+      *std::move(fences));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

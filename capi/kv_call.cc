@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "capi/steps.h"
 #include "core/base/limits.h"
 
 namespace aspen::capi {
@@ -265,10 +266,16 @@ int32_t submit_command(aspen_node_t* node, kv::Command command, const aspen_call
 
 int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_options_t& options,
                      const std::shared_ptr<OpState>& state) {
+  auto keys = std::make_pair(keys_of(command.transaction.then), keys_of(command.transaction.otherwise));
+  const auto fences = fence_ops(options.fence_name, options.fence_token);
+  if (!fences) return refuse(*state, fences.error());
+  for (const kv::Op& fence : *fences) {
+    command.transaction.then.push_back(fence);
+    command.transaction.otherwise.push_back(fence);
+  }
   Result<> valid = check_call(options);
   if (valid) valid = kv::validate(command);
   if (!valid) return refuse(*state, valid.error());
-  auto keys = std::make_pair(keys_of(command.transaction.then), keys_of(command.transaction.otherwise));
   auto id = node->handle->node->write(std::move(command), timeout_or_default(options.timeout_ns),
                                       [state, keys = std::move(keys)](Result<kv::WriteReply> reply) {
                                         if (!reply) return complete_with_error(*state, reply.error());
@@ -279,8 +286,9 @@ int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_o
                                           result.failed_condition = reply->failed_compare;
                                         if (reply->current)
                                           result.entries.push_back(*std::move(reply->current));
-                                        flatten(reply->results, reply->succeeded ? keys.first : keys.second,
-                                                result);
+                                        const auto& branch = reply->succeeded ? keys.first : keys.second;
+                                        reply->results.resize(branch.size());  // without the fence's
+                                        flatten(reply->results, branch, result);
                                         result.changes = std::move(reply->results);
                                         state->complete(std::move(result));
                                       });

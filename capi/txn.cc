@@ -1,5 +1,6 @@
 // Optimistic transactions and branches (aspen_txn_*).
 #include "capi/kv_call.h"
+#include "capi/steps.h"
 #include "core/kv_service/shared_draft.h"
 
 using aspen::Code;
@@ -38,6 +39,11 @@ int32_t changed(aspen_txn_t& txn, const Result<>& result) {
   if (result) return ASPEN_OK;
   txn.message = result.error().message;
   return static_cast<int32_t>(result.error().code);
+}
+
+Result<> add_step(aspen_txn_t& txn, Result<kv::Op> step) {
+  if (!step) return aspen::forward_error(std::move(step));
+  return txn.draft->add_step(*std::move(step));
 }
 
 std::shared_ptr<OpState> begin(aspen_txn_t* txn, const aspen_call_options_t* options,
@@ -160,6 +166,11 @@ int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start
   return changed(*txn, sizes ? txn->draft->erase_range(view(start, start_size), view(end, end_size)) : sizes);
 }
 
+int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t token) {
+  if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
+  return changed(*txn, add_step(*txn, aspen::capi::fence_op(name, token)));
+}
+
 const char* aspen_txn_message(const aspen_txn_t* txn) {
   return usable_txn(txn) ? txn->message.c_str() : "";
 }
@@ -171,6 +182,10 @@ int32_t aspen_txn_commit(aspen_txn_t* txn, const aspen_call_options_t* options, 
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   if (Result<> valid = aspen::capi::check_call(call); !valid) {
     return aspen::capi::refuse(*state, valid.error());
+  }
+  if (call.fence_name != nullptr || call.fence_token != 0) {
+    const Result<> fenced = add_step(*txn, aspen::capi::fence_op(call.fence_name, call.fence_token));
+    if (!fenced) return aspen::capi::refuse(*state, fenced.error());
   }
   auto id = txn->node.handle->node->commit(txn->draft, timeout_or_default(call.timeout_ns),
                                            [state](Result<SharedDraft::Committed> committed) {

@@ -372,6 +372,10 @@ typedef struct aspen_call_options {
   /* Of STALE reads: sees at least every write that completed so long before the read began, by the clock of
    * the member that answers, which asks the leader when it cannot be sure; 0: any age. */
   int64_t staleness_ns;
+  /* Of put, delete, delete_range, cas, apply and txn_commit: fails with FENCED, and writes nothing, unless the
+   * token still holds this lock, semaphore or election (aspen_held_info). NULL and 0: no fence. */
+  const char* fence_name;
+  uint64_t fence_token;
 } aspen_call_options_t;
 
 ASPEN_API void aspen_call_options_init(aspen_call_options_t* options, size_t struct_size);
@@ -744,6 +748,8 @@ ASPEN_API int32_t aspen_txn_put(aspen_txn_t* txn, const void* key, size_t key_si
 ASPEN_API int32_t aspen_txn_delete(aspen_txn_t* txn, const void* key, size_t key_size);
 ASPEN_API int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start_size,
                                          const void* end, size_t end_size);
+/* Makes the commit conditional on a fence, as in aspen_call_options_t. There may be several. */
+ASPEN_API int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t token);
 /* What the last of these that failed said; "" when none has. Borrowed until the next one that fails. */
 ASPEN_API const char* aspen_txn_message(const aspen_txn_t* txn);
 
@@ -2308,6 +2314,147 @@ ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t c
                                    const aspen_group_wait_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
 
+/* ---- Locks, elections and barriers ------------------------------------------------------------------ */
+
+/* They are held under a lease that the node renews. Waiters are served in order, and an acquire that
+ * fails or is cancelled leaves nothing held. All need the `coordinate` permission for their names. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_LOCK_NAMES = 47,      /* locks that one call acquires */
+  ASPEN_LIMIT_CANDIDATE_BYTES = 48, /* size of a candidate's value in an election */
+  ASPEN_LIMIT_BARRIER_PARTIES = 49  /* parties of a barrier */
+};
+
+/* The state of something held. `name` and `token` are its fence (aspen_call_options_t). */
+typedef struct aspen_held_state {
+  const char* name; /* of several locks, the first */
+  uint64_t token;   /* higher than that of every earlier holder */
+  uint8_t lost;     /* its lease ended, or could not be renewed in time, before its release */
+} aspen_held_state_t;
+ASPEN_API const aspen_held_state_t* aspen_op_held_state(const aspen_op_t* op);
+
+/* The leader of an election. */
+typedef struct aspen_leader {
+  const void* value;
+  size_t value_size;
+  uint64_t token; /* 0: there is no leader */
+} aspen_leader_t;
+ASPEN_API const aspen_leader_t* aspen_op_leader(const aspen_op_t* op);
+ASPEN_API const aspen_leader_t* const* aspen_op_leader_list(const aspen_op_t* op, size_t* count);
+
+/* A completed round of a barrier. */
+typedef struct aspen_barrier_round {
+  uint64_t number; /* from 1 */
+} aspen_barrier_round_t;
+ASPEN_API const aspen_barrier_round_t* aspen_op_barrier_round(const aspen_op_t* op);
+
+/* A lock, permits of a semaphore, or a leadership. Closing it releases it in the background. */
+typedef struct aspen_held aspen_held_t;
+ASPEN_API aspen_held_t* aspen_op_take_held(aspen_op_t* op);
+ASPEN_API void aspen_held_close(aspen_held_t* held);
+ASPEN_API void aspen_held_free(aspen_held_t* held);
+
+/* A stream of an election's leaders. */
+typedef struct aspen_leader_watch aspen_leader_watch_t;
+ASPEN_API aspen_leader_watch_t* aspen_op_take_leader_watch(aspen_op_t* op);
+ASPEN_API void aspen_leader_watch_close(aspen_leader_watch_t* leader_watch);
+ASPEN_API void aspen_leader_watch_free(aspen_leader_watch_t* leader_watch);
+
+/* One party of a barrier. If its node ends while it is open, the barrier breaks. */
+typedef struct aspen_barrier aspen_barrier_t;
+ASPEN_API aspen_barrier_t* aspen_op_take_barrier(aspen_op_t* op);
+ASPEN_API void aspen_barrier_close(aspen_barrier_t* barrier);
+ASPEN_API void aspen_barrier_free(aspen_barrier_t* barrier);
+
+typedef struct aspen_lock_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t ttl_ns;     /* how long it outlasts a dead node; 0: 10 s */
+  uint8_t no_wait;    /* fail with IN_USE instead of waiting */
+  uint8_t shared;     /* a read lock, which excludes only writers */
+} aspen_lock_options_t;
+ASPEN_API void aspen_lock_options_init(aspen_lock_options_t* options, size_t struct_size);
+
+/* Acquires all of the named locks, or none. Locks are not reentrant. Result: aspen_op_take_held. Errors:
+ * IN_USE, FENCED, WRONG_KIND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_lock_acquire(aspen_node_t* node, const char* const* names, size_t names_count,
+                                     const aspen_lock_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
+
+typedef struct aspen_acquire_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t ttl_ns;     /* how long it outlasts a dead node; 0: 10 s */
+  uint8_t no_wait;    /* fail with IN_USE instead of waiting */
+} aspen_acquire_options_t;
+ASPEN_API void aspen_acquire_options_init(aspen_acquire_options_t* options, size_t struct_size);
+
+/* Acquires `count` of a semaphore's `permits`. Result: aspen_op_take_held. Errors: IN_USE, FENCED,
+ * WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_semaphore_acquire(aspen_node_t* node, const char* name, uint32_t permits,
+                                          uint32_t count, const aspen_acquire_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Waits to become the leader, and publishes `value`. Release the result to resign. `value`: at most
+ * ASPEN_LIMIT_CANDIDATE_BYTES. Result: aspen_op_take_held. Errors: IN_USE, FENCED, WRONG_KIND,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_election_campaign(aspen_node_t* node, const char* name, const void* value,
+                                          size_t value_size, const aspen_acquire_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_coord_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_coord_options_t;
+ASPEN_API void aspen_coord_options_init(aspen_coord_options_t* options, size_t struct_size);
+
+/* Returns the fencing token, without asking the cluster. Result: aspen_op_held_state. */
+ASPEN_API int32_t aspen_held_info(aspen_held_t* held, const aspen_coord_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op);
+
+/* Waits until it is lost or released. Result: aspen_op_held_state. */
+ASPEN_API int32_t aspen_held_wait_lost(aspen_held_t* held, const aspen_coord_options_t* options,
+                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Releases it, even if the call times out. FENCED means that it was lost before. May be repeated. Errors:
+ * FENCED. */
+ASPEN_API int32_t aspen_held_release(aspen_held_t* held, const aspen_coord_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reads the current leader. Result: aspen_op_leader. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_election_leader(aspen_node_t* node, const char* name,
+                                        const aspen_coord_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                        aspen_op_t** op);
+
+/* Starts watching an election. Result: aspen_op_take_leader_watch. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_election_observe(aspen_node_t* node, const char* name,
+                                         const aspen_coord_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Delivers the current leader, if there is one, and then each new one. A slow reader skips older ones. An
+ * empty batch is the end of the stream. Result: aspen_op_leader_list. */
+ASPEN_API int32_t aspen_leader_watch_next(aspen_leader_watch_t* leader_watch,
+                                          const aspen_coord_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_barrier_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t ttl_ns;     /* how soon this party's death is noticed; 0: 10 s */
+} aspen_barrier_options_t;
+ASPEN_API void aspen_barrier_options_init(aspen_barrier_options_t* options, size_t struct_size);
+
+/* Becomes a party of a barrier. Result: aspen_op_take_barrier. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_barrier_join(aspen_node_t* node, const char* name, uint32_t parties,
+                                     const aspen_barrier_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
+
+/* Waits until all parties wait. A party that dies or stops waiting breaks the round; the next wait starts
+ * a new one. Result: aspen_op_barrier_round. Errors: BARRIER_BROKEN. */
+ASPEN_API int32_t aspen_barrier_wait(aspen_barrier_t* barrier, const aspen_coord_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Mesh ------------------------------------------------------------------------------------------- */
 
 /* The nodes of a network, their addresses, tags and liveness. A client enters the mesh at its first use. */
@@ -2727,6 +2874,88 @@ ASPEN_API int32_t aspen_registry_watch_open(aspen_node_t* node, const char* serv
 ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_watch,
                                             const aspen_registry_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
+/* ---- Counters, sequences and rate limiters ---------------------------------------------------------- */
+
+/* Each change is one log entry, applied exactly once. All need the `coordinate` permission for their
+ * names. */
+
+/* The value of a counter, or a number of a sequence. */
+typedef struct aspen_number {
+  int64_t value;
+} aspen_number_t;
+ASPEN_API const aspen_number_t* aspen_op_number(const aspen_op_t* op);
+
+/* Whether a rate limiter had the tokens. */
+typedef struct aspen_rate_decision {
+  uint8_t allowed;
+  int64_t retry_after_ns; /* if not, when it will have them at the earliest */
+} aspen_rate_decision_t;
+ASPEN_API const aspen_rate_decision_t* aspen_op_rate_decision(const aspen_op_t* op);
+
+typedef struct aspen_number_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_number_options_t;
+ASPEN_API void aspen_number_options_init(aspen_number_options_t* options, size_t struct_size);
+
+/* Adds to a counter, which starts at 0, and returns the new value. Result: aspen_op_number. Errors:
+ * LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_add(aspen_node_t* node, const char* name, int64_t delta,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Sets a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_set(aspen_node_t* node, const char* name, int64_t value,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Reads a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_get(aspen_node_t* node, const char* name,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Deletes a counter, which frees its name. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_delete(aspen_node_t* node, const char* name,
+                                       const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
+
+typedef struct aspen_sequence_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t block;     /* how many numbers the node reserves at once; 0: 100 */
+} aspen_sequence_options_t;
+ASPEN_API void aspen_sequence_options_init(aspen_sequence_options_t* options, size_t struct_size);
+
+/* Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes.
+ * Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_sequence_next(aspen_node_t* node, const char* name,
+                                      const aspen_sequence_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+/* Reserves `count` consecutive numbers and returns the first. Result: aspen_op_number. Errors:
+ * WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_sequence_reserve(aspen_node_t* node, const char* name, uint32_t count,
+                                         const aspen_number_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_rate_limiter_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t burst;     /* the bucket's size; 0: one second's tokens, and at least 1 */
+} aspen_rate_limiter_options_t;
+ASPEN_API void aspen_rate_limiter_options_init(aspen_rate_limiter_options_t* options, size_t struct_size);
+
+/* Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
+ * too late. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_rate_limiter_acquire(aspen_node_t* node, const char* name, int64_t interval_ns,
+                                             uint32_t count, const aspen_rate_limiter_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Takes `count` tokens if the bucket has them now. Result: aspen_op_rate_decision. Errors: WRONG_KIND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, int64_t interval_ns,
+                                         uint32_t count, const aspen_rate_limiter_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 

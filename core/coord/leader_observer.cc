@@ -14,7 +14,7 @@ Result<> LeaderObserver::report(const std::optional<kv::Record>& row) {
             decode_state(row ? BytesView(row->value) : BytesView(), Header{.kind = Kind::election}));
   ASPEN_CHECK(check_kind(name_, header.kind, Kind::election));
   ASPEN_TRY(Leader leader, leader_of(header));
-  if (std::exchange(token_, leader.token) == leader.token) return {};
+  if (leader.token == 0 || std::exchange(token_, leader.token) == leader.token) return {};
   if (unread_.size() == kLeadersBuffered) unread_.pop_front();
   unread_.push_back(std::move(leader));
   ready_.set();

@@ -1,6 +1,6 @@
 // Follows the leader of an election through a watch of its header row.
 //
-// It reports the current leader, then every change. A reader that falls kLeadersBuffered changes behind, or
+// It reports the current leader, then each new one. A reader that falls kLeadersBuffered changes behind, or
 // behind the store's compaction, skips to newer leaders.
 //
 // Thread safety: none; the engine thread.
@@ -35,7 +35,7 @@ class LeaderObserver {
   module::SystemStore& store_;
   std::string name_;
   uint64_t revision_ = 0;
-  std::optional<uint64_t> token_;  // reported last
+  uint64_t token_ = 0;  // reported last
   std::deque<Leader> unread_;
   std::optional<Result<>> ended_;
   rt::Event ready_;

@@ -820,6 +820,98 @@ export function groupWait(
   node: NodeHandle, tag: number, timeoutNs: number, group: bigint, condition: number, known: string,
 ): Promise<GroupLeader>;
 
+/** A lock, permits of a semaphore, or a leadership. Closing it releases it in the background. */
+export interface HeldHandle { readonly opaque: 'held' }
+export function heldClose(handle: HeldHandle): void;
+
+/** A stream of an election's leaders. */
+export interface LeaderWatchHandle { readonly opaque: 'leader_watch' }
+export function leaderWatchClose(handle: LeaderWatchHandle): void;
+
+/** One party of a barrier. If its node ends while it is open, the barrier breaks. */
+export interface BarrierHandle { readonly opaque: 'barrier' }
+export function barrierClose(handle: BarrierHandle): void;
+
+/** The state of something held. `name` and `token` are its fence (aspen_call_options_t). */
+export interface HeldState {
+  /** of several locks, the first */
+  name: string;
+  /** higher than that of every earlier holder */
+  token: bigint;
+  /** its lease ended, or could not be renewed in time, before its release */
+  lost: boolean;
+}
+
+/** The leader of an election. */
+export interface Leader {
+  value: Buffer;
+  /** 0: there is no leader */
+  token: bigint;
+}
+
+/** A completed round of a barrier. */
+export interface BarrierRound {
+  /** from 1 */
+  number: bigint;
+}
+
+/** Acquires all of the named locks, or none. Locks are not reentrant. */
+export function lockAcquire(
+  node: NodeHandle, tag: number, timeoutNs: number, names: readonly string[], ttlNs: number, noWait: boolean, shared: boolean,
+): Promise<HeldHandle>;
+
+/** Acquires `count` of a semaphore's `permits`. */
+export function semaphoreAcquire(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, permits: number, count: number, ttlNs: number, noWait: boolean,
+): Promise<HeldHandle>;
+
+/** Waits to become the leader, and publishes `value`. Release the result to resign. */
+export function electionCampaign(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, value: Uint8Array, ttlNs: number, noWait: boolean,
+): Promise<HeldHandle>;
+
+/** Returns the fencing token, without asking the cluster. */
+export function heldInfo(
+  held: HeldHandle, tag: number, timeoutNs: number,
+): Promise<HeldState>;
+
+/** Waits until it is lost or released. */
+export function heldWaitLost(
+  held: HeldHandle, tag: number, timeoutNs: number,
+): Promise<HeldState>;
+
+/** Releases it, even if the call times out. FENCED means that it was lost before. May be repeated. */
+export function heldRelease(
+  held: HeldHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Reads the current leader. */
+export function electionLeader(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<Leader>;
+
+/** Starts watching an election. */
+export function electionObserve(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<LeaderWatchHandle>;
+
+/** Delivers the current leader, if there is one, and then each new one. A slow reader skips older ones. An
+ * empty batch is the end of the stream. */
+export function leaderWatchNext(
+  leaderWatch: LeaderWatchHandle, tag: number, timeoutNs: number,
+): Promise<Leader[]>;
+
+/** Becomes a party of a barrier. */
+export function barrierJoin(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, parties: number, ttlNs: number,
+): Promise<BarrierHandle>;
+
+/** Waits until all parties wait. A party that dies or stops waiting breaks the round; the next wait starts
+ * a new one. */
+export function barrierWait(
+  barrier: BarrierHandle, tag: number, timeoutNs: number,
+): Promise<BarrierRound>;
+
 /** answers probes */
 export const PEER_STATE_ALIVE: 0;
 
@@ -1112,6 +1204,58 @@ export function registryWatchOpen(
 export function registryWatchNext(
   registryWatch: RegistryWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Endpoint[]>;
+/** The value of a counter, or a number of a sequence. */
+export interface Number {
+  value: bigint;
+}
+
+/** Whether a rate limiter had the tokens. */
+export interface RateDecision {
+  allowed: boolean;
+  /** if not, when it will have them at the earliest */
+  retryAfterNs: number;
+}
+
+/** Adds to a counter, which starts at 0, and returns the new value. */
+export function counterAdd(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, delta: bigint,
+): Promise<Number>;
+
+/** Sets a counter. */
+export function counterSet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, value: bigint,
+): Promise<Number>;
+
+/** Reads a counter. */
+export function counterGet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<Number>;
+
+/** Deletes a counter, which frees its name. */
+export function counterDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes. */
+export function sequenceNext(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, block: number,
+): Promise<Number>;
+
+/** Reserves `count` consecutive numbers and returns the first. */
+export function sequenceReserve(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, count: number,
+): Promise<Number>;
+
+/** Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
+ * too late. */
+export function rateLimiterAcquire(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
+): Promise<void>;
+
+/** Takes `count` tokens if the bucket has them now. */
+export function rateLimiterTry(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
+): Promise<RateDecision>;
 
 /** A revoked ticket or node. */
 export interface Revocation {

@@ -538,6 +538,74 @@ exports.groupQueryLocal = native.groupQueryLocal;
 exports.groupWait = (...args) => native.groupWait(...args).then(readGroupLeader);
 
 /** @param {unknown[]} flat */
+function readHeldState(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      name: flat[at + 0],
+      token: flat[at + 1],
+      lost: flat[at + 2],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLeader(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      value: flat[at + 0],
+      token: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLeaderList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      value: flat[at + 0],
+      token: flat[at + 1],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readBarrierRound(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      number: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+exports.heldClose = native.heldClose;
+exports.leaderWatchClose = native.leaderWatchClose;
+exports.barrierClose = native.barrierClose;
+exports.lockAcquire = native.lockAcquire;
+exports.semaphoreAcquire = native.semaphoreAcquire;
+exports.electionCampaign = native.electionCampaign;
+/** @param {unknown[]} args */
+exports.heldInfo = (...args) => native.heldInfo(...args).then(readHeldState);
+/** @param {unknown[]} args */
+exports.heldWaitLost = (...args) => native.heldWaitLost(...args).then(readHeldState);
+exports.heldRelease = native.heldRelease;
+/** @param {unknown[]} args */
+exports.electionLeader = (...args) => native.electionLeader(...args).then(readLeader);
+exports.electionObserve = native.electionObserve;
+/** @param {unknown[]} args */
+exports.leaderWatchNext = (...args) => native.leaderWatchNext(...args).then(readLeaderList);
+exports.barrierJoin = native.barrierJoin;
+/** @param {unknown[]} args */
+exports.barrierWait = (...args) => native.barrierWait(...args).then(readBarrierRound);
+
+/** @param {unknown[]} flat */
 function readPeerList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 4) {
@@ -628,6 +696,23 @@ function readQueueChange(flat) {
     records.push({
       firstId: flat[at + 0],
       items: flat[at + 1],
+function readNumber(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      value: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readRateDecision(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      allowed: flat[at + 0],
+      retryAfterNs: flat[at + 1],
     });
   }
   return records[0];
@@ -745,6 +830,20 @@ exports.registryLookup = (...args) => native.registryLookup(...args).then(readEn
 exports.registryWatchOpen = native.registryWatchOpen;
 /** @param {unknown[]} args */
 exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
+/** @param {unknown[]} args */
+exports.counterAdd = (...args) => native.counterAdd(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.counterSet = (...args) => native.counterSet(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.counterGet = (...args) => native.counterGet(...args).then(readNumber);
+exports.counterDelete = native.counterDelete;
+/** @param {unknown[]} args */
+exports.sequenceNext = (...args) => native.sequenceNext(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.sequenceReserve = (...args) => native.sequenceReserve(...args).then(readNumber);
+exports.rateLimiterAcquire = native.rateLimiterAcquire;
+/** @param {unknown[]} args */
+exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRateDecision);
 
 /** @param {unknown[]} flat */
 function readRevocation(flat) {

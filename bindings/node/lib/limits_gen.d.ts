@@ -39,6 +39,12 @@ export interface ModuleLimits {
   readonly daemonGroupMembers: number;
   /** links and monitors that one daemon holds */
   readonly daemonRelations: number;
+  /** locks that one call acquires */
+  readonly lockNames: number;
+  /** size of a candidate's value in an election */
+  readonly candidateBytes: number;
+  /** parties of a barrier */
+  readonly barrierParties: number;
   /** tags of one node */
   readonly meshTags: number;
   /** peers that one node knows */

@@ -1523,6 +1523,222 @@ Napi::Value group_wait(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_group_leader, flatten_group_leader>, start);
 }
 
+void flatten_held_state(FlatArray& to, const aspen_held_state_t& from) {
+  to.add(from.name);
+  to.add(from.token);
+  to.add(from.lost);
+}
+
+void flatten_leader(FlatArray& to, const aspen_leader_t& from) {
+  to.add(from.value, from.value_size);
+  to.add(from.token);
+}
+
+void flatten_barrier_round(FlatArray& to, const aspen_barrier_round_t& from) {
+  to.add(from.number);
+}
+
+Napi::Value lock_acquire(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_names = in.text_list("names");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_no_wait = in.flag("noWait");
+  const auto c_shared = in.flag("shared");
+  if (!in.valid()) return in.throw_error();
+  aspen_lock_options_t options;
+  aspen_lock_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  options.shared = c_shared;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_lock_acquire(node, c_names.data(), c_names.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_held, aspen_held_free>, start);
+}
+
+Napi::Value semaphore_acquire(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_permits = in.number<uint32_t>("permits");
+  const auto c_count = in.number<uint32_t>("count");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_no_wait = in.flag("noWait");
+  if (!in.valid()) return in.throw_error();
+  aspen_acquire_options_t options;
+  aspen_acquire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_semaphore_acquire(node, c_name, c_permits, c_count, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_held, aspen_held_free>, start);
+}
+
+Napi::Value election_campaign(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_value = in.bytes("value");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_no_wait = in.flag("noWait");
+  if (!in.valid()) return in.throw_error();
+  aspen_acquire_options_t options;
+  aspen_acquire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_election_campaign(node, c_name, c_value.data(), c_value.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_held, aspen_held_free>, start);
+}
+
+Napi::Value held_info(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_held_t>("held");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_held_info(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_held_state, flatten_held_state>, start);
+}
+
+Napi::Value held_wait_lost(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_held_t>("held");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_held_wait_lost(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_held_state, flatten_held_state>, start);
+}
+
+Napi::Value held_release(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_held_t>("held");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_held_release(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value election_leader(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_election_leader(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_leader, flatten_leader>, start);
+}
+
+Napi::Value election_observe(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_election_observe(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_leader_watch, aspen_leader_watch_free>, start);
+}
+
+Napi::Value leader_watch_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_leader_watch_t>("leaderWatch");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_leader_watch_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_leader_list, flatten_leader>, start);
+}
+
+Napi::Value barrier_join(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_parties = in.number<uint32_t>("parties");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_barrier_options_t options;
+  aspen_barrier_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_barrier_join(node, c_name, c_parties, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_barrier, aspen_barrier_free>, start);
+}
+
+Napi::Value barrier_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_barrier_t>("barrier");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_barrier_wait(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_barrier_round, flatten_barrier_round>, start);
+}
+
 void flatten_peer(FlatArray& to, const aspen_peer_t& from) {
   to.add(from.id);
   to.add(from.state);
@@ -1728,6 +1944,16 @@ void flatten_queue_info(FlatArray& to, const aspen_queue_info_t& from) {
 }
 
 Napi::Value queue_put(Info info) {
+void flatten_number(FlatArray& to, const aspen_number_t& from) {
+  to.add_signed(from.value);
+}
+
+void flatten_rate_decision(FlatArray& to, const aspen_rate_decision_t& from) {
+  to.add(from.allowed);
+  to.add(from.retry_after_ns);
+}
+
+Napi::Value counter_add(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1760,6 +1986,19 @@ Napi::Value queue_put(Info info) {
 }
 
 Napi::Value queue_take(Info info) {
+  const auto c_delta = in.signed_bigint("delta");
+  if (!in.valid()) return in.throw_error();
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_counter_add(node, c_name, c_delta, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_number, flatten_number>, start);
+}
+
+Napi::Value counter_set(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1789,6 +2028,19 @@ Napi::Value queue_take(Info info) {
 }
 
 Napi::Value queue_try_take(Info info) {
+  const auto c_value = in.signed_bigint("value");
+  if (!in.valid()) return in.throw_error();
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_counter_set(node, c_name, c_value, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_number, flatten_number>, start);
+}
+
+Napi::Value counter_get(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1818,6 +2070,18 @@ Napi::Value queue_try_take(Info info) {
 }
 
 Napi::Value queue_ack(Info info) {
+  if (!in.valid()) return in.throw_error();
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_counter_get(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_number, flatten_number>, start);
+}
+
+Napi::Value counter_delete(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1830,11 +2094,18 @@ Napi::Value queue_ack(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_queue_ack(node, c_name, c_receipts.data(), c_receipts.size(), &options, queue, tag, op);
+  if (!in.valid()) return in.throw_error();
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_counter_delete(node, c_name, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 Napi::Value queue_nack(Info info) {
+Napi::Value sequence_next(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -1852,11 +2123,59 @@ Napi::Value queue_nack(Info info) {
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_queue_nack(node, c_name, c_receipts.data(), c_receipts.size(), c_action, c_reason, &options,
                             queue, tag, op);
+  const auto c_block = in.number<uint32_t>("block");
+  if (!in.valid()) return in.throw_error();
+  aspen_sequence_options_t options;
+  aspen_sequence_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.block = c_block;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_sequence_next(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_number, flatten_number>, start);
+}
+
+Napi::Value sequence_reserve(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count = in.number<uint32_t>("count");
+  if (!in.valid()) return in.throw_error();
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_sequence_reserve(node, c_name, c_count, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_number, flatten_number>, start);
+}
+
+Napi::Value rate_limiter_acquire(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_interval_ns = in.number<int64_t>("intervalNs");
+  const auto c_count = in.number<uint32_t>("count");
+  const auto c_burst = in.number<uint32_t>("burst");
+  if (!in.valid()) return in.throw_error();
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rate_limiter_acquire(node, c_name, c_interval_ns, c_count, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 Napi::Value queue_dead_letters(Info info) {
+Napi::Value rate_limiter_try(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -2123,6 +2442,19 @@ Napi::Value registry_watch_next(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
+  const auto c_interval_ns = in.number<int64_t>("intervalNs");
+  const auto c_count = in.number<uint32_t>("count");
+  const auto c_burst = in.number<uint32_t>("burst");
+  if (!in.valid()) return in.throw_error();
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rate_limiter_try(node, c_name, c_interval_ns, c_count, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_rate_decision, flatten_rate_decision>, start);
 }
 
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
@@ -2648,6 +2980,20 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonExitsClose", close_handle<aspen_daemon_exits_t, aspen_daemon_exits_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);
+  add_function(exports, "lockAcquire", lock_acquire);
+  add_function(exports, "semaphoreAcquire", semaphore_acquire);
+  add_function(exports, "electionCampaign", election_campaign);
+  add_function(exports, "heldInfo", held_info);
+  add_function(exports, "heldWaitLost", held_wait_lost);
+  add_function(exports, "heldRelease", held_release);
+  add_function(exports, "electionLeader", election_leader);
+  add_function(exports, "electionObserve", election_observe);
+  add_function(exports, "leaderWatchNext", leader_watch_next);
+  add_function(exports, "barrierJoin", barrier_join);
+  add_function(exports, "barrierWait", barrier_wait);
+  add_function(exports, "heldClose", close_handle<aspen_held_t, aspen_held_close>);
+  add_function(exports, "leaderWatchClose", close_handle<aspen_leader_watch_t, aspen_leader_watch_close>);
+  add_function(exports, "barrierClose", close_handle<aspen_barrier_t, aspen_barrier_close>);
   add_function(exports, "meshPeers", mesh_peers);
   add_function(exports, "meshFind", mesh_find);
   add_function(exports, "meshWatchOpen", mesh_watch_open);
@@ -2681,6 +3027,14 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "registryWatchNext", registry_watch_next);
   add_function(exports, "registryWatchClose",
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
+  add_function(exports, "counterAdd", counter_add);
+  add_function(exports, "counterSet", counter_set);
+  add_function(exports, "counterGet", counter_get);
+  add_function(exports, "counterDelete", counter_delete);
+  add_function(exports, "sequenceNext", sequence_next);
+  add_function(exports, "sequenceReserve", sequence_reserve);
+  add_function(exports, "rateLimiterAcquire", rate_limiter_acquire);
+  add_function(exports, "rateLimiterTry", rate_limiter_try);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);

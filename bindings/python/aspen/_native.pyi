@@ -153,14 +153,15 @@ class Node:
         value: bytes,
         lease: int,
         previous: bool,
+        fence: tuple[str, int] | None,
         timeout_ns: int,
         queue: Queue | None,
         tag: int,
         /,
     ) -> Op: ...
-    def delete(self, key: bytes, previous: bool, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
+    def delete(self, key: bytes, previous: bool, fence: tuple[str, int] | None, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def delete_range(
-        self, start: bytes, end: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+        self, start: bytes, end: bytes, fence: tuple[str, int] | None, timeout_ns: int, queue: Queue | None, tag: int, /
     ) -> Op: ...
     def cas(
         self,
@@ -170,6 +171,7 @@ class Node:
         revision: int,
         value: bytes,
         lease: int,
+        fence: tuple[str, int] | None,
         timeout_ns: int,
         queue: Queue | None,
         tag: int,
@@ -192,7 +194,7 @@ class Node:
         tag: int,
         /,
     ) -> Op: ...
-    def apply(self, batch: Batch, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
+    def apply(self, batch: Batch, fence: tuple[str, int] | None, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def transaction(self) -> Txn: ...
     def branch(
         self, parent: Txn | None, prefix: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -337,6 +339,7 @@ class Txn:
     def put(self, key: bytes, value: bytes, lease: int, /) -> tuple[int, str] | None: ...
     def delete(self, key: bytes, /) -> tuple[int, str] | None: ...
     def delete_range(self, start: bytes, end: bytes, /) -> tuple[int, str] | None: ...
+    def fence(self, name: str, token: int, /) -> tuple[int, str] | None: ...
     def commit(self, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
 
 class NodeOptions:
@@ -923,6 +926,97 @@ def group_wait(
 ) -> Op:
     """Waits until a condition holds, by default without a time limit. Result: read_group_leader."""
 
+class Held:
+    """A lock, permits of a semaphore, or a leadership. Closing it releases it in the background."""
+
+    def close(self) -> None: ...
+
+def take_held(op: Op, /) -> Held: ...
+
+class LeaderWatch:
+    """A stream of an election's leaders."""
+
+    def close(self) -> None: ...
+
+def take_leader_watch(op: Op, /) -> LeaderWatch: ...
+
+class Barrier:
+    """One party of a barrier. If its node ends while it is open, the barrier breaks."""
+
+    def close(self) -> None: ...
+
+def take_barrier(op: Op, /) -> Barrier: ...
+
+def read_held_state(op: Op, /) -> tuple[str, int, bool]:
+    """(name, token, lost)"""
+
+def read_leader(op: Op, /) -> tuple[bytes, int]:
+    """(value, token)"""
+
+def read_leader_list(op: Op, /) -> list[tuple[bytes, int]]:
+    """(value, token)"""
+
+def read_barrier_round(op: Op, /) -> tuple[int]:
+    """(number)"""
+
+def lock_acquire(
+    node: Node, names: list[str], ttl_ns: int, no_wait: bool, shared: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Acquires all of the named locks, or none. Locks are not reentrant. Result: take_held."""
+
+def semaphore_acquire(
+    node: Node, name: str, permits: int, count: int, ttl_ns: int, no_wait: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Acquires `count` of a semaphore's `permits`. Result: take_held."""
+
+def election_campaign(
+    node: Node, name: str, value: bytes, ttl_ns: int, no_wait: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits to become the leader, and publishes `value`. Release the result to resign. Result:
+    take_held."""
+
+def held_info(
+    held: Held, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the fencing token, without asking the cluster. Result: read_held_state."""
+
+def held_wait_lost(
+    held: Held, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until it is lost or released. Result: read_held_state."""
+
+def held_release(
+    held: Held, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Releases it, even if the call times out. FENCED means that it was lost before. May be repeated."""
+
+def election_leader(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the current leader. Result: read_leader."""
+
+def election_observe(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts watching an election. Result: take_leader_watch."""
+
+def leader_watch_next(
+    leader_watch: LeaderWatch, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Delivers the current leader, if there is one, and then each new one. A slow reader skips older
+    ones. An empty batch is the end of the stream. Result: read_leader_list."""
+
+def barrier_join(
+    node: Node, name: str, parties: int, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Becomes a party of a barrier. Result: take_barrier."""
+
+def barrier_wait(
+    barrier: Barrier, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until all parties wait. A party that dies or stops waiting breaks the round; the next wait
+    starts a new one. Result: read_barrier_round."""
+
 PEER_STATE_ALIVE: int
 PEER_STATE_SUSPECT: int
 PEER_STATE_FAILED: int
@@ -1148,6 +1242,53 @@ def registry_watch_next(
 ) -> Op:
     """Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
     Result: read_endpoint_list."""
+def read_number(op: Op, /) -> tuple[int]:
+    """(value)"""
+
+def read_rate_decision(op: Op, /) -> tuple[bool, int]:
+    """(allowed, retry_after_ns)"""
+
+def counter_add(
+    node: Node, name: str, delta: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds to a counter, which starts at 0, and returns the new value. Result: read_number."""
+
+def counter_set(
+    node: Node, name: str, value: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sets a counter. Result: read_number."""
+
+def counter_get(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads a counter. Result: read_number."""
+
+def counter_delete(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a counter, which frees its name."""
+
+def sequence_next(
+    node: Node, name: str, block: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it
+    closes. Result: read_number."""
+
+def sequence_reserve(
+    node: Node, name: str, count: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reserves `count` consecutive numbers and returns the first. Result: read_number."""
+
+def rate_limiter_acquire(
+    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they
+    would be too late."""
+
+def rate_limiter_try(
+    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
 
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""

@@ -1193,6 +1193,171 @@ Op group_wait(Node& node, uint64_t group, int32_t condition, const py::str& know
   return made(status, op, "aspen_group_wait");
 }
 
+using Held = Handle<aspen_held_t, aspen_held_free>;
+
+using LeaderWatch = Handle<aspen_leader_watch_t, aspen_leader_watch_free>;
+
+using Barrier = Handle<aspen_barrier_t, aspen_barrier_free>;
+
+py::tuple held_state_tuple(const aspen_held_state_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.token), to_python(from.lost));
+}
+
+py::tuple leader_tuple(const aspen_leader_t& from) {
+  return py::make_tuple(to_python(from.value, from.value_size), to_python(from.token));
+}
+
+py::tuple barrier_round_tuple(const aspen_barrier_round_t& from) {
+  return py::make_tuple(to_python(from.number));
+}
+
+Op lock_acquire(Node& node, const std::vector<py::str>& names, int64_t ttl_ns, bool no_wait, bool shared,
+                int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_names = c_text_list("names", names);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
+  const auto c_shared = static_cast<uint8_t>(shared);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_lock_options_t options;
+  aspen_lock_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  options.shared = c_shared;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_lock_acquire(node.handle(), c_names.data(), c_names.size(), &options,
+                                            queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_lock_acquire");
+}
+
+Op semaphore_acquire(Node& node, const py::str& name, uint32_t permits, uint32_t count, int64_t ttl_ns,
+                     bool no_wait, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_permits = permits;
+  const auto c_count = count;
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_acquire_options_t options;
+  aspen_acquire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_semaphore_acquire(node.handle(), c_name, c_permits, c_count, &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_semaphore_acquire");
+}
+
+Op election_campaign(Node& node, const py::str& name, const py::bytes& value, int64_t ttl_ns, bool no_wait,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_value = std::string_view(value);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_no_wait = static_cast<uint8_t>(no_wait);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_acquire_options_t options;
+  aspen_acquire_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  options.no_wait = c_no_wait;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_election_campaign(node.handle(), c_name, c_value.data(), c_value.size(),
+                                                 &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_election_campaign");
+}
+
+Op held_info(Held& held, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_held_info(held.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_held_info");
+}
+
+Op held_wait_lost(Held& held, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_held_wait_lost(held.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_held_wait_lost");
+}
+
+Op held_release(Held& held, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_held_release(held.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_held_release");
+}
+
+Op election_leader(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_election_leader(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_election_leader");
+}
+
+Op election_observe(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_election_observe(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_election_observe");
+}
+
+Op leader_watch_next(LeaderWatch& leader_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_leader_watch_next(leader_watch.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_leader_watch_next");
+}
+
+Op barrier_join(Node& node, const py::str& name, uint32_t parties, int64_t ttl_ns, int64_t timeout_ns,
+                Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_parties = parties;
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_barrier_options_t options;
+  aspen_barrier_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_barrier_join(node.handle(), c_name, c_parties, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_barrier_join");
+}
+
+Op barrier_wait(Barrier& barrier, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_coord_options_t options;
+  aspen_coord_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_barrier_wait(barrier.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_barrier_wait");
+}
+
 using MeshWatch = Handle<aspen_mesh_watch_t, aspen_mesh_watch_free>;
 
 py::tuple peer_tuple(const aspen_peer_t& from) {
@@ -1644,6 +1809,126 @@ Op registry_watch_next(RegistryWatch& registry_watch, int64_t timeout_ns, Queue*
   const int32_t status =
       aspen_registry_watch_next(registry_watch.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_registry_watch_next");
+py::tuple number_tuple(const aspen_number_t& from) {
+  return py::make_tuple(to_python(from.value));
+}
+
+py::tuple rate_decision_tuple(const aspen_rate_decision_t& from) {
+  return py::make_tuple(to_python(from.allowed), to_python(from.retry_after_ns));
+}
+
+Op counter_add(Node& node, const py::str& name, int64_t delta, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_delta = delta;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_add(node.handle(), c_name, c_delta, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_add");
+}
+
+Op counter_set(Node& node, const py::str& name, int64_t value, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_value = value;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_set(node.handle(), c_name, c_value, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_set");
+}
+
+Op counter_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_counter_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_get");
+}
+
+Op counter_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_delete");
+}
+
+Op sequence_next(Node& node, const py::str& name, uint32_t block, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_block = block;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_sequence_options_t options;
+  aspen_sequence_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.block = c_block;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_sequence_next(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_sequence_next");
+}
+
+Op sequence_reserve(Node& node, const py::str& name, uint32_t count, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count = count;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_sequence_reserve(node.handle(), c_name, c_count, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_sequence_reserve");
+}
+
+Op rate_limiter_acquire(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_interval_ns = interval_ns;
+  const auto c_count = count;
+  const auto c_burst = burst;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rate_limiter_acquire(node.handle(), c_name, c_interval_ns, c_count, &options,
+                                                    queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rate_limiter_acquire");
+}
+
+Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_interval_ns = interval_ns;
+  const auto c_count = count;
+  const auto c_burst = burst;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rate_limiter_try(node.handle(), c_name, c_interval_ns, c_count, &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rate_limiter_try");
 }
 
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
@@ -2162,6 +2447,25 @@ void bind_api(py::module_& module) {
   module.def("read_group_leader", &read_record<aspen_op_group_leader, group_leader_tuple>);
   module.def("group_query_local", &group_query_local);
   module.def("group_wait", &group_wait);
+  bind_handle<Held, aspen_op_take_held, aspen_held_close>(module, "Held", "take_held");
+  bind_handle<LeaderWatch, aspen_op_take_leader_watch, aspen_leader_watch_close>(module, "LeaderWatch",
+                                                                                 "take_leader_watch");
+  bind_handle<Barrier, aspen_op_take_barrier, aspen_barrier_close>(module, "Barrier", "take_barrier");
+  module.def("read_held_state", &read_record<aspen_op_held_state, held_state_tuple>);
+  module.def("read_leader", &read_record<aspen_op_leader, leader_tuple>);
+  module.def("read_leader_list", &read_records<aspen_op_leader_list, leader_tuple>);
+  module.def("read_barrier_round", &read_record<aspen_op_barrier_round, barrier_round_tuple>);
+  module.def("lock_acquire", &lock_acquire);
+  module.def("semaphore_acquire", &semaphore_acquire);
+  module.def("election_campaign", &election_campaign);
+  module.def("held_info", &held_info);
+  module.def("held_wait_lost", &held_wait_lost);
+  module.def("held_release", &held_release);
+  module.def("election_leader", &election_leader);
+  module.def("election_observe", &election_observe);
+  module.def("leader_watch_next", &leader_watch_next);
+  module.def("barrier_join", &barrier_join);
+  module.def("barrier_wait", &barrier_wait);
   module.attr("PEER_STATE_ALIVE") = 0;
   module.attr("PEER_STATE_SUSPECT") = 1;
   module.attr("PEER_STATE_FAILED") = 2;
@@ -2218,6 +2522,16 @@ void bind_api(py::module_& module) {
   module.def("registry_lookup", &registry_lookup);
   module.def("registry_watch_open", &registry_watch_open);
   module.def("registry_watch_next", &registry_watch_next);
+  module.def("read_number", &read_record<aspen_op_number, number_tuple>);
+  module.def("read_rate_decision", &read_record<aspen_op_rate_decision, rate_decision_tuple>);
+  module.def("counter_add", &counter_add);
+  module.def("counter_set", &counter_set);
+  module.def("counter_get", &counter_get);
+  module.def("counter_delete", &counter_delete);
+  module.def("sequence_next", &sequence_next);
+  module.def("sequence_reserve", &sequence_reserve);
+  module.def("rate_limiter_acquire", &rate_limiter_acquire);
+  module.def("rate_limiter_try", &rate_limiter_try);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
