@@ -179,7 +179,8 @@ func (b *Batch) Apply(ctx context.Context) (BatchResult, error) {
 		return BatchResult{}, localError(code, code.info().text)
 	}
 	op, err := b.kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_apply(b.kv.node.pointer, batch, timeout(ctx), queue, tag)
+		return C.aspen_go_apply(b.kv.node.pointer, batch,
+			b.kv.fence.name(), b.kv.fence.token(), timeout(ctx), queue, tag)
 	})
 	if err != nil {
 		return BatchResult{}, err

@@ -135,10 +135,17 @@ aspen_go_started_t aspen_go_get(aspen_node_t* node, const uint8_t* key, size_t k
   return started;
 }
 
-aspen_go_started_t aspen_go_put(aspen_node_t* node, const uint8_t* key, size_t key_size, const uint8_t* value,
-                                size_t value_size, uint64_t lease, uint8_t previous, int64_t timeout_ns,
-                                aspen_cq_t* queue, uint64_t tag) {
+static aspen_call_options_t write_options(const char* fence, uint64_t token, int64_t timeout_ns) {
   aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
+  options.fence_name = fence;
+  options.fence_token = token;
+  return options;
+}
+
+aspen_go_started_t aspen_go_put(aspen_node_t* node, const uint8_t* key, size_t key_size, const uint8_t* value,
+                                size_t value_size, uint64_t lease, uint8_t previous, const char* fence,
+                                uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
   options.lease = lease;
   options.previous = previous;
   aspen_go_started_t started = {NULL, 0};
@@ -147,8 +154,9 @@ aspen_go_started_t aspen_go_put(aspen_node_t* node, const uint8_t* key, size_t k
 }
 
 aspen_go_started_t aspen_go_delete(aspen_node_t* node, const uint8_t* key, size_t key_size, uint8_t previous,
-                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
+                                   const char* fence, uint64_t token, int64_t timeout_ns, aspen_cq_t* queue,
+                                   uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
   options.previous = previous;
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_kv_delete(node, key, key_size, &options, queue, tag, &started.op);
@@ -156,9 +164,10 @@ aspen_go_started_t aspen_go_delete(aspen_node_t* node, const uint8_t* key, size_
 }
 
 aspen_go_started_t aspen_go_delete_range(aspen_node_t* node, const uint8_t* start, size_t start_size,
-                                         const uint8_t* end, size_t end_size, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
+                                         const uint8_t* end, size_t end_size, const char* fence,
+                                         uint64_t token, int64_t timeout_ns, aspen_cq_t* queue,
+                                         uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
   aspen_go_started_t started = {NULL, 0};
   started.status =
       aspen_kv_delete_range(node, start, start_size, end, end_size, &options, queue, tag, &started.op);
@@ -167,9 +176,9 @@ aspen_go_started_t aspen_go_delete_range(aspen_node_t* node, const uint8_t* star
 
 aspen_go_started_t aspen_go_cas(aspen_node_t* node, const uint8_t* key, size_t key_size, int32_t comparison,
                                 const uint8_t* expected, size_t expected_size, uint64_t revision,
-                                const uint8_t* value, size_t value_size, uint64_t lease, int64_t timeout_ns,
-                                aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
+                                const uint8_t* value, size_t value_size, uint64_t lease, const char* fence,
+                                uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
   options.lease = lease;
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_kv_cas(node, key, key_size, comparison, expected, expected_size, revision, value,
@@ -215,9 +224,9 @@ aspen_go_started_t aspen_go_range(aspen_node_t* node, const uint8_t* prefix, int
   return started;
 }
 
-aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch, int64_t timeout_ns,
-                                  aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
+aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch, const char* fence,
+                                  uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+  aspen_call_options_t options = write_options(fence, token, timeout_ns);
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_kv_apply(node, batch, &options, queue, tag, &started.op);
   return started;

@@ -71,17 +71,18 @@ aspen_go_started_t aspen_go_get(aspen_node_t* node, const uint8_t* key, size_t k
                                 int64_t staleness_ns, uint64_t revision, int64_t timeout_ns,
                                 aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_put(aspen_node_t* node, const uint8_t* key, size_t key_size, const uint8_t* value,
-                                size_t value_size, uint64_t lease, uint8_t previous, int64_t timeout_ns,
-                                aspen_cq_t* queue, uint64_t tag);
+                                size_t value_size, uint64_t lease, uint8_t previous, const char* fence,
+                                uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_delete(aspen_node_t* node, const uint8_t* key, size_t key_size, uint8_t previous,
-                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
+                                   const char* fence, uint64_t token, int64_t timeout_ns, aspen_cq_t* queue,
+                                   uint64_t tag);
 aspen_go_started_t aspen_go_delete_range(aspen_node_t* node, const uint8_t* start, size_t start_size,
-                                         const uint8_t* end, size_t end_size, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag);
+                                         const uint8_t* end, size_t end_size, const char* fence,
+                                         uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_cas(aspen_node_t* node, const uint8_t* key, size_t key_size, int32_t comparison,
                                 const uint8_t* expected, size_t expected_size, uint64_t revision,
-                                const uint8_t* value, size_t value_size, uint64_t lease, int64_t timeout_ns,
-                                aspen_cq_t* queue, uint64_t tag);
+                                const uint8_t* value, size_t value_size, uint64_t lease, const char* fence,
+                                uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 // A negative size is bytes that were not given.
 aspen_go_started_t aspen_go_range(aspen_node_t* node, const uint8_t* prefix, int64_t prefix_size,
                                   const uint8_t* start, int64_t start_size, const uint8_t* end,
@@ -89,8 +90,8 @@ aspen_go_started_t aspen_go_range(aspen_node_t* node, const uint8_t* prefix, int
                                   uint64_t limit, uint8_t reverse, uint8_t keys_only, int32_t consistency,
                                   int64_t staleness_ns, uint64_t revision, int64_t timeout_ns,
                                   aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch, int64_t timeout_ns,
-                                  aspen_cq_t* queue, uint64_t tag);
+aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch, const char* fence,
+                                  uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
 aspen_go_started_t aspen_go_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const uint8_t* prefix,
                                        size_t prefix_size, int64_t timeout_ns, aspen_cq_t* queue,

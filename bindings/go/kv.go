@@ -12,7 +12,10 @@ import (
 // KV is the replicated key-value store of a node. Keys are 1 to Limits().KeyBytes bytes, values up to
 // Limits().ValueBytes. Every write has a revision, which only grows. A write is durable on a majority when it
 // returns, and is applied once however often it had to be sent.
-type KV struct{ node *Node }
+type KV struct {
+	node  *Node
+	fence *Fence // of its writes; see Fenced
+}
 
 // An Entry is a key with its value and history.
 type Entry struct {
@@ -141,7 +144,7 @@ func (kv *KV) put(ctx context.Context, key, value []byte, put putOptions, previo
 	return kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		return C.aspen_go_put(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&k[0])), C.size_t(len(key)),
 			(*C.uint8_t)(unsafe.Pointer(&v[0])), C.size_t(len(value)), C.uint64_t(put.lease), flag(previous),
-			timeout(ctx), queue, tag)
+			kv.fence.name(), kv.fence.token(), timeout(ctx), queue, tag)
 	})
 }
 
@@ -175,7 +178,8 @@ func (kv *KV) Delete(ctx context.Context, key []byte, options ...DeleteOption) (
 	k, deletes := lend(key), deleteOptionsOf(options)
 	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		return C.aspen_go_delete(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&k[0])), C.size_t(len(key)),
-			flag(deletes.previous), timeout(ctx), queue, tag)
+			flag(deletes.previous),
+			kv.fence.name(), kv.fence.token(), timeout(ctx), queue, tag)
 	})
 	if err != nil {
 		return DeleteResult{}, err
@@ -199,8 +203,8 @@ func (kv *KV) DeleteRange(ctx context.Context, keys KeyRange) (uint64, error) {
 	start, end := lend(keys.Start), lend(keys.End)
 	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		return C.aspen_go_delete_range(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&start[0])),
-			C.size_t(len(keys.Start)), (*C.uint8_t)(unsafe.Pointer(&end[0])), C.size_t(len(keys.End)), timeout(ctx),
-			queue, tag)
+			C.size_t(len(keys.Start)), (*C.uint8_t)(unsafe.Pointer(&end[0])), C.size_t(len(keys.End)),
+			kv.fence.name(), kv.fence.token(), timeout(ctx), queue, tag)
 	})
 	if err != nil {
 		return 0, err
@@ -269,7 +273,8 @@ func (kv *KV) CAS(ctx context.Context, key, value []byte, expect Expect, options
 		return C.aspen_go_cas(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&k[0])), C.size_t(len(key)),
 			expect.comparison, (*C.uint8_t)(unsafe.Pointer(&e[0])), C.size_t(len(expect.value)),
 			C.uint64_t(expect.revision), (*C.uint8_t)(unsafe.Pointer(&v[0])), C.size_t(len(value)),
-			C.uint64_t(put.lease), timeout(ctx), queue, tag)
+			C.uint64_t(put.lease),
+			kv.fence.name(), kv.fence.token(), timeout(ctx), queue, tag)
 	})
 	if err != nil {
 		return CASResult{}, err

@@ -83,6 +83,11 @@ func (kv *KV) attempt(ctx context.Context, fn func(tx *Txn) error) (bool, error)
 	}
 	tx := &Txn{draft{node: kv.node, noun: "transaction", pointer: pointer}}
 	defer tx.end()
+	if kv.fence != nil {
+		if err := tx.Fence(*kv.fence); err != nil {
+			return false, err
+		}
+	}
 	if err := fn(tx); err != nil {
 		return false, err
 	}

@@ -1,6 +1,6 @@
 /** Transactions: what is checked, what then happens, what happens else, and what it came to. */
 
-import type { Bytes, CallOptions, Entry } from './index.js';
+import type { Bytes, CallOptions, Entry, FenceOptions } from './index.js';
 import type { Lease } from './lease.js';
 
 /** A range of keys: those that begin with `prefix`, or from `start` (inclusive) to `end` (exclusive). */
@@ -102,7 +102,7 @@ export interface Batch extends Conditional {}
 export class Batch {
   private constructor();
   /** A check that does not hold is no error: `succeeded` is false and the else branch ran. */
-  apply(options?: CallOptions): Promise<BatchResult>;
+  apply(options?: CallOptions & FenceOptions): Promise<BatchResult>;
 }
 
 /** Of a put, attach or delete. */

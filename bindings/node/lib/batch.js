@@ -160,7 +160,7 @@ class Batch extends Conditional {
   }
 
   async apply(options) {
-    warnUnknown('batch.apply', options);
+    warnUnknown('batch.apply', options, 'write');
     const { failed, ...result } = outcome(await this.#apply(this.#assembly.whole(), options));
     const changes = result.results.filter(({ kind }) => kind === 'change');
     return { ...result, failedCheck: failed, changes };

@@ -61,6 +61,12 @@ function attachedLease(value) {
   return leaseNumber(value);
 }
 
+// Null is refused: it is what tryLock() returns when it has no lock.
+function fenceOf(fence) {
+  if (typeof fence?.token !== 'bigint') throw new TypeError('fence must be a held lock, or { name, token } with a bigint');
+  return [text(fence.name, "the fence's name"), uint64(fence.token, "the fence's token")];
+}
+
 function count(value, what) {
   if (value === undefined) return undefined;
   if (!Number.isSafeInteger(value) || value < 1) throw new RangeError(`${what} must be whole and above 0`);
@@ -134,5 +140,5 @@ async function runOn(handle, options, submit) {
 }
 
 module.exports = {
-  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, leaseNumber, run, runOn,
+  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, fenceOf, leaseNumber, run, runOn,
 };

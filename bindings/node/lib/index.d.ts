@@ -29,6 +29,8 @@ import type { Registry } from './types/registry.js';
 import type { Mesh } from './types/mesh.js';
 import type { MonitorMethods } from './types/monitor.js';
 import type { QueueMethods } from './types/queue.js';
+import type { FenceOptions, LockMethods } from './types/lock.js';
+import type { NumberMethods } from './types/number.js';
 import type { RevocationMethods } from './types/revocation.js';
 import type { RpcMethods } from './types/rpc.js';
 
@@ -54,6 +56,8 @@ export * from './types/registry.js';
 export * from './types/mesh.js';
 export * from './types/monitor.js';
 export * from './types/queue.js';
+export * from './types/lock.js';
+export * from './types/number.js';
 export * from './types/revocation.js';
 export * from './types/rpc.js';
 export * from './types/schema.js';
@@ -141,7 +145,7 @@ export interface ReadOptions extends CallOptions {
   revision?: bigint | undefined;
 }
 
-export interface PutOptions extends CallOptions, LeaseOptions {
+export interface PutOptions extends CallOptions, FenceOptions, LeaseOptions {
   /** Deletes the key after this time, using a new lease. `timeoutMs` applies to the grant and to the write. */
   ttlMs?: number | undefined;
 }
@@ -212,15 +216,15 @@ export class KV {
   put(key: Bytes, value: Bytes, options: PutOptions & { previous: true }): Promise<PutResult>;
   /** Null when the key is absent. */
   get(key: Bytes, options?: ReadOptions): Promise<Entry | null>;
-  delete(key: Bytes, options?: CallOptions & PreviousOptions): Promise<DeleteResult>;
+  delete(key: Bytes, options?: CallOptions & PreviousOptions & FenceOptions): Promise<DeleteResult>;
   /**
    * Deletes all these keys, however many, and resolves with how many there were: in as many steps as it takes, so that
    * others see a part of them gone. At least one bound is needed; `{ prefix: '' }` is all keys. When it fails, the
    * message says how many are deleted, and calling it again goes on. `deleteRange` of a batch is one step.
    */
-  deleteRange(keys: Keys, options?: CallOptions): Promise<number>;
+  deleteRange(keys: Keys, options?: CallOptions & FenceOptions): Promise<number>;
   /** Puts `value` if the key is as expected. If it is not, that is no error: `succeeded` is false. */
-  cas(key: Bytes, value: Bytes, expect: Expect, options?: CallOptions & LeaseOptions): Promise<CasResult>;
+  cas(key: Bytes, value: Bytes, expect: Expect, options?: CallOptions & LeaseOptions & FenceOptions): Promise<CasResult>;
   /** Entries in the order of their keys' bytes. */
   range(options?: RangeOptions): AsyncGenerator<Entry, void, undefined>;
   /** A transaction, empty. */
@@ -422,7 +426,8 @@ export class Node {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface Node extends ChannelMethods, MonitorMethods, QueueMethods, RevocationMethods, RpcMethods {
+export interface Node
+  extends ChannelMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods, RpcMethods {
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

@@ -2,7 +2,7 @@
 
 const native = require('./native.js');
 const { Batch } = require('./batch.js');
-const { bytes, nanoseconds, uint64, checkOptions, leaseNumber, runOn } = require('./call.js');
+const { bytes, nanoseconds, uint64, checkOptions, fenceOf, leaseNumber, runOn } = require('./call.js');
 const { expectation } = require('./compare.js');
 const { directories, moveDirectory, openDirectory, removeDirectory } = require('./directory.js');
 const { createIndex, dropIndex, indexes, scanIndex } = require('./index_scan.js');
@@ -30,17 +30,17 @@ class KV {
     const { lease, previous, ttlMs } = checkOptions(options);
     if (ttlMs !== undefined) return this.#putExpiring(Buffer.from(k), Buffer.from(v), options);
     const rest = [leaseNumber(lease), previous === true];
-    const done = await this.#run(options, (...call) => native.put(...call, k, v, ...rest));
+    const done = await this.#write(options, (...call) => native.put(...call, k, v, ...rest));
     if (previous !== true) return done;
     const { revision, results: [change] } = outcome(done);
     return { revision, previous: change.previous };
   }
 
-  async #putExpiring(key, value, { lease: given, ttlMs, previous, timeoutMs, signal }) {
+  async #putExpiring(key, value, { lease: given, ttlMs, previous, fence, timeoutMs, signal }) {
     if (given !== undefined) throw new TypeError('put takes lease or ttlMs, not both');
     const lease = await this.grant(ttlMs, { timeoutMs, signal });
     try {
-      return await this.put(key, value, { lease, previous, timeoutMs, signal });
+      return await this.put(key, value, { lease, previous, fence, timeoutMs, signal });
     } catch (error) {
       if (error.applied === 'no') await lease.revoke({ timeoutMs, signal }).catch(() => {});  // it expires anyway
       throw error;
@@ -60,16 +60,16 @@ class KV {
     const k = bytes(key, 'key');
     const asked = checkOptions(options).previous === true;
     const { revision, results: [{ existed, previous }] } =
-      outcome(await this.#run(options, (...call) => native.delete(...call, k, asked)));
+      outcome(await this.#write(options, (...call) => native.delete(...call, k, asked)));
     return { existed, revision, previous };
   }
 
   async deleteRange(keys, options) {
     warnUnknown('kv.deleteRange', keys, 'keys');
-    warnUnknown('kv.deleteRange', options);
+    warnUnknown('kv.deleteRange', options, 'write');
     const range = bounds(keys);
     const { results: [{ count }] } =
-      outcome(await this.#run(options, (...call) => native.deleteRange(...call, ...range)));
+      outcome(await this.#write(options, (...call) => native.deleteRange(...call, ...range)));
     return count;
   }
 
@@ -80,7 +80,7 @@ class KV {
     const expected = expectation(expect);
     const lease = leaseNumber(checkOptions(options).lease);
     const { succeeded, revision, current } =
-      outcome(await this.#run(options, (...call) => native.cas(...call, k, ...expected, v, lease)));
+      outcome(await this.#write(options, (...call) => native.cas(...call, k, ...expected, v, lease)));
     return { succeeded, revision, current };
   }
 
@@ -90,7 +90,7 @@ class KV {
   }
 
   batch() {
-    return new Batch((batch, options) => this.#run(options, (...call) => native.apply(...call, batch)));
+    return new Batch((batch, options) => this.#write(options, (...call) => native.apply(...call, batch)));
   }
 
   async transact(fn, options) {
@@ -181,6 +181,13 @@ class KV {
   async removeDirectory(path, options) {
     warnUnknown('kv.removeDirectory', options);
     return removeDirectory(this.#handle, path, options);
+  }
+
+  #write(options, submit) {
+    const { fence } = checkOptions(options);
+    if (fence === undefined) return this.#run(options, submit);
+    const checked = fenceOf(fence);
+    return this.#run(options, (handle, tag, timeoutNs) => submit(handle, tag, timeoutNs, checked));
   }
 
   #run(options, submit) {

@@ -11,7 +11,9 @@ const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
 const { collections } = require('./collections.js');
 const { Registry } = require('./registry.js');
+const locks = require('./lock.js');
 const { Mesh } = require('./mesh.js');
+const numbers = require('./number.js');
 const { knownOptions, tagList } = require('./operation.js');
 const monitor = require('./monitor.js');
 const revocation = require('./revocation.js');
@@ -165,6 +167,38 @@ class Node {
 
   async revocations(options) {
     return revocation.list(this.#owner, options);
+  }
+
+  lock(name, options) {
+    return locks.lock(this.#owner, name, options);
+  }
+
+  tryLock(name, options) {
+    return locks.tryLock(this.#owner, name, options);
+  }
+
+  semaphore(name, permits, options) {
+    return locks.semaphore(this.#owner, name, permits, options);
+  }
+
+  election(name, options) {
+    return locks.election(this.#owner, name, options);
+  }
+
+  barrier(name, parties, options) {
+    return locks.barrier(this.#owner, name, parties, options);
+  }
+
+  counter(name) {
+    return numbers.counter(this.#owner, name);
+  }
+
+  sequence(name, options) {
+    return numbers.sequence(this.#owner, name, options);
+  }
+
+  rateLimiter(name, rate, options) {
+    return numbers.rateLimiter(this.#owner, name, rate, options);
   }
 
   async transferLeadership(nodeId, options) {

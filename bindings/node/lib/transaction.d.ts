@@ -1,7 +1,7 @@
 /** Transactions that read before they know what to write, and branches. */
 
 import type { LeaseOptions, Keys, RangeSelection } from './batch.js';
-import type { Bytes, CallOptions, Entry } from './index.js';
+import type { Bytes, CallOptions, Entry, Fence, FenceOptions } from './index.js';
 
 /** What transactions and branches share: changes that are kept until the commit, and reads that are remembered. */
 export interface Draft {
@@ -16,9 +16,11 @@ export interface Draft {
   delete(key: Bytes): void;
   /** At least one bound is needed; `{ prefix: '' }` is all keys. */
   deleteRange(keys: Keys): void;
+  /** Makes the commit fail with FENCED unless `fence` still holds its lock. */
+  fence(fence: Fence): void;
 }
 
-export interface TransactOptions extends CallOptions {
+export interface TransactOptions extends CallOptions, FenceOptions {
   /** How often the function is called at most. Default: 32. */
   attempts?: number | undefined;
 }

@@ -4,7 +4,7 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const native = require('./native.js');
-const { bytes, checkOptions, checkSignal, count, leaseNumber, runOn } = require('./call.js');
+const { bytes, checkOptions, checkSignal, count, fenceOf, leaseNumber, runOn } = require('./call.js');
 const { AspenError, ConflictError } = require('./error.js');
 const { bounds } = require('./keys.js');
 const { pages } = require('./pages.js');
@@ -56,6 +56,10 @@ class Draft {
   deleteRange(keys) {
     warnUnknown('transaction.deleteRange', keys, 'keys');
     this.#changed(native.txnDeleteRange(this._draft(), ...bounds(keys)));
+  }
+
+  fence(fence) {
+    this.#changed(native.txnFence(this._draft(), ...fenceOf(fence)));
   }
 
   #changed(refused) {
@@ -132,6 +136,7 @@ async function transact(handle, fn, options) {
     if (draft === null) throw AspenError.local('SHUTDOWN', 'the node is closed');
     const transaction = new Transaction(handle, draft, given, 'transaction');
     try {
+      if (given.fence !== undefined) transaction.fence(given.fence);
       const result = await fn(transaction);
       if ((await transaction._commit()).succeeded) return result;
     } catch (error) {

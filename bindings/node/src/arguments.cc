@@ -64,6 +64,11 @@ std::optional<Call> Call::from(Info info) {
   Call call{*handle, static_cast<uint64_t>(get_integer(info[1])), {}};
   aspen_call_options_init(&call.options, sizeof call.options);
   call.options.timeout_ns = get_integer(info[2]);
+  if (info[3].IsArray()) {
+    const auto fence = info[3].As<Napi::Array>();
+    call.set_fence(get_text(fence.Get(0U)).value_or(""), get_uint64(fence.Get(1U)));
+    return call;
+  }
   call.options.consistency = static_cast<int32_t>(get_integer(info[3]));
   return call;
 }

@@ -34,13 +34,20 @@ void set_bytes(const Napi::Object& object, const char* name, const void*& data, 
 // {prefix, start, end, continuation, limit, reverse, keysOnly, revision, stalenessNs}; it borrows the bytes.
 aspen_range_options_t get_range(const Napi::Object& object);
 
-// The first arguments of every call on a node: its handle, a tag, timeoutNs, consistency.
+// The first arguments of every call on a node: its handle, a tag, timeoutNs, consistency. A write may
+// give a fence, [name, token], in place of the last.
 struct Call {
   HandlePtr handle;
   uint64_t tag;
   aspen_call_options_t options;
+  std::shared_ptr<std::string> fence_name = nullptr;  // `options` points to it
 
   static std::optional<Call> from(Info info);
+  void set_fence(std::string name, uint64_t token) {
+    fence_name = std::make_shared<std::string>(std::move(name));
+    options.fence_name = fence_name->c_str();
+    options.fence_token = token;
+  }
   Napi::Value promise(Napi::Env env, Convert convert, const Instance::SubmitOn& submit) const {
     return Instance::of(env).promise_on(handle, tag, convert, submit);
   }

@@ -115,6 +115,14 @@ Napi::Value remove(Info info) {
   return changed(info, draft, aspen_txn_delete(draft->txn, key->data, key->size), key->size);
 }
 
+// txnFence(draft, name, token)
+Napi::Value fence(Info info) {
+  Draft* draft = get_draft(info[0]);
+  const auto name = get_text(info[1]);
+  if (draft == nullptr || !name) return type_error(info.Env(), "fence: arguments");
+  return changed(info, draft, aspen_txn_fence(draft->txn, name->c_str(), get_uint64(info[2])), name->size());
+}
+
 // txnDeleteRange(draft, start, end)
 Napi::Value remove_range(Info info) {
   Draft* draft = get_draft(info[0]);
@@ -139,5 +147,6 @@ void add_txn_functions(Napi::Env env, Napi::Object exports) {
   add("txnCommit", commit);
   add("txnPut", put);
   add("txnDelete", remove);
+  add("txnFence", fence);
   add("txnDeleteRange", remove_range);
 }

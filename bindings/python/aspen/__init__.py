@@ -42,10 +42,13 @@ from ._collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
+from ._coord import Barrier, Counter, Election, Held, LeaderWatch, Leadership, RateLimiter, Semaphore, Sequence
+from ._coord_calls import Leader
 from ._daemon_event import DaemonEvent
 from ._daemon_host import Daemon
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._directory import Directory
+from ._fence import Fence
 from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
@@ -179,11 +182,13 @@ _KEEPING: Sequence[type] = (
     Quota,
 )
 _MESSAGING: Sequence[type] = (
+    Barrier,
     CallContext,
     CallOptions,
     Duplex,
     StatusError,
     Child,
+    Counter,
     Daemon,
     DaemonEvent,
     DaemonExit,
@@ -200,8 +205,15 @@ _MESSAGING: Sequence[type] = (
     Health,
     DaemonMember,
     HostInfo,
+    Election,
+    Fence,
+    Held,
+    Leader,
+    LeaderWatch,
+    Leadership,
     Mesh,
     MeshPeer,
+    RateLimiter,
     Revocation,
     RevokedMember,
     MeshWatch,
@@ -213,6 +225,8 @@ _MESSAGING: Sequence[type] = (
     QueueItem,
     Worker,
     Registration,
+    Semaphore,
+    Sequence,
     Service,
     ServiceInfo,
     Stream,
@@ -268,6 +282,7 @@ __all__ = [
     "AspenError",
     "Backpressure",
     "BadRequest",
+    "Barrier",
     "BarrierBroken",
     "Batch",
     "BatchResult",
@@ -290,6 +305,7 @@ __all__ = [
     "Consumer",
     "ConsumerInfo",
     "Corrupt",
+    "Counter",
     "Daemon",
     "DaemonEvent",
     "DaemonExit",
@@ -313,11 +329,13 @@ __all__ = [
     "DeleteResult",
     "Directory",
     "Duplex",
+    "Election",
     "Endpoint",
     "Entry",
     "Event",
     "Expect",
     "Expectation",
+    "Fence",
     "Fenced",
     "GrantExpired",
     "Finding",
@@ -325,6 +343,7 @@ __all__ = [
     "GroupLeader",
     "GroupStatus",
     "Health",
+    "Held",
     "HostInfo",
     "InUse",
     "IndexEntry",
@@ -334,6 +353,9 @@ __all__ = [
     "Io",
     "KeyRange",
     "KeyValue",
+    "Leader",
+    "LeaderWatch",
+    "Leadership",
     "Lease",
     "LeaseInfo",
     "LimitExceeded",
@@ -366,6 +388,7 @@ __all__ = [
     "Quota",
     "QuotaExceeded",
     "RangeResult",
+    "RateLimiter",
     "Registration",
     "Registry",
     "RegistryWatch",
@@ -376,6 +399,8 @@ __all__ = [
     "Revocation",
     "RevokedMember",
     "Revision",
+    "Semaphore",
+    "Sequence",
     "Service",
     "ServiceInfo",
     "SessionExpired",

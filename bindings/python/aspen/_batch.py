@@ -13,6 +13,7 @@ from typing import Literal, Self, TypeAlias, overload
 
 from . import _native
 from ._calls import RANGE_ENTRIES_MAX, Call, expectation, to_nanoseconds, to_number, to_optional_number
+from ._fence import Fence, to_fence
 from ._keys import KeyRange, to_bounds, to_bytes, to_deleted
 from ._types import (
     BatchResult,
@@ -278,11 +279,12 @@ class BatchBuilder(Builder):
         super().__init__()
         self._node = node
 
-    def _call(self, timeout: float | None) -> Call[BatchResult]:
+    def _call(self, timeout: float | None, fence: Fence | None) -> Call[BatchResult]:
         node, timeout_ns = self._node, to_nanoseconds(timeout)
         batch = _native.Batch()
         self._write(batch)
-        return Call(lambda queue, tag: node.apply(batch, timeout_ns, queue, tag), _batch_result)
+        f = None if fence is None else to_fence(fence)
+        return Call(lambda queue, tag: node.apply(batch, f, timeout_ns, queue, tag), _batch_result)
 
 
 # ---- what became of it

@@ -14,8 +14,10 @@ from . import _leases
 from ._changes import watch_call
 from ._calls import NodeOptions
 from ._collections import Collections
+from ._coord import Coordination
 from ._directory import Directory, Path
-from ._draft import ATTEMPTS
+from ._draft import ATTEMPTS, fenced
+from ._fence import Fence
 from ._group import Group, open_group
 from ._lease import Lease
 from ._index import IndexEntry, IndexInfo
@@ -39,12 +41,12 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    def apply(self, *, timeout: float | None = None) -> BatchResult:
+    def apply(self, *, fence: Fence | None = None, timeout: float | None = None) -> BatchResult:
         """Checks, and runs the branch that is due; true when all checks held.
 
         Errors: LimitExceeded, InvalidArgument (an empty key), NotFound (a lease), QuotaExceeded, Compacted.
         """
-        return run(self._call(timeout))
+        return run(self._call(timeout, fence))
 
 
 class KeyValue:
@@ -89,6 +91,7 @@ class KeyValue:
         lease: int | None = None,
         ttl: float | None = None,
         previous: bool = False,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> PutResult:
         """Writes, and gives the write's revision.
@@ -98,21 +101,25 @@ class KeyValue:
 
         `ttl` deletes the key after that many seconds, using a new lease. `timeout` then applies to the grant and
         to the write.
+
+        With a held lock as `fence`, this and the other writes raise Fenced once that lock is released or lost.
         """
         if ttl is None:
-            return run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+            return run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence))
         granted = run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout)).lease
         try:
-            return self.put(key, value, lease=granted, previous=previous, timeout=timeout)
+            return self.put(key, value, lease=granted, previous=previous, fence=fence, timeout=timeout)
         except AspenError as error:
             if error.applied == "no":
                 with suppress(AspenError):  # it expires anyway
                     run(_leases.revoke(self._node, granted, timeout))
             raise
 
-    def delete(self, key: Bytes, *, previous: bool = False, timeout: float | None = None) -> DeleteResult:
+    def delete(
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
+    ) -> DeleteResult:
         """Deletes. The result is true when the key existed; with `previous` it tells what was there."""
-        return run(_calls.delete(self._node._native, key, previous, timeout))
+        return run(_calls.delete(self._node._native, key, previous, timeout, fence))
 
     def delete_range(
         self,
@@ -120,6 +127,7 @@ class KeyValue:
         *,
         start: Bytes | None = None,
         end: Bytes | None = None,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> int:
         """Deletes the keys with `prefix`, or from `start` to `end`, however many, and tells how many.
@@ -127,7 +135,7 @@ class KeyValue:
         All keys have the prefix b"". It takes as many steps as it needs, so others see a part of them gone; that of a
         batch is one step. When it fails, the message says how many are deleted; call again to go on.
         """
-        return run(_calls.delete_range(self._node._native, prefix, start, end, timeout))
+        return run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
     def attach(self, key: Bytes, lease: int | None, *, timeout: float | None = None) -> bool:
         """Has a key go when the `lease` does, or with None no more with any, and leaves its value.
@@ -143,6 +151,7 @@ class KeyValue:
         *,
         expect: Expectation,
         lease: int | None = None,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> CasResult:
         """Writes if the key is as expected: ABSENT, PRESENT, a value (bytes or str), or a Revision.
@@ -150,7 +159,7 @@ class KeyValue:
         A comparison that does not hold is no error: the result is false, and tells what the key has. `lease` and
         errors as of `put`.
         """
-        return run(_calls.cas(self._node._native, key, value, expect, lease, timeout))
+        return run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
 
     def range(
         self,
@@ -185,7 +194,12 @@ class KeyValue:
         return Batch(self._node._native)
 
     def transact(
-        self, fn: Callable[[Transaction], T], *, attempts: int = ATTEMPTS, timeout: float | None = None
+        self,
+        fn: Callable[[Transaction], T],
+        *,
+        attempts: int = ATTEMPTS,
+        fence: Fence | None = None,
+        timeout: float | None = None,
     ) -> T:
         """Calls `fn` with a Transaction, commits what it did, and gives what it gave.
 
@@ -195,7 +209,7 @@ class KeyValue:
         Conflict after so many `attempts`, or Compacted when `fn` takes longer than old revisions are kept;
         LimitExceeded, NotFound (a lease), QuotaExceeded. A commit that fails with `applied` "maybe" is not made again.
         """
-        return transact(self._node, fn, attempts, timeout)
+        return transact(self._node, fenced(fn, fence), attempts, timeout)
 
     def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
         """A copy of the keys with `prefix`, as they are now, to be read and changed and then committed."""
@@ -343,7 +357,7 @@ class KeyValue:
         return run(_directory.remove(self._node, path, timeout))
 
 
-class Node(Collections, Messaging):
+class Node(Collections, Coordination, Messaging):
     """A node of this process: `aspen.open`, `found`, `join` or `connect`. Closed by `with` or `close`.
 
     Any thread may use it. It does not survive a fork: open or connect again in the child.

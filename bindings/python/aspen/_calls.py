@@ -17,6 +17,7 @@ from typing import Generic, TypeVar
 
 from . import _native
 from ._arguments import require_list, to_name, to_tags
+from ._fence import Fence, to_fence
 from ._keys import to_bounds, to_bytes, to_deleted
 from ._types import (
     Bytes,
@@ -367,23 +368,39 @@ def get(
 
 
 def put(
-    node: _native.Node, key: Bytes, value: Bytes, lease: int | None, previous: bool, timeout: float | None
+    node: _native.Node,
+    key: Bytes,
+    value: Bytes,
+    lease: int | None,
+    previous: bool,
+    timeout: float | None,
+    fence: Fence | None = None,
 ) -> Call[PutResult]:
     k, v, timeout_ns = to_bytes(key, "key"), to_bytes(value, "value"), to_nanoseconds(timeout)
     id = to_optional_number(lease, "lease")
-    return Call(lambda queue, tag: node.put(k, v, id, previous, timeout_ns, queue, tag), _put_result)
+    f = None if fence is None else to_fence(fence)
+    return Call(lambda queue, tag: node.put(k, v, id, previous, f, timeout_ns, queue, tag), _put_result)
 
 
-def delete(node: _native.Node, key: Bytes, previous: bool, timeout: float | None) -> Call[DeleteResult]:
+def delete(
+    node: _native.Node, key: Bytes, previous: bool, timeout: float | None, fence: Fence | None = None
+) -> Call[DeleteResult]:
     k, timeout_ns = to_bytes(key, "key"), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: node.delete(k, previous, timeout_ns, queue, tag), _delete_result)
+    f = None if fence is None else to_fence(fence)
+    return Call(lambda queue, tag: node.delete(k, previous, f, timeout_ns, queue, tag), _delete_result)
 
 
 def delete_range(
-    node: _native.Node, prefix: Bytes | None, start: Bytes | None, end: Bytes | None, timeout: float | None
+    node: _native.Node,
+    prefix: Bytes | None,
+    start: Bytes | None,
+    end: Bytes | None,
+    timeout: float | None,
+    fence: Fence | None = None,
 ) -> Call[int]:
     keys, timeout_ns = to_deleted(prefix, start, end), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: node.delete_range(*keys, timeout_ns, queue, tag), lambda op: op.results()[0][5])
+    f = None if fence is None else to_fence(fence)
+    return Call(lambda queue, tag: node.delete_range(*keys, f, timeout_ns, queue, tag), lambda op: op.results()[0][5])
 
 
 def cas(
@@ -393,12 +410,14 @@ def cas(
     expect: Expectation,
     lease: int | None,
     timeout: float | None,
+    fence: Fence | None = None,
 ) -> Call[CasResult]:
     k, v, timeout_ns = to_bytes(key, "key"), to_bytes(value, "value"), to_nanoseconds(timeout)
     comparison, expected, revision = expectation(expect)
     id = to_optional_number(lease, "lease")
+    f = None if fence is None else to_fence(fence)
     return Call(
-        lambda queue, tag: node.cas(k, comparison, expected, revision, v, id, timeout_ns, queue, tag), _cas_result
+        lambda queue, tag: node.cas(k, comparison, expected, revision, v, id, f, timeout_ns, queue, tag), _cas_result
     )
 
 

@@ -6,13 +6,19 @@ A draft of the engine is kept while it can be used: ended, it is gone, and calls
 from __future__ import annotations
 
 import random
+from collections.abc import Callable
+from typing import TypeVar
 
 from . import _native
 from ._calls import Call, Scan, first_entry, to_nanoseconds, to_optional_number
+from ._fence import Fence, to_fence
 from ._keys import KeyRange, to_bytes, to_deleted
 from ._lifetime import NodeBase
 from ._types import Bytes, Entry
 from .errors import Conflict, InvalidArgument, make
+
+T = TypeVar("T")
+D = TypeVar("D", bound="Draft")
 
 #: How often `transact` calls its function at most.
 ATTEMPTS = 32
@@ -34,6 +40,15 @@ def check_attempts(attempts: int) -> None:
 
 def too_many_conflicts(attempts: int) -> Conflict:
     return Conflict(f"others changed what the transaction read, in each of {attempts} attempts", retryable=True)
+
+
+def fenced(fn: Callable[[D], T], fence: Fence | None) -> Callable[[D], T]:
+    def with_fence(draft: D) -> T:
+        if fence is not None:
+            draft.fence(fence)
+        return fn(draft)
+
+    return with_fence
 
 
 class Draft:
@@ -65,6 +80,10 @@ class Draft:
         All keys have the prefix b"".
         """
         self._changed(self._draft.delete_range(*to_deleted(prefix, start, end)))
+
+    def fence(self, fence: Fence) -> None:
+        """Makes the commit raise Fenced unless `fence` still holds its lock."""
+        self._changed(self._draft.fence(*to_fence(fence)))
 
     @property
     def _draft(self) -> _native.Txn:

@@ -78,7 +78,7 @@ class Opening(Coroutine[Any, Any, H]):
         return self._handle
 
     async def __aexit__(self, *exception: object) -> None:
-        self._handle.close()
+        await self._handle.__aexit__(*exception)
 
     def __aiter__(self: Opening[AsyncReader[T]]) -> AsyncIterator[T]:
         async def items() -> AsyncIterator[T]:

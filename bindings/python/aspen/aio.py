@@ -31,6 +31,18 @@ from ._aio_collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
+from ._aio_coord import (
+    Barrier,
+    Coordination,
+    Counter,
+    Election,
+    Held,
+    LeaderWatch,
+    Leadership,
+    RateLimiter,
+    Semaphore,
+    Sequence,
+)
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
 from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration
@@ -44,7 +56,8 @@ from ._aio_watch import Watch
 from ._changes import watch_call
 from ._calls import NodeOptions
 from ._directory import Directory, Path
-from ._draft import ATTEMPTS
+from ._draft import ATTEMPTS, fenced
+from ._fence import Fence
 from ._index import IndexEntry, IndexInfo
 from ._keeping import Quota
 from ._keeping import Verification
@@ -61,9 +74,9 @@ class Batch(_batch.BatchBuilder):
     __doc__ = _batch.BatchBuilder.__doc__
     __slots__ = ()
 
-    async def apply(self, *, timeout: float | None = None) -> BatchResult:
+    async def apply(self, *, fence: Fence | None = None, timeout: float | None = None) -> BatchResult:
         """As `aspen.Batch.apply`."""
-        return await run(self._call(timeout))
+        return await run(self._call(timeout, fence))
 
 
 class KeyValue:
@@ -95,14 +108,15 @@ class KeyValue:
         lease: int | None = None,
         ttl: float | None = None,
         previous: bool = False,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> PutResult:
         """As `aspen.KeyValue.put`."""
         if ttl is None:
-            return await run(_calls.put(self._node._native, key, value, lease, previous, timeout))
+            return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence))
         granted = (await run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout))).lease
         try:
-            return await self.put(key, value, lease=granted, previous=previous, timeout=timeout)
+            return await self.put(key, value, lease=granted, previous=previous, fence=fence, timeout=timeout)
         except AspenError as error:
             if error.applied == "no":
                 with suppress(AspenError):  # it expires anyway
@@ -110,10 +124,10 @@ class KeyValue:
             raise
 
     async def delete(
-        self, key: Bytes, *, previous: bool = False, timeout: float | None = None
+        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
     ) -> DeleteResult:
         """As `aspen.KeyValue.delete`."""
-        return await run(_calls.delete(self._node._native, key, previous, timeout))
+        return await run(_calls.delete(self._node._native, key, previous, timeout, fence))
 
     async def delete_range(
         self,
@@ -121,10 +135,11 @@ class KeyValue:
         *,
         start: Bytes | None = None,
         end: Bytes | None = None,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> int:
         """As `aspen.KeyValue.delete_range`."""
-        return await run(_calls.delete_range(self._node._native, prefix, start, end, timeout))
+        return await run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
 
     async def attach(self, key: Bytes, lease: int | None, *, timeout: float | None = None) -> bool:
         """As `aspen.KeyValue.attach`."""
@@ -137,10 +152,11 @@ class KeyValue:
         *,
         expect: Expectation,
         lease: int | None = None,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> CasResult:
         """As `aspen.KeyValue.cas`."""
-        return await run(_calls.cas(self._node._native, key, value, expect, lease, timeout))
+        return await run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
 
     def range(
         self,
@@ -173,10 +189,11 @@ class KeyValue:
         fn: Callable[[Transaction], Awaitable[T] | T],
         *,
         attempts: int = ATTEMPTS,
+        fence: Fence | None = None,
         timeout: float | None = None,
     ) -> T:
         """As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await."""
-        return await transact(self._node, fn, attempts, timeout)
+        return await transact(self._node, fenced(fn, fence), attempts, timeout)
 
     async def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
         """As `aspen.KeyValue.branch`: `async with await node.kv.branch("app/") as branch:`."""
@@ -287,7 +304,7 @@ class KeyValue:
         return await run(_directory.remove(self._node, path, timeout))
 
 
-class Node(Collections, Messaging):
+class Node(Collections, Coordination, Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
 
     @property
@@ -448,19 +465,25 @@ async def verify(dir: str | os.PathLike[str]) -> Verification:
 
 
 __all__ = [
+    "Barrier",
     "Batch",
     "Branch",
     "Cell",
     "CollectionWatch",
     "Consumer",
+    "Counter",
     "DaemonExits",
     "DaemonGroup",
     "DaemonHandle",
     "Daemons",
     "Duplex",
+    "Election",
     "Group",
+    "Held",
     "Items",
     "KeyValue",
+    "LeaderWatch",
+    "Leadership",
     "Lease",
     "Mesh",
     "MeshWatch",
@@ -471,12 +494,15 @@ __all__ = [
     "Queue",
     "QueueItem",
     "Range",
+    "RateLimiter",
     "Registration",
     "Registry",
     "RegistryWatch",
     "ReplicatedList",
     "ReplicatedMap",
     "ReplicatedSet",
+    "Semaphore",
+    "Sequence",
     "Service",
     "Stream",
     "Subscription",
@@ -491,9 +517,12 @@ __all__ = [
 ]
 
 for _class in (
+    Barrier,
     Branch,
     DaemonExits,
     DaemonGroup,
+    Counter,
+    Election,
     Group,
     Cell,
     CollectionWatch,
@@ -504,9 +533,15 @@ for _class in (
     ReplicatedList,
     ReplicatedMap,
     ReplicatedSet,
+    Held,
     Items,
+    LeaderWatch,
+    Leadership,
     Lease,
     Range,
+    RateLimiter,
+    Semaphore,
+    Sequence,
     Transaction,
     Watch,
     DaemonHandle,

@@ -108,19 +108,21 @@ void bind_kv(py::class_<Node>& node) {
                  {queue, tag});
   });
   node.def("put", [](Node& n, const py::bytes& key, const py::bytes& value, uint64_t lease, bool previous,
+                     const Fence& fence, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
+    return n.put(key, value,
+                 {.timeout_ns = timeout_ns, .lease = lease, .previous = previous, .fence = &fence},
+                 {queue, tag});
+  });
+  node.def("delete", [](Node& n, const py::bytes& key, bool previous, const Fence& fence, int64_t timeout_ns,
+                        OptionalQueue queue, uint64_t tag) {
+    return n.remove(key, {.timeout_ns = timeout_ns, .previous = previous, .fence = &fence}, {queue, tag});
+  });
+  node.def("cas", [](Node& n, const py::bytes& key, int32_t comparison, const py::bytes& expected,
+                     uint64_t revision, const py::bytes& value, uint64_t lease, const Fence& fence,
                      int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.put(key, value, {.timeout_ns = timeout_ns, .lease = lease, .previous = previous}, {queue, tag});
+    return n.cas(key, comparison, expected, revision, value,
+                 {.timeout_ns = timeout_ns, .lease = lease, .fence = &fence}, {queue, tag});
   });
-  node.def("delete", [](Node& n, const py::bytes& key, bool previous, int64_t timeout_ns, OptionalQueue queue,
-                        uint64_t tag) {
-    return n.remove(key, {.timeout_ns = timeout_ns, .previous = previous}, {queue, tag});
-  });
-  node.def("cas",
-           [](Node& n, const py::bytes& key, int32_t comparison, const py::bytes& expected, uint64_t revision,
-              const py::bytes& value, uint64_t lease, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-             return n.cas(key, comparison, expected, revision, value,
-                          {.timeout_ns = timeout_ns, .lease = lease}, {queue, tag});
-           });
   node.def("range", [](Node& n, OptionalBytes prefix, OptionalBytes start, OptionalBytes end,
                        OptionalBytes continuation, uint64_t limit, bool reverse, bool keys_only,
                        uint64_t revision, int32_t consistency, int64_t staleness_ns, int64_t timeout_ns,
@@ -138,11 +140,13 @@ void bind_kv(py::class_<Node>& node) {
                      .revision = revision}},
                    {queue, tag});
   });
-  node.def("delete_range",
-           [](Node& n, const py::bytes& start, const py::bytes& end, int64_t timeout_ns, OptionalQueue queue,
-              uint64_t tag) { return n.remove_range(start, end, {.timeout_ns = timeout_ns}, {queue, tag}); });
-  node.def("apply", [](Node& n, const Batch& batch, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.apply(batch, {.timeout_ns = timeout_ns}, {queue, tag});
+  node.def("delete_range", [](Node& n, const py::bytes& start, const py::bytes& end, const Fence& fence,
+                              int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
+    return n.remove_range(start, end, {.timeout_ns = timeout_ns, .fence = &fence}, {queue, tag});
+  });
+  node.def("apply", [](Node& n, const Batch& batch, const Fence& fence, int64_t timeout_ns,
+                       OptionalQueue queue, uint64_t tag) {
+    return n.apply(batch, {.timeout_ns = timeout_ns, .fence = &fence}, {queue, tag});
   });
   node.def("transaction", &Node::transaction);
   node.def("branch",
@@ -212,6 +216,10 @@ void bind_txn(py::module_& module) {
       .def("delete", [](Txn& txn, const py::bytes& key) { return changed(txn.remove(key)); })
       .def("delete_range", [](Txn& txn, const py::bytes& start,
                               const py::bytes& end) { return changed(txn.remove_range(start, end)); })
+      .def("fence",
+           [](Txn& txn, const std::string& name, uint64_t token) {
+             return changed(txn.changed(aspen_txn_fence(txn.handle(), name.c_str(), token)));
+           })
       .def("commit", [](Txn& txn, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
         return txn.commit(timeout_ns, {queue, tag});
       });

@@ -44,6 +44,10 @@ aspen_call_options_t c_options(CallOptions options) {
   out.revision = options.revision;
   out.lease = options.lease;
   out.previous = options.previous ? 1 : 0;
+  if (options.fence != nullptr && *options.fence) {
+    out.fence_name = (*options.fence)->first.c_str();
+    out.fence_token = (*options.fence)->second;
+  }
   return out;
 }
 

@@ -81,12 +81,15 @@ struct TicketOptions {
   int64_t timeout_ns;
 };
 
+using Fence = std::optional<std::pair<std::string, uint64_t>>;
+
 struct CallOptions {
   int64_t timeout_ns = 0;
   int32_t consistency = ASPEN_READ_LINEARIZABLE;
   int64_t staleness_ns = 0;
   uint64_t revision = 0, lease = 0;
   bool previous = false;
+  const Fence* fence = nullptr;
 };
 
 struct RangeOptions {
@@ -183,10 +186,10 @@ class Txn {
   std::optional<Refused> remove_range(const py::bytes& start, const py::bytes& end);
   Op commit(int64_t timeout_ns, Completion to);
   aspen_txn_t* handle() const { return handle_.get(); }
-
- private:
+  // Of a function of aspen.h that changes the transaction.
   std::optional<Refused> changed(int32_t status);
 
+ private:
   Handle<aspen_txn_t, aspen_txn_free> handle_;
 };
 
