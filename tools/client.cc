@@ -87,6 +87,13 @@ Result<Node> open_client(const Common& common, const Deadline& deadline, Kind ki
   return Node(aspen_op_take_node(op->get()));
 }
 
+aspen_call_options_t write_options(const Common& common, const Deadline& deadline) {
+  aspen_call_options_t options = call_options(deadline);
+  options.fence_name = common.fence_name ? common.fence_name->c_str() : nullptr;
+  options.fence_token = common.fence_token;
+  return options;
+}
+
 aspen_call_options_t call_options(const Deadline& deadline, const ReadArguments& read) {
   aspen_call_options_t options;
   aspen_call_options_init(&options, sizeof options);

@@ -57,6 +57,8 @@ struct Common {
   Format format = Format::TABLE;
   int64_t timeout_ns = 10'000'000'000;
   std::vector<std::string> tags = {};  // of the command's own node
+  std::optional<std::string> fence_name = {};
+  uint64_t fence_token = 0;
 };
 
 // The time a command may take altogether.
@@ -92,5 +94,7 @@ struct ReadArguments {
 };
 
 aspen_call_options_t call_options(const Deadline& deadline, const ReadArguments& read = {});
+// With --fence.
+aspen_call_options_t write_options(const Common& common, const Deadline& deadline);
 
 }  // namespace aspen::tools

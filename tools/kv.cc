@@ -139,7 +139,7 @@ Result<int> put(const Common& common, const KeyArguments& arguments) {
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   TOOLS_TRY(const uint64_t lease, lease_for_put(node, arguments, deadline));
-  aspen_call_options_t options = call_options(deadline);
+  aspen_call_options_t options = write_options(common, deadline);
   options.lease = lease;
   Result<Op> written = with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
     return aspen_kv_put(node.get(), key.data(), key.size(), value.data(), value.size(), &options, nullptr, 0,
@@ -191,7 +191,7 @@ Result<int> del_prefix(const Common& common, const DelArguments& arguments) {
   const std::string end = prefix_end(prefix);
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  const aspen_call_options_t options = call_options(deadline);
+  const aspen_call_options_t options = write_options(common, deadline);
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_delete_range(node.get(), prefix.data(), prefix.size(), end.data(), end.size(),
                                            &options, nullptr, 0, out);
@@ -218,7 +218,7 @@ Result<int> del(const Common& common, const DelArguments& arguments) {
   TOOLS_TRY(const std::string key, decode(arguments.key, arguments.encoding));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  const aspen_call_options_t options = call_options(deadline);
+  const aspen_call_options_t options = write_options(common, deadline);
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_delete(node.get(), key.data(), key.size(), &options, nullptr, 0, out);
             }));
@@ -262,7 +262,7 @@ Result<int> cas(const Common& common, const CasArguments& arguments) {
   TOOLS_TRY(const std::string expected, value_argument(arguments, arguments.expected));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  aspen_call_options_t options = call_options(deadline);
+  aspen_call_options_t options = write_options(common, deadline);
   options.lease = arguments.lease;
   TOOLS_TRY(Op op, with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_cas(node.get(), key.data(), key.size(), arguments.comparison, expected.data(),
@@ -368,6 +368,7 @@ void add_kv(Program& program) {
   add_value(cas_command, *for_cas);
   add_conditions(cas_command, *for_cas);
   program.add_network(cas_command);
+  for (CLI::App* write : {put_command, del_command, cas_command}) program.add_fence(write);
 }
 
 }  // namespace aspen::tools

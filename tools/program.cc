@@ -109,6 +109,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_quota(*this);
   add_watch(*this);
   add_lease(*this);
+  add_lock(*this);
   add_bench(*this);
   add_backup(*this);
   add_verify(*this);
@@ -168,6 +169,26 @@ void Program::add_network(CLI::App* command, const std::string& timeout) {
       ->option_text("TICKET");
   add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
   add_output(command);
+}
+
+void Program::add_fence(CLI::App* command) {
+  const auto parse = [this](const std::string& text) {
+    const size_t colon = text.rfind(':');
+    const Result<uint64_t> token = parse_count(colon == std::string::npos ? "" : text.substr(colon + 1));
+    if (!token)
+      throw CLI::ValidationError("--fence", "expected NAME:TOKEN, as in $ASPEN_FENCE of `aspen lock`");
+    common_.fence_name = text.substr(0, colon);
+    common_.fence_token = *token;
+  };
+  command
+      ->add_option_function<std::string>("--fence", parse,
+                                         "only while this token holds the lock (see `aspen lock`)")
+      ->option_text("NAME:TOKEN");
+}
+
+void Program::add_trailing_command(CLI::App* command, std::vector<std::string>& words) {
+  command->add_option("COMMAND", words, "after --: a program and its arguments")->option_text(" ");
+  trailing_[command->get_name()] = &words;
 }
 
 void Program::add_log(CLI::App* command) {
@@ -249,6 +270,14 @@ Result<int> Program::dispatch(const Words& arguments) {
     return kExitOk;
   }
   Words words = canonical_arguments(app_, arguments);
+  if (const auto dashes = std::ranges::find(words, "--");
+      dashes != words.end() && trailing_.contains(words.front())) {
+    trailing_.at(words.front())->assign(dashes + 1, words.end());
+    app_.get_subcommand(words.front())->get_option("COMMAND")->check([](const std::string&) {
+      return "must follow --";
+    });
+    words.erase(dashes, words.end());
+  }
   words.insert(words.begin(), "aspen");
   std::vector<char*> pointers;
   for (std::string& word : words) pointers.push_back(word.data());

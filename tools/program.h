@@ -6,6 +6,7 @@
 
 #include <CLI/CLI.hpp>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -39,6 +40,9 @@ class Program {
   // An option that is a time, such as 500ms.
   static void add_time(CLI::App* command, const std::string& name, int64_t& time_ns,
                        const std::string& description);
+  void add_fence(CLI::App* command);
+  // For a top-level command: `words` gets all that follows `--`, unparsed.
+  void add_trailing_command(CLI::App* command, std::vector<std::string>& words);
   void add_log(CLI::App* command);  // warnings, unless it says otherwise
   // For Option::transform: they rewrite a count, a size or a duration as the plain number that CLI11 reads.
   static CLI::Validator whole_number();
@@ -56,6 +60,7 @@ class Program {
   CLI::App app_;
   bool launches_sim_;
   Common common_;
+  std::map<std::string, std::vector<std::string>*> trailing_;  // by command
   std::function<Result<int>()> chosen_;
 };
 
@@ -74,6 +79,7 @@ void add_daemon(Program& program);
 void add_supervision(Program& program);
 void add_hosts(Program& program);
 void add_kv(Program& program);
+void add_lock(Program& program);
 void add_lease(Program& program);
 void add_kv_range(Program& program, CLI::App* kv);
 void add_kv_txn(Program& program, CLI::App* kv);

@@ -294,7 +294,7 @@ Result<int> txn(const Common& common, const std::string& text) {
   TOOLS_CHECK(add_transaction(batch.get(), *json, ""));
   const Deadline deadline(common.timeout_ns);
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  const aspen_call_options_t options = call_options(deadline);
+  const aspen_call_options_t options = write_options(common, deadline);
   TOOLS_TRY(Op op, with_lease(call(Kind::WRITE, [&](aspen_op_t** out) {
               return aspen_kv_apply(node.get(), batch.get(), &options, nullptr, 0, out);
             })));
@@ -323,6 +323,7 @@ void add_kv_txn(Program& program, CLI::App* kv) {
       ->option_text(" ")
       ->required();
   program.add_network(command);
+  program.add_fence(command);
 }
 
 }  // namespace aspen::tools
