@@ -22,6 +22,7 @@
 #include "core/lab/workloads/history_load.h"
 #include "core/lab/workloads/index_lab.h"
 #include "core/lab/workloads/lease_load.h"
+#include "core/lab/workloads/lock_load.h"
 #include "core/lab/workloads/mesh_load.h"
 #include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
@@ -358,6 +359,14 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 200 * kMillisecond,
        .load = load<FleetLoad>},
+      {.info = {"lock", "holders crash, pause and give up; only the current one's writes commit"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 3, .clients_fail = true},
+       .pause_mean = 200 * kMillisecond,
+       .script = writer,
+       .every = 70 * kMillisecond,
+       .load = load<LockLoad>},
       {.info = {"mesh", "nodes change their records, crash and leave; all catalogs converge"},
        .clients = 1,
        .duration = 15 * kSecond,

@@ -1,0 +1,30 @@
+"""coord.json: "Coordination steps" in docs/wire.md."""
+
+from messages import Row, encode, invalid, valid
+
+
+def coord() -> Row:
+    claim: Row = {"lease": 2, "number": 1}
+    lock: Row = {"message": 5, "permits": 2**32 - 1, "count": 1, "waits": True, "value": b""}
+    step: Row = {"message": 3, "kind": 1, "action": 1, "claim": claim, "body": encode(lock)}
+    messages: dict[str, Row] = {
+        "header": {"message": 1, "kind": 5, "state": bytes(8), "due": 0, "claims": 2, "waiters": 1, "front": 300},
+        "claim": {"message": 2, "id": claim, "position": 300, "waiting": True, "data": encode(lock)},
+        "step": step,
+        "step reply": {"message": 4, "waiting": True, "data": b""},
+        "lock request": lock,
+        "lock grant": {"message": 6, "token": 2**40, "count": 1},
+        "lock state": {"message": 7, "permits": 1, "taken": 1, "requested": 9, "token": 8, "value": b"a"},
+        "barrier request": {"message": 8, "parties": 2, "generation": 0},
+        "counter request": {"message": 10, "action": 1, "number": 2**64 - 1},
+        "sequence request": {"message": 11, "count": 100},
+        "rate request": {"message": 12, "interval": 10**9, "burst": 5, "count": 1, "delay_max": 0},
+    }
+    return {
+        "valid": [valid("message", name, value) for name, value in messages.items()],
+        "invalid": [
+            invalid("message", "object kind 0", step | {"kind": 0}, "out of range"),
+            invalid("message", "action 4", step | {"action": 4}, "out of range"),
+            invalid("message", "2^32 permits", lock | {"permits": 2**32}, "out of range"),
+        ],
+    }
