@@ -2,6 +2,7 @@
 #include <optional>
 
 #include "capi/kv_call.h"
+#include "capi/steps.h"
 #include "core/base/limits.h"
 
 using aspen::Code;
@@ -62,6 +63,13 @@ void add(aspen_batch_t& batch, kv::Compare compare) {
   batch.open.back().transaction.compares.push_back(std::move(compare));
 }
 
+int32_t add_step(aspen_batch_t* batch, Result<kv::Op> step) {
+  if (batch == nullptr) return ASPEN_INVALID_ARGUMENT;
+  const size_t bytes = step ? step->key.size() + step->value.size() : 0;
+  if (admit(*batch, step ? Result<>() : std::unexpected(step.error()), bytes)) add(*batch, *std::move(step));
+  return ASPEN_OK;
+}
+
 Result<> check_bounds(size_t a, size_t b) {
   ASPEN_CHECK(check_bound(a));
   return check_bound(b);
@@ -101,6 +109,15 @@ int32_t aspen_batch_attach(aspen_batch_t* batch, const void* key, size_t key_siz
   if (!admit(*batch, check_key(key_size), key_size)) return ASPEN_OK;
   add(*batch, {.kind = kv::Op::Kind::attach, .key = copy(key, key_size), .lease = lease});
   return ASPEN_OK;
+}
+
+int32_t aspen_batch_enqueue(aspen_batch_t* batch, const char* queue, const void* data, size_t size,
+                            int64_t delay_ns, const char* key, const char* dedup_id) {
+  return add_step(batch, aspen::capi::enqueue_op(queue, data, size, delay_ns, key, dedup_id));
+}
+
+int32_t aspen_batch_ack(aspen_batch_t* batch, const char* queue, const char* receipt) {
+  return add_step(batch, aspen::capi::ack_op(queue, receipt));
 }
 
 int32_t aspen_batch_delete(aspen_batch_t* batch, const void* key, size_t key_size) {

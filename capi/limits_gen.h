@@ -3,9 +3,9 @@
 
 #include "core/channel/limits.h"
 #include "core/coord/collections/limits.h"
+#include "core/coord/limits.h"
 #include "core/coord/queue/limits.h"
 #include "core/daemon/fleet/limits.h"
-#include "core/coord/limits.h"
 #include "core/daemon/limits.h"
 #include "core/mesh/limits.h"
 #include "core/monitor/limits.h"
@@ -43,8 +43,7 @@
   X(DAEMON_RELATIONS, aspen::daemon::kRelationsMax) \
   X(CHANNEL_POLICIES, aspen::channel::kPoliciesMax) \
   X(CHANNEL_RETAIN, aspen::channel::kRetainMax) \
-  X(CHANNEL_DELTA_BYTES, aspen::channel::kDeltaBytesMax)
-  X(REGISTRY_ENDPOINTS, aspen::collections::kEndpointsMax)
+  X(CHANNEL_DELTA_BYTES, aspen::channel::kDeltaBytesMax) \
   X(LOCK_NAMES, aspen::coord::kLockNamesMax) \
   X(CANDIDATE_BYTES, aspen::coord::kCandidateBytesMax) \
   X(BARRIER_PARTIES, aspen::coord::kPartiesMax)

@@ -117,7 +117,7 @@ void aspen_barrier_options_init(aspen_barrier_options_t* options, size_t struct_
 int32_t aspen_lock_acquire(aspen_node_t* node, const char* const* names, size_t names_count,
                            const aspen_lock_options_t* options, aspen_cq_t* queue, uint64_t tag,
                            aspen_op_t** op) {
-  capi::ModuleCall in({.name = "lock_acquire", .blocks = true}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "lock_acquire", .blocks = true, .uncounted = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::coord::Locks::lock,
                    std::tuple{in.text_list("names", names, names_count), in.duration("ttl_ns", given.ttl_ns),
@@ -128,7 +128,7 @@ int32_t aspen_lock_acquire(aspen_node_t* node, const char* const* names, size_t 
 int32_t aspen_semaphore_acquire(aspen_node_t* node, const char* name, uint32_t permits, uint32_t count,
                                 const aspen_acquire_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                 aspen_op_t** op) {
-  capi::ModuleCall in({.name = "semaphore_acquire", .blocks = true}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "semaphore_acquire", .blocks = true, .uncounted = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::coord::Locks::acquire_permits,
                    std::tuple{in.text("name", name), permits, count, in.duration("ttl_ns", given.ttl_ns),
@@ -139,7 +139,7 @@ int32_t aspen_semaphore_acquire(aspen_node_t* node, const char* name, uint32_t p
 int32_t aspen_election_campaign(aspen_node_t* node, const char* name, const void* value, size_t value_size,
                                 const aspen_acquire_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                 aspen_op_t** op) {
-  capi::ModuleCall in({.name = "election_campaign", .blocks = true}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "election_campaign", .blocks = true, .uncounted = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::coord::Locks::campaign,
                    std::tuple{in.text("name", name),
@@ -157,7 +157,8 @@ int32_t aspen_held_info(aspen_held_t* held, const aspen_coord_options_t* options
 
 int32_t aspen_held_wait_lost(aspen_held_t* held, const aspen_coord_options_t* options, aspen_cq_t* queue,
                              uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "held_wait_lost", .read_only = true, .blocks = true}, held, queue, tag, op);
+  capi::ModuleCall in({.name = "held_wait_lost", .read_only = true, .blocks = true, .uncounted = true}, held,
+                      queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Locks::wait_lost, std::tuple{in.handle_id()}, &export_held_state);
 }
@@ -203,7 +204,7 @@ int32_t aspen_barrier_join(aspen_node_t* node, const char* name, uint32_t partie
 
 int32_t aspen_barrier_wait(aspen_barrier_t* barrier, const aspen_coord_options_t* options, aspen_cq_t* queue,
                            uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "barrier_wait", .blocks = true}, barrier, queue, tag, op);
+  capi::ModuleCall in({.name = "barrier_wait", .blocks = true, .uncounted = true}, barrier, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Locks::wait_barrier, std::tuple{in.handle_id()}, &export_barrier_round);
 }

@@ -1,6 +1,7 @@
 #include "capi/steps.h"
 
-#include "core/coord/step.h"
+#include "capi/arguments.h"
+#include "core/coord/queue/protocol.h"
 #include "core/module/access.h"
 
 namespace aspen::capi {
@@ -16,6 +17,26 @@ Result<std::vector<kv::Op>> fence_ops(const char* name, uint64_t token) {
   if (name == nullptr && token == 0) return ops;
   ASPEN_TRY(ops.emplace_back(), fence_op(name, token));
   return ops;
+}
+
+Result<kv::Op> enqueue_op(const char* queue, const void* data, size_t size, int64_t delay_ns, const char* key,
+                          const char* dedup_id) {
+  Arguments in;
+  std::tuple given{in.text("queue", queue), in.bytes("data", data, size, limits::kValueBytesMax),
+                   in.duration("delay_ns", delay_ns), in.optional_text("key", key),
+                   in.optional_text("dedup_id", dedup_id)};
+  if (const std::optional<Error>& error = in.error()) return std::unexpected(*error);
+  ASPEN_CHECK(module::check_name("queue name", queue));
+  ASPEN_TRY(const coord::Step step, std::apply(coord::queue::enqueue_step, std::move(given)));
+  return coord::to_op(step);
+}
+
+Result<kv::Op> ack_op(const char* queue, const char* receipt) {
+  if (queue == nullptr || receipt == nullptr)
+    return fail(Code::INVALID_ARGUMENT, "an ack needs a queue and a receipt");
+  ASPEN_CHECK(module::check_name("queue name", queue));
+  ASPEN_TRY(const coord::Step step, coord::queue::ack_step(queue, receipt));
+  return coord::to_op(step);
 }
 
 }  // namespace aspen::capi

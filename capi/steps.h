@@ -1,4 +1,4 @@
-// Turns a C caller's fence into operations of a transaction.
+// Turns a C caller's fences and queue operations into operations of a transaction.
 #pragma once
 
 #include "core/kv/transaction.h"
@@ -9,5 +9,9 @@ namespace aspen::capi {
 Result<kv::Op> fence_op(const char* name, uint64_t token);
 // The same, but empty if neither is given.
 Result<std::vector<kv::Op>> fence_ops(const char* name, uint64_t token);
+
+Result<kv::Op> enqueue_op(const char* queue, const void* data, size_t size, int64_t delay_ns, const char* key,
+                          const char* dedup_id);
+Result<kv::Op> ack_op(const char* queue, const char* receipt);
 
 }  // namespace aspen::capi

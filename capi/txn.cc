@@ -171,6 +171,17 @@ int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t token) {
   return changed(*txn, add_step(*txn, aspen::capi::fence_op(name, token)));
 }
 
+int32_t aspen_txn_enqueue(aspen_txn_t* txn, const char* queue, const void* data, size_t size,
+                          int64_t delay_ns, const char* key, const char* dedup_id) {
+  if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
+  return changed(*txn, add_step(*txn, aspen::capi::enqueue_op(queue, data, size, delay_ns, key, dedup_id)));
+}
+
+int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt) {
+  if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
+  return changed(*txn, add_step(*txn, aspen::capi::ack_op(queue, receipt)));
+}
+
 const char* aspen_txn_message(const aspen_txn_t* txn) {
   return usable_txn(txn) ? txn->message.c_str() : "";
 }

@@ -26,6 +26,9 @@ type ModuleLimits struct {
 	DaemonQuarantine     uint64 // quarantined events of one daemon
 	DaemonGroupMembers   uint64 // members of a supervisor, a replica group or a fork group
 	DaemonRelations      uint64 // links and monitors that one daemon holds
+	LockNames            uint64 // locks that one call acquires
+	CandidateBytes       uint64 // size of a candidate's value in an election
+	BarrierParties       uint64 // parties of a barrier
 	MeshTags             uint64 // tags of one node
 	MeshPeers            uint64 // peers that one node knows
 	MeshWatches          uint64 // open watches on one node
@@ -38,23 +41,6 @@ type ModuleLimits struct {
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
 	RPCServiceCalls      uint64 // queued and running calls per service and node
-	ChannelMessageBytes uint64 // size of one message
-	ChannelPublishBytes uint64 // size of one batch, with a small overhead per message
-	ChannelWindowBytes  uint64 // unread bytes per subscription and publisher
-	DaemonEventBytes    uint64 // size of an event or a reply
-	DaemonStateBytes    uint64 // size of a snapshot
-	DaemonSubscriptions uint64 // subscriptions of one daemon
-	DaemonInstances     uint64 // daemons on one host
-	LockNames           uint64 // locks that one call acquires
-	CandidateBytes      uint64 // size of a candidate's value in an election
-	BarrierParties      uint64 // parties of a barrier
-	MeshTags            uint64 // tags of one node
-	MeshPeers           uint64 // peers that one node knows
-	MeshWatches         uint64 // open watches on one node
-	RPCBodyBytes        uint64 // size of a request, a reply or a part
-	RPCMethods          uint64 // methods of one service
-	RPCServices         uint64 // services that one node provides
-	RPCServiceCalls     uint64 // queued and running calls per service and node
 }
 
 func moduleLimits() (limits ModuleLimits) {

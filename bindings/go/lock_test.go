@@ -27,6 +27,20 @@ func TestEveryWriteCanBeFenced(t *testing.T) {
 	}
 }
 
+func TestQueueStepsCommitWithTheWrites(t *testing.T) {
+	ctx, node := background(t), embedded(t)
+	kv, jobs := node.KV(), node.Queue("jobs", QueueOptions{})
+	apply(t, kv.Batch().Enqueue("jobs", []byte("first")))
+	item := must(jobs.Take(ctx))
+	wantEqual(t, kv.Transact(ctx, func(tx *Txn) error {
+		wantEqual(t, tx.Ack(item), nil)
+		return tx.Enqueue("jobs", append(item.Data, '!'))
+	}), nil)
+	wantCode(t, errorOf(kv.Batch().Put([]byte("k"), nil).Ack(item).Apply(ctx)), ErrFenced)
+	wantAbsent(t, kv, "k")
+	wantEqual(t, string(must(jobs.Take(ctx)).Data), "first!")
+}
+
 func TestLocksCanBeTriedTimedAndLost(t *testing.T) {
 	ctx, node := background(t), embedded(t)
 	must(node.Lock(ctx, "a", LockOptions{Shared: true}))

@@ -518,6 +518,12 @@ ASPEN_API int32_t aspen_batch_put_with(aspen_batch_t* batch, const void* key, si
                                        uint8_t previous);
 /* Gives the key that lease (0: none) and leaves its value; nothing happens when it is absent. */
 ASPEN_API int32_t aspen_batch_attach(aspen_batch_t* batch, const void* key, size_t key_size, uint64_t lease);
+/* Appends an item to a queue, as aspen_queue_put does; `key` and `dedup_id` may be NULL. A full queue fails the
+ * whole batch. Its result is an empty change. */
+ASPEN_API int32_t aspen_batch_enqueue(aspen_batch_t* batch, const char* queue, const void* data, size_t size,
+                                      int64_t delay_ns, const char* key, const char* dedup_id);
+/* Acknowledges a queue's item. A stale receipt fails the whole batch with FENCED. */
+ASPEN_API int32_t aspen_batch_ack(aspen_batch_t* batch, const char* queue, const char* receipt);
 /* A delete whose result, if `previous` is 1, has the entry that was there. */
 ASPEN_API int32_t aspen_batch_delete_with(aspen_batch_t* batch, const void* key, size_t key_size,
                                           uint8_t previous);
@@ -750,6 +756,10 @@ ASPEN_API int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, si
                                          const void* end, size_t end_size);
 /* Makes the commit conditional on a fence, as in aspen_call_options_t. There may be several. */
 ASPEN_API int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t token);
+/* As aspen_batch_enqueue and aspen_batch_ack, as part of the commit. */
+ASPEN_API int32_t aspen_txn_enqueue(aspen_txn_t* txn, const char* queue, const void* data, size_t size,
+                                    int64_t delay_ns, const char* key, const char* dedup_id);
+ASPEN_API int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt);
 /* What the last of these that failed said; "" when none has. Borrowed until the next one that fails. */
 ASPEN_API const char* aspen_txn_message(const aspen_txn_t* txn);
 
@@ -2321,9 +2331,9 @@ ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t c
 
 /* For aspen_limit_get. */
 enum {
-  ASPEN_LIMIT_LOCK_NAMES = 47,      /* locks that one call acquires */
-  ASPEN_LIMIT_CANDIDATE_BYTES = 48, /* size of a candidate's value in an election */
-  ASPEN_LIMIT_BARRIER_PARTIES = 49  /* parties of a barrier */
+  ASPEN_LIMIT_LOCK_NAMES = 64,      /* locks that one call acquires */
+  ASPEN_LIMIT_CANDIDATE_BYTES = 65, /* size of a candidate's value in an election */
+  ASPEN_LIMIT_BARRIER_PARTIES = 66  /* parties of a barrier */
 };
 
 /* The state of something held. `name` and `token` are its fence (aspen_call_options_t). */
@@ -2612,6 +2622,89 @@ ASPEN_API int32_t aspen_metrics_text(aspen_node_t* node, const aspen_metrics_opt
 ASPEN_API int32_t aspen_metrics_samples(aspen_node_t* node, const aspen_metrics_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Counters, sequences and rate limiters ---------------------------------------------------------- */
+
+/* Each change is one log entry, applied exactly once. All need the `coordinate` permission for their
+ * names. */
+
+/* The value of a counter, or a number of a sequence. */
+typedef struct aspen_number {
+  int64_t value;
+} aspen_number_t;
+ASPEN_API const aspen_number_t* aspen_op_number(const aspen_op_t* op);
+
+/* Whether a rate limiter had the tokens. */
+typedef struct aspen_rate_decision {
+  uint8_t allowed;
+  int64_t retry_after_ns; /* if not, when it will have them at the earliest */
+} aspen_rate_decision_t;
+ASPEN_API const aspen_rate_decision_t* aspen_op_rate_decision(const aspen_op_t* op);
+
+typedef struct aspen_number_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_number_options_t;
+ASPEN_API void aspen_number_options_init(aspen_number_options_t* options, size_t struct_size);
+
+/* Adds to a counter, which starts at 0, and returns the new value. Result: aspen_op_number. Errors:
+ * LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_add(aspen_node_t* node, const char* name, int64_t delta,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Sets a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_set(aspen_node_t* node, const char* name, int64_t value,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Reads a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_get(aspen_node_t* node, const char* name,
+                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op);
+
+/* Deletes a counter, which frees its name. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_counter_delete(aspen_node_t* node, const char* name,
+                                       const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
+
+typedef struct aspen_sequence_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t block;     /* how many numbers the node reserves at once; 0: 100 */
+} aspen_sequence_options_t;
+ASPEN_API void aspen_sequence_options_init(aspen_sequence_options_t* options, size_t struct_size);
+
+/* Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes.
+ * Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_sequence_next(aspen_node_t* node, const char* name,
+                                      const aspen_sequence_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+/* Reserves `count` consecutive numbers and returns the first. Result: aspen_op_number. Errors:
+ * WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_sequence_reserve(aspen_node_t* node, const char* name, uint32_t count,
+                                         const aspen_number_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_rate_limiter_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t burst;     /* the bucket's size; 0: one second's tokens, and at least 1 */
+} aspen_rate_limiter_options_t;
+ASPEN_API void aspen_rate_limiter_options_init(aspen_rate_limiter_options_t* options, size_t struct_size);
+
+/* Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
+ * too late. Errors: WRONG_KIND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_rate_limiter_acquire(aspen_node_t* node, const char* name, int64_t interval_ns,
+                                             uint32_t count, const aspen_rate_limiter_options_t* options,
+                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Takes `count` tokens if the bucket has them now. Result: aspen_op_rate_decision. Errors: WRONG_KIND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, int64_t interval_ns,
+                                         uint32_t count, const aspen_rate_limiter_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Queues ----------------------------------------------------------------------------------------- */
 
 /* Durable work queues with at-least-once delivery. The first put or take creates a queue. An option
@@ -2874,88 +2967,6 @@ ASPEN_API int32_t aspen_registry_watch_open(aspen_node_t* node, const char* serv
 ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_watch,
                                             const aspen_registry_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
-/* ---- Counters, sequences and rate limiters ---------------------------------------------------------- */
-
-/* Each change is one log entry, applied exactly once. All need the `coordinate` permission for their
- * names. */
-
-/* The value of a counter, or a number of a sequence. */
-typedef struct aspen_number {
-  int64_t value;
-} aspen_number_t;
-ASPEN_API const aspen_number_t* aspen_op_number(const aspen_op_t* op);
-
-/* Whether a rate limiter had the tokens. */
-typedef struct aspen_rate_decision {
-  uint8_t allowed;
-  int64_t retry_after_ns; /* if not, when it will have them at the earliest */
-} aspen_rate_decision_t;
-ASPEN_API const aspen_rate_decision_t* aspen_op_rate_decision(const aspen_op_t* op);
-
-typedef struct aspen_number_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-} aspen_number_options_t;
-ASPEN_API void aspen_number_options_init(aspen_number_options_t* options, size_t struct_size);
-
-/* Adds to a counter, which starts at 0, and returns the new value. Result: aspen_op_number. Errors:
- * LIMIT_EXCEEDED, WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_counter_add(aspen_node_t* node, const char* name, int64_t delta,
-                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                                    aspen_op_t** op);
-
-/* Sets a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_counter_set(aspen_node_t* node, const char* name, int64_t value,
-                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                                    aspen_op_t** op);
-
-/* Reads a counter. Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_counter_get(aspen_node_t* node, const char* name,
-                                    const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                                    aspen_op_t** op);
-
-/* Deletes a counter, which frees its name. Errors: WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_counter_delete(aspen_node_t* node, const char* name,
-                                       const aspen_number_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                                       aspen_op_t** op);
-
-typedef struct aspen_sequence_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  uint32_t block;     /* how many numbers the node reserves at once; 0: 100 */
-} aspen_sequence_options_t;
-ASPEN_API void aspen_sequence_options_init(aspen_sequence_options_t* options, size_t struct_size);
-
-/* Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes.
- * Result: aspen_op_number. Errors: WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_sequence_next(aspen_node_t* node, const char* name,
-                                      const aspen_sequence_options_t* options, aspen_cq_t* queue,
-                                      uint64_t tag, aspen_op_t** op);
-
-/* Reserves `count` consecutive numbers and returns the first. Result: aspen_op_number. Errors:
- * WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_sequence_reserve(aspen_node_t* node, const char* name, uint32_t count,
-                                         const aspen_number_options_t* options, aspen_cq_t* queue,
-                                         uint64_t tag, aspen_op_t** op);
-
-typedef struct aspen_rate_limiter_options {
-  uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
-  uint32_t burst;     /* the bucket's size; 0: one second's tokens, and at least 1 */
-} aspen_rate_limiter_options_t;
-ASPEN_API void aspen_rate_limiter_options_init(aspen_rate_limiter_options_t* options, size_t struct_size);
-
-/* Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
- * too late. Errors: WRONG_KIND, PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_rate_limiter_acquire(aspen_node_t* node, const char* name, int64_t interval_ns,
-                                             uint32_t count, const aspen_rate_limiter_options_t* options,
-                                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-
-/* Takes `count` tokens if the bucket has them now. Result: aspen_op_rate_decision. Errors: WRONG_KIND,
- * PERMISSION_DENIED. */
-ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, int64_t interval_ns,
-                                         uint32_t count, const aspen_rate_limiter_options_t* options,
-                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 

@@ -1032,6 +1032,59 @@ export function metricsSamples(
   node: NodeHandle, tag: number, timeoutNs: number, of: string,
 ): Promise<MetricSample[]>;
 
+/** The value of a counter, or a number of a sequence. */
+export interface Number {
+  value: bigint;
+}
+
+/** Whether a rate limiter had the tokens. */
+export interface RateDecision {
+  allowed: boolean;
+  /** if not, when it will have them at the earliest */
+  retryAfterNs: number;
+}
+
+/** Adds to a counter, which starts at 0, and returns the new value. */
+export function counterAdd(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, delta: bigint,
+): Promise<Number>;
+
+/** Sets a counter. */
+export function counterSet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, value: bigint,
+): Promise<Number>;
+
+/** Reads a counter. */
+export function counterGet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<Number>;
+
+/** Deletes a counter, which frees its name. */
+export function counterDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes. */
+export function sequenceNext(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, block: number,
+): Promise<Number>;
+
+/** Reserves `count` consecutive numbers and returns the first. */
+export function sequenceReserve(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, count: number,
+): Promise<Number>;
+
+/** Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
+ * too late. */
+export function rateLimiterAcquire(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
+): Promise<void>;
+
+/** Takes `count` tokens if the bucket has them now. */
+export function rateLimiterTry(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
+): Promise<RateDecision>;
+
 /** deliver it again after a delay, unless this was its last attempt */
 export const NACK_ACTION_RETRY: 0;
 
@@ -1204,58 +1257,6 @@ export function registryWatchOpen(
 export function registryWatchNext(
   registryWatch: RegistryWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Endpoint[]>;
-/** The value of a counter, or a number of a sequence. */
-export interface Number {
-  value: bigint;
-}
-
-/** Whether a rate limiter had the tokens. */
-export interface RateDecision {
-  allowed: boolean;
-  /** if not, when it will have them at the earliest */
-  retryAfterNs: number;
-}
-
-/** Adds to a counter, which starts at 0, and returns the new value. */
-export function counterAdd(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, delta: bigint,
-): Promise<Number>;
-
-/** Sets a counter. */
-export function counterSet(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, value: bigint,
-): Promise<Number>;
-
-/** Reads a counter. */
-export function counterGet(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
-): Promise<Number>;
-
-/** Deletes a counter, which frees its name. */
-export function counterDelete(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string,
-): Promise<void>;
-
-/** Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it closes. */
-export function sequenceNext(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, block: number,
-): Promise<Number>;
-
-/** Reserves `count` consecutive numbers and returns the first. */
-export function sequenceReserve(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, count: number,
-): Promise<Number>;
-
-/** Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they would be
- * too late. */
-export function rateLimiterAcquire(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
-): Promise<void>;
-
-/** Takes `count` tokens if the bucket has them now. */
-export function rateLimiterTry(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
-): Promise<RateDecision>;
 
 /** A revoked ticket or node. */
 export interface Revocation {

@@ -690,12 +690,6 @@ exports.metricsText = native.metricsText;
 exports.metricsSamples = (...args) => native.metricsSamples(...args).then(readMetricSampleList);
 
 /** @param {unknown[]} flat */
-function readQueueChange(flat) {
-  const records = [];
-  for (let at = 0; at < flat.length; at += 2) {
-    records.push({
-      firstId: flat[at + 0],
-      items: flat[at + 1],
 function readNumber(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 1) {
@@ -713,6 +707,33 @@ function readRateDecision(flat) {
     records.push({
       allowed: flat[at + 0],
       retryAfterNs: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} args */
+exports.counterAdd = (...args) => native.counterAdd(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.counterSet = (...args) => native.counterSet(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.counterGet = (...args) => native.counterGet(...args).then(readNumber);
+exports.counterDelete = native.counterDelete;
+/** @param {unknown[]} args */
+exports.sequenceNext = (...args) => native.sequenceNext(...args).then(readNumber);
+/** @param {unknown[]} args */
+exports.sequenceReserve = (...args) => native.sequenceReserve(...args).then(readNumber);
+exports.rateLimiterAcquire = native.rateLimiterAcquire;
+/** @param {unknown[]} args */
+exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRateDecision);
+
+/** @param {unknown[]} flat */
+function readQueueChange(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      firstId: flat[at + 0],
+      items: flat[at + 1],
     });
   }
   return records[0];
@@ -830,20 +851,6 @@ exports.registryLookup = (...args) => native.registryLookup(...args).then(readEn
 exports.registryWatchOpen = native.registryWatchOpen;
 /** @param {unknown[]} args */
 exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
-/** @param {unknown[]} args */
-exports.counterAdd = (...args) => native.counterAdd(...args).then(readNumber);
-/** @param {unknown[]} args */
-exports.counterSet = (...args) => native.counterSet(...args).then(readNumber);
-/** @param {unknown[]} args */
-exports.counterGet = (...args) => native.counterGet(...args).then(readNumber);
-exports.counterDelete = native.counterDelete;
-/** @param {unknown[]} args */
-exports.sequenceNext = (...args) => native.sequenceNext(...args).then(readNumber);
-/** @param {unknown[]} args */
-exports.sequenceReserve = (...args) => native.sequenceReserve(...args).then(readNumber);
-exports.rateLimiterAcquire = native.rateLimiterAcquire;
-/** @param {unknown[]} args */
-exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRateDecision);
 
 /** @param {unknown[]} flat */
 function readRevocation(flat) {

@@ -2,6 +2,7 @@
 
 import type { Bytes, CallOptions, Entry, FenceOptions } from './index.js';
 import type { Lease } from './lease.js';
+import type { EnqueueOptions, Queue, QueueItem } from './types/queue.js';
 
 /** A range of keys: those that begin with `prefix`, or from `start` (inclusive) to `end` (exclusive). */
 export type Keys =
@@ -63,6 +64,10 @@ export interface Operations {
   /** At least one bound is needed; `{ prefix: '' }` is all keys. */
   deleteRange(keys: Keys, options?: PreviousOptions): this;
   get(key: Bytes): this;
+  /** Appends an item to a queue, atomically with the writes. */
+  enqueue(queue: Queue | string, data: Bytes, options?: EnqueueOptions): this;
+  /** Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with FENCED. */
+  ack(item: QueueItem): this;
   range(options?: RangeSelection): this;
   /**
    * A transaction of its own, at this place; at most `limits.transactionDepth` inside each other. `build` is called

@@ -10,6 +10,7 @@ const { attachedLease, bytes, checkOptions, leaseNumber } = require('./call.js')
 const { AspenError } = require('./error.js');
 const { comparison } = require('./compare.js');
 const { bounds, rangeRequest } = require('./keys.js');
+const { QueueItem, enqueueStep } = require('./queue.js');
 const { outcome } = require('./result.js');
 const { warnUnknown } = require('./options.js');
 
@@ -96,6 +97,17 @@ class Operations {
     warnUnknown('batch.deleteRange', options, 'batchDelete');
     const { previous } = checkOptions(options);
     native.batchDeleteRange(this.#assembly.batch(this), ...bounds(range), previous === true);
+    return this;
+  }
+
+  enqueue(queue, data, options) {
+    native.batchEnqueue(this.#assembly.batch(this), ...enqueueStep(queue, data, options));
+    return this;
+  }
+
+  ack(item) {
+    const { queue, receipt } = QueueItem.delivery(item);
+    native.batchAck(this.#assembly.batch(this), queue, receipt);
     return this;
   }
 

@@ -251,4 +251,10 @@ async function listQueues(owner, options) {
   return all.map(toInfo);
 }
 
-module.exports = { Queue, QueueItem, listQueues, putOptions };
+/** @type {(queue: aspen.Queue | string, data: aspen.Bytes, options?: aspen.EnqueueOptions & aspen.CallOptions) => unknown[]} */
+function enqueueStep(queue, data, options) {
+  const name = queue instanceof Queue ? queue.name : text(queue, 'queue');
+  return [name, bytes(data, 'data'), ...putOptions(knownOptions(options, 'delayMs', 'key', 'dedupId'))];
+}
+
+module.exports = { Queue, QueueItem, enqueueStep, listQueues };

@@ -2,6 +2,7 @@
 
 import type { LeaseOptions, Keys, RangeSelection } from './batch.js';
 import type { Bytes, CallOptions, Entry, Fence, FenceOptions } from './index.js';
+import type { EnqueueOptions, Queue, QueueItem } from './types/queue.js';
 
 /** What transactions and branches share: changes that are kept until the commit, and reads that are remembered. */
 export interface Draft {
@@ -18,6 +19,10 @@ export interface Draft {
   deleteRange(keys: Keys): void;
   /** Makes the commit fail with FENCED unless `fence` still holds its lock. */
   fence(fence: Fence): void;
+  /** Appends an item to a queue, atomically with the writes. */
+  enqueue(queue: Queue | string, data: Bytes, options?: EnqueueOptions): void;
+  /** Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with FENCED. */
+  ack(item: QueueItem): void;
 }
 
 export interface TransactOptions extends CallOptions, FenceOptions {

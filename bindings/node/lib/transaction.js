@@ -8,6 +8,7 @@ const { bytes, checkOptions, checkSignal, count, fenceOf, leaseNumber, runOn } =
 const { AspenError, ConflictError } = require('./error.js');
 const { bounds } = require('./keys.js');
 const { pages } = require('./pages.js');
+const { QueueItem, enqueueStep } = require('./queue.js');
 const { firstEntry } = require('./result.js');
 const { warnUnknown } = require('./options.js');
 
@@ -56,6 +57,15 @@ class Draft {
   deleteRange(keys) {
     warnUnknown('transaction.deleteRange', keys, 'keys');
     this.#changed(native.txnDeleteRange(this._draft(), ...bounds(keys)));
+  }
+
+  enqueue(queue, data, options) {
+    this.#changed(native.txnEnqueue(this._draft(), ...enqueueStep(queue, data, options)));
+  }
+
+  ack(item) {
+    const { queue, receipt } = QueueItem.delivery(item);
+    this.#changed(native.txnAck(this._draft(), queue, receipt));
   }
 
   fence(fence) {

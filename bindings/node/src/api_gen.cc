@@ -1913,37 +1913,6 @@ Napi::Value metrics_samples(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_metric_sample_list, flatten_metric_sample>, start);
 }
 
-void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
-  to.add(from.id);
-  to.add(from.data, from.data_size);
-  to.add(from.key);
-  to.add(from.attempt);
-  to.add(from.token);
-  to.add(from.receipt);
-  to.add(from.reason);
-}
-
-void flatten_queue_change(FlatArray& to, const aspen_queue_change_t& from) {
-  to.add(from.first_id);
-  to.add(from.items);
-}
-
-void flatten_queue_info(FlatArray& to, const aspen_queue_info_t& from) {
-  to.add(from.name);
-  to.add(from.ready);
-  to.add(from.delayed);
-  to.add(from.blocked);
-  to.add(from.in_flight);
-  to.add(from.dead);
-  to.add(from.bytes);
-  to.add(from.takers);
-  to.add(from.put);
-  to.add(from.acked);
-  to.add(from.attempts_max);
-  to.add(from.items_max);
-}
-
-Napi::Value queue_put(Info info) {
 void flatten_number(FlatArray& to, const aspen_number_t& from) {
   to.add_signed(from.value);
 }
@@ -1959,33 +1928,6 @@ Napi::Value counter_add(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
-  const auto c_payloads = in.bytes_list("payloads");
-  const auto c_delay_ns = in.number<int64_t>("delayNs");
-  const auto c_key = in.text("key");
-  const auto c_dedup_id = in.text("dedupId");
-  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
-  const auto c_items_max = in.bigint("itemsMax");
-  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
-  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
-  if (!in.valid()) return in.throw_error();
-  aspen_queue_put_options_t options;
-  aspen_queue_put_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.delay_ns = c_delay_ns;
-  options.key = c_key;
-  options.dedup_id = c_dedup_id;
-  options.attempts_max = c_attempts_max;
-  options.items_max = c_items_max;
-  options.backoff_ns = c_backoff_ns;
-  options.dedup_window_ns = c_dedup_window_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_queue_put(node, c_name, c_payloads.data(), c_payloads.size(), &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_change, flatten_queue_change>, start);
-}
-
-Napi::Value queue_take(Info info) {
   const auto c_delta = in.signed_bigint("delta");
   if (!in.valid()) return in.throw_error();
   aspen_number_options_t options;
@@ -2004,30 +1946,6 @@ Napi::Value counter_set(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
-  const auto c_count_max = in.number<uint32_t>("countMax");
-  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
-  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
-  const auto c_items_max = in.bigint("itemsMax");
-  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
-  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
-  if (!in.valid()) return in.throw_error();
-  aspen_queue_take_options_t options;
-  aspen_queue_take_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.count_max = c_count_max;
-  options.visibility_ns = c_visibility_ns;
-  options.attempts_max = c_attempts_max;
-  options.items_max = c_items_max;
-  options.backoff_ns = c_backoff_ns;
-  options.dedup_window_ns = c_dedup_window_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_queue_take(node, c_name, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
-}
-
-Napi::Value queue_try_take(Info info) {
   const auto c_value = in.signed_bigint("value");
   if (!in.valid()) return in.throw_error();
   aspen_number_options_t options;
@@ -2046,30 +1964,6 @@ Napi::Value counter_get(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
-  const auto c_count_max = in.number<uint32_t>("countMax");
-  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
-  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
-  const auto c_items_max = in.bigint("itemsMax");
-  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
-  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
-  if (!in.valid()) return in.throw_error();
-  aspen_queue_take_options_t options;
-  aspen_queue_take_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.count_max = c_count_max;
-  options.visibility_ns = c_visibility_ns;
-  options.attempts_max = c_attempts_max;
-  options.items_max = c_items_max;
-  options.backoff_ns = c_backoff_ns;
-  options.dedup_window_ns = c_dedup_window_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_queue_try_take(node, c_name, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
-}
-
-Napi::Value queue_ack(Info info) {
   if (!in.valid()) return in.throw_error();
   aspen_number_options_t options;
   aspen_number_options_init(&options, sizeof options);
@@ -2087,13 +1981,6 @@ Napi::Value counter_delete(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
-  const auto c_receipts = in.text_list("receipts");
-  if (!in.valid()) return in.throw_error();
-  aspen_queue_options_t options;
-  aspen_queue_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_queue_ack(node, c_name, c_receipts.data(), c_receipts.size(), &options, queue, tag, op);
   if (!in.valid()) return in.throw_error();
   aspen_number_options_t options;
   aspen_number_options_init(&options, sizeof options);
@@ -2104,25 +1991,12 @@ Napi::Value counter_delete(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
-Napi::Value queue_nack(Info info) {
 Napi::Value sequence_next(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
-  const auto c_receipts = in.text_list("receipts");
-  const auto c_action = in.number<int32_t>("action");
-  const auto c_reason = in.error_text("reason");
-  const auto c_delay_ns = in.number<int64_t>("delayNs");
-  if (!in.valid()) return in.throw_error();
-  aspen_queue_nack_options_t options;
-  aspen_queue_nack_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.delay_ns = c_delay_ns;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_queue_nack(node, c_name, c_receipts.data(), c_receipts.size(), c_action, c_reason, &options,
-                            queue, tag, op);
   const auto c_block = in.number<uint32_t>("block");
   if (!in.valid()) return in.throw_error();
   aspen_sequence_options_t options;
@@ -2174,8 +2048,187 @@ Napi::Value rate_limiter_acquire(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
-Napi::Value queue_dead_letters(Info info) {
 Napi::Value rate_limiter_try(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_interval_ns = in.number<int64_t>("intervalNs");
+  const auto c_count = in.number<uint32_t>("count");
+  const auto c_burst = in.number<uint32_t>("burst");
+  if (!in.valid()) return in.throw_error();
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_rate_limiter_try(node, c_name, c_interval_ns, c_count, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_rate_decision, flatten_rate_decision>, start);
+}
+
+void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
+  to.add(from.id);
+  to.add(from.data, from.data_size);
+  to.add(from.key);
+  to.add(from.attempt);
+  to.add(from.token);
+  to.add(from.receipt);
+  to.add(from.reason);
+}
+
+void flatten_queue_change(FlatArray& to, const aspen_queue_change_t& from) {
+  to.add(from.first_id);
+  to.add(from.items);
+}
+
+void flatten_queue_info(FlatArray& to, const aspen_queue_info_t& from) {
+  to.add(from.name);
+  to.add(from.ready);
+  to.add(from.delayed);
+  to.add(from.blocked);
+  to.add(from.in_flight);
+  to.add(from.dead);
+  to.add(from.bytes);
+  to.add(from.takers);
+  to.add(from.put);
+  to.add(from.acked);
+  to.add(from.attempts_max);
+  to.add(from.items_max);
+}
+
+Napi::Value queue_put(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_payloads = in.bytes_list("payloads");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  const auto c_key = in.text("key");
+  const auto c_dedup_id = in.text("dedupId");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_put_options_t options;
+  aspen_queue_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  options.key = c_key;
+  options.dedup_id = c_dedup_id;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_put(node, c_name, c_payloads.data(), c_payloads.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_queue_change, flatten_queue_change>, start);
+}
+
+Napi::Value queue_take(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_take(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value queue_try_take(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_visibility_ns = in.number<int64_t>("visibilityNs");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_items_max = in.bigint("itemsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_dedup_window_ns = in.number<int64_t>("dedupWindowNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_take_options_t options;
+  aspen_queue_take_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.count_max = c_count_max;
+  options.visibility_ns = c_visibility_ns;
+  options.attempts_max = c_attempts_max;
+  options.items_max = c_items_max;
+  options.backoff_ns = c_backoff_ns;
+  options.dedup_window_ns = c_dedup_window_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_try_take(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_queue_item_list, flatten_queue_item>, start);
+}
+
+Napi::Value queue_ack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_receipts = in.text_list("receipts");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_options_t options;
+  aspen_queue_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_ack(node, c_name, c_receipts.data(), c_receipts.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value queue_nack(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_receipts = in.text_list("receipts");
+  const auto c_action = in.number<int32_t>("action");
+  const auto c_reason = in.error_text("reason");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_queue_nack_options_t options;
+  aspen_queue_nack_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.delay_ns = c_delay_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_queue_nack(node, c_name, c_receipts.data(), c_receipts.size(), c_action, c_reason, &options,
+                            queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value queue_dead_letters(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
   const auto c_tag = in.number<uint64_t>("tag");
@@ -2442,19 +2495,6 @@ Napi::Value registry_watch_next(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
-  const auto c_interval_ns = in.number<int64_t>("intervalNs");
-  const auto c_count = in.number<uint32_t>("count");
-  const auto c_burst = in.number<uint32_t>("burst");
-  if (!in.valid()) return in.throw_error();
-  aspen_rate_limiter_options_t options;
-  aspen_rate_limiter_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.burst = c_burst;
-  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-    return aspen_rate_limiter_try(node, c_name, c_interval_ns, c_count, &options, queue, tag, op);
-  };
-  return Instance::of(info.Env())
-      .promise_on(*handle, c_tag, convert_record<aspen_op_rate_decision, flatten_rate_decision>, start);
 }
 
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
@@ -3004,6 +3044,14 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "healthDiagnose", health_diagnose);
   add_function(exports, "metricsText", metrics_text);
   add_function(exports, "metricsSamples", metrics_samples);
+  add_function(exports, "counterAdd", counter_add);
+  add_function(exports, "counterSet", counter_set);
+  add_function(exports, "counterGet", counter_get);
+  add_function(exports, "counterDelete", counter_delete);
+  add_function(exports, "sequenceNext", sequence_next);
+  add_function(exports, "sequenceReserve", sequence_reserve);
+  add_function(exports, "rateLimiterAcquire", rate_limiter_acquire);
+  add_function(exports, "rateLimiterTry", rate_limiter_try);
   add_function(exports, "queuePut", queue_put);
   add_function(exports, "queueTake", queue_take);
   add_function(exports, "queueTryTake", queue_try_take);
@@ -3027,14 +3075,6 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "registryWatchNext", registry_watch_next);
   add_function(exports, "registryWatchClose",
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
-  add_function(exports, "counterAdd", counter_add);
-  add_function(exports, "counterSet", counter_set);
-  add_function(exports, "counterGet", counter_get);
-  add_function(exports, "counterDelete", counter_delete);
-  add_function(exports, "sequenceNext", sequence_next);
-  add_function(exports, "sequenceReserve", sequence_reserve);
-  add_function(exports, "rateLimiterAcquire", rate_limiter_acquire);
-  add_function(exports, "rateLimiterTry", rate_limiter_try);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);

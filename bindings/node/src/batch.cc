@@ -82,6 +82,24 @@ Napi::Value put(Info info) {
                key->size + value->size, "put: arguments");
 }
 
+// batchEnqueue(batch, queue, data, delayNs, key, dedupId)
+Napi::Value enqueue(Info info) {
+  const auto data = get_bytes(info[2]);
+  const auto queue = get_text(info[1]), key = get_text(info[4]), dedup_id = get_text(info[5]);
+  if (!queue || !data || !key || !dedup_id) return type_error(info.Env(), "enqueue: arguments");
+  const int32_t status = aspen_batch_enqueue(get_batch(info[0]), queue->c_str(), data->data, data->size,
+                                             get_integer(info[3]), key->c_str(), dedup_id->c_str());
+  return added(info, status, data->size, "enqueue: arguments");
+}
+
+// batchAck(batch, queue, receipt)
+Napi::Value ack(Info info) {
+  const auto queue = get_text(info[1]), receipt = get_text(info[2]);
+  if (!queue || !receipt) return type_error(info.Env(), "ack: arguments");
+  const int32_t status = aspen_batch_ack(get_batch(info[0]), queue->c_str(), receipt->c_str());
+  return added(info, status, receipt->size(), "ack: arguments");
+}
+
 // batchAttach(batch, key, lease)
 Napi::Value attach(Info info) {
   auto key = get_bytes(info[1]);
@@ -156,6 +174,8 @@ void add_batch_functions(Napi::Env env, Napi::Object exports) {
   add("newBatch", new_batch);
   add("batchCompare", compare);
   add("batchPut", put);
+  add("batchEnqueue", enqueue);
+  add("batchAck", ack);
   add("batchAttach", attach);
   add("batchDelete", remove);
   add("batchDeleteRange", remove_range);

@@ -115,6 +115,27 @@ Napi::Value remove(Info info) {
   return changed(info, draft, aspen_txn_delete(draft->txn, key->data, key->size), key->size);
 }
 
+// txnEnqueue(txn, queue, data, delayNs, key, dedupId)
+Napi::Value enqueue(Info info) {
+  Draft* draft = get_draft(info[0]);
+  const auto data = get_bytes(info[2]);
+  const auto queue = get_text(info[1]), key = get_text(info[4]), dedup_id = get_text(info[5]);
+  if (draft == nullptr || !queue || !data || !key || !dedup_id)
+    return type_error(info.Env(), "enqueue: arguments");
+  const int32_t status = aspen_txn_enqueue(draft->txn, queue->c_str(), data->data, data->size,
+                                           get_integer(info[3]), key->c_str(), dedup_id->c_str());
+  return changed(info, draft, status, data->size);
+}
+
+// txnAck(txn, queue, receipt)
+Napi::Value ack(Info info) {
+  Draft* draft = get_draft(info[0]);
+  const auto queue = get_text(info[1]), receipt = get_text(info[2]);
+  if (draft == nullptr || !queue || !receipt) return type_error(info.Env(), "ack: arguments");
+  const int32_t status = aspen_txn_ack(draft->txn, queue->c_str(), receipt->c_str());
+  return changed(info, draft, status, receipt->size());
+}
+
 // txnFence(draft, name, token)
 Napi::Value fence(Info info) {
   Draft* draft = get_draft(info[0]);
@@ -147,6 +168,8 @@ void add_txn_functions(Napi::Env env, Napi::Object exports) {
   add("txnCommit", commit);
   add("txnPut", put);
   add("txnDelete", remove);
+  add("txnEnqueue", enqueue);
+  add("txnAck", ack);
   add("txnFence", fence);
   add("txnDeleteRange", remove_range);
 }

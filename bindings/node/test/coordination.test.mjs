@@ -22,6 +22,20 @@ test('every write can be fenced', async (t) => {
   await assert.rejects(node.kv.put('k', 'v', { fence: null }), TypeError);
 });
 
+test('queue steps commit with the writes', async (t) => {
+  const node = await embedded(t);
+  const jobs = node.queue('jobs');
+  await node.kv.batch().enqueue(jobs, 'first', { key: 'x' }).apply();
+  const item = await jobs.take();
+  await node.kv.transact((txn) => {
+    txn.ack(item);
+    txn.enqueue('jobs', `${item.data} ${item.key}`);
+  });
+  await assert.rejects(node.kv.batch().put('k', 'v').ack(item).apply(), { code: 'FENCED' });
+  assert.equal(await node.kv.get('k'), null);
+  assert.equal(String((await jobs.take()).data), 'first x');
+});
+
 test('locks and permits can be tried, aborted and lost', async (t) => {
   const node = await embedded(t);
   const held = await node.lock('a', { shared: true });

@@ -15,6 +15,7 @@ from . import _native
 from ._calls import RANGE_ENTRIES_MAX, Call, expectation, to_nanoseconds, to_number, to_optional_number
 from ._fence import Fence, to_fence
 from ._keys import KeyRange, to_bounds, to_bytes, to_deleted
+from ._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from ._types import (
     BatchResult,
     Bytes,
@@ -138,6 +139,18 @@ class Builder:
         """Gives the key, if it is there, that lease (None: none), and leaves its value; as a Change."""
         k, id = to_bytes(key, "key"), to_optional_number(lease, "lease")
         return self._step(lambda batch: batch.attach(k, id))
+
+    def enqueue(
+        self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
+    ) -> Self:
+        """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
+        step = enqueue_step(queue, data, delay, key, dedup_id)
+        return self._step(lambda batch: batch.enqueue(*step))
+
+    def ack(self, item: ItemBase) -> Self:
+        """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
+        step = ack_step(item)
+        return self._step(lambda batch: batch.ack(*step))
 
     def delete(self, key: Bytes, *, previous: bool = False) -> Self:
         """Deletes; as a Change. `previous` asks for the entry that was there."""

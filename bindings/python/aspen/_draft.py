@@ -14,6 +14,7 @@ from ._calls import Call, Scan, first_entry, to_nanoseconds, to_optional_number
 from ._fence import Fence, to_fence
 from ._keys import KeyRange, to_bytes, to_deleted
 from ._lifetime import NodeBase
+from ._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from ._types import Bytes, Entry
 from .errors import Conflict, InvalidArgument, make
 
@@ -80,6 +81,18 @@ class Draft:
         All keys have the prefix b"".
         """
         self._changed(self._draft.delete_range(*to_deleted(prefix, start, end)))
+
+    def enqueue(
+        self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
+    ) -> None:
+        """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
+        step = enqueue_step(queue, data, delay, key, dedup_id)
+        self._changed(self._draft.enqueue(*step))
+
+    def ack(self, item: ItemBase) -> None:
+        """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
+        step = ack_step(item)
+        self._changed(self._draft.ack(*step))
 
     def fence(self, fence: Fence) -> None:
         """Makes the commit raise Fenced unless `fence` still holds its lock."""

@@ -96,6 +96,8 @@ class Op:
 class Batch:
     def __init__(self) -> None: ...
     def put(self, key: bytes, value: bytes, lease: int, previous: bool, /) -> None: ...
+    def enqueue(self, queue: str, data: bytes, delay_ns: int, key: str, dedup_id: str, /) -> None: ...
+    def ack(self, queue: str, receipt: str, /) -> None: ...
     def attach(self, key: bytes, lease: int, /) -> None: ...
     def delete(self, key: bytes, previous: bool, /) -> None: ...
     def delete_range(self, start: bytes, end: bytes, previous: bool, /) -> None: ...
@@ -339,6 +341,8 @@ class Txn:
     def put(self, key: bytes, value: bytes, lease: int, /) -> tuple[int, str] | None: ...
     def delete(self, key: bytes, /) -> tuple[int, str] | None: ...
     def delete_range(self, start: bytes, end: bytes, /) -> tuple[int, str] | None: ...
+    def enqueue(self, queue: str, data: bytes, delay_ns: int, key: str, dedup_id: str, /) -> tuple[int, str] | None: ...
+    def ack(self, queue: str, receipt: str, /) -> tuple[int, str] | None: ...
     def fence(self, name: str, token: int, /) -> tuple[int, str] | None: ...
     def commit(self, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
 
@@ -1098,6 +1102,54 @@ def metrics_samples(
 ) -> Op:
     """Returns the same metrics as records. Result: read_metric_sample_list."""
 
+def read_number(op: Op, /) -> tuple[int]:
+    """(value)"""
+
+def read_rate_decision(op: Op, /) -> tuple[bool, int]:
+    """(allowed, retry_after_ns)"""
+
+def counter_add(
+    node: Node, name: str, delta: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds to a counter, which starts at 0, and returns the new value. Result: read_number."""
+
+def counter_set(
+    node: Node, name: str, value: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Sets a counter. Result: read_number."""
+
+def counter_get(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads a counter. Result: read_number."""
+
+def counter_delete(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a counter, which frees its name."""
+
+def sequence_next(
+    node: Node, name: str, block: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it
+    closes. Result: read_number."""
+
+def sequence_reserve(
+    node: Node, name: str, count: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reserves `count` consecutive numbers and returns the first. Result: read_number."""
+
+def rate_limiter_acquire(
+    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they
+    would be too late."""
+
+def rate_limiter_try(
+    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
+
 NACK_ACTION_RETRY: int
 NACK_ACTION_REJECT: int
 NACK_ACTION_RELEASE: int
@@ -1242,53 +1294,6 @@ def registry_watch_next(
 ) -> Op:
     """Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
     Result: read_endpoint_list."""
-def read_number(op: Op, /) -> tuple[int]:
-    """(value)"""
-
-def read_rate_decision(op: Op, /) -> tuple[bool, int]:
-    """(allowed, retry_after_ns)"""
-
-def counter_add(
-    node: Node, name: str, delta: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Adds to a counter, which starts at 0, and returns the new value. Result: read_number."""
-
-def counter_set(
-    node: Node, name: str, value: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Sets a counter. Result: read_number."""
-
-def counter_get(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Reads a counter. Result: read_number."""
-
-def counter_delete(
-    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Deletes a counter, which frees its name."""
-
-def sequence_next(
-    node: Node, name: str, block: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Returns a unique number, from 1. A node's numbers rise; the rest of its block is lost when it
-    closes. Result: read_number."""
-
-def sequence_reserve(
-    node: Node, name: str, count: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Reserves `count` consecutive numbers and returns the first. Result: read_number."""
-
-def rate_limiter_acquire(
-    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Waits for `count` tokens of a bucket that gains one every `interval_ns`. Fails at once if they
-    would be too late."""
-
-def rate_limiter_try(
-    node: Node, name: str, interval_ns: int, count: int, burst: int, timeout_ns: int, queue: Queue | None, tag: int, /
-) -> Op:
-    """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
 
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from . import _native
 from ._arguments import require_list, to_name
@@ -190,8 +190,25 @@ class QueueBase(Generic[ItemT]):
         return Call(partial(_native.queue_delete, self._node._native, self.name, to_nanoseconds(timeout)), _nothing)
 
 
+AnyQueue = QueueBase[Any] | str
+
+
 def put_options(delay: float, key: Bytes | None, dedup_id: Bytes | None) -> tuple[int, str, str]:
     return to_nanoseconds(delay or None, "delay"), _optional_text(key, "key"), _optional_text(dedup_id, "dedup_id")
+
+
+def enqueue_step(
+    queue: AnyQueue, data: Bytes, delay: float, key: Bytes | None, dedup_id: Bytes | None
+) -> tuple[str, bytes, int, str, str]:
+    name = queue.name if isinstance(queue, QueueBase) else to_name(queue, "queue name")
+    return name, to_bytes(data, "data"), *put_options(delay, key, dedup_id)
+
+
+def ack_step(item: ItemBase) -> tuple[str, str]:
+    if not isinstance(item, ItemBase):
+        raise TypeError(f"an item is {type(item).__name__}; it must come from take()")
+    item._settled = True
+    return item._queue, item._receipt
 
 
 class DeadLetters(Pages[DeadLetter]):

@@ -1476,6 +1476,128 @@ Op metrics_samples(Node& node, const py::str& of, int64_t timeout_ns, Queue* que
   return made(status, op, "aspen_metrics_samples");
 }
 
+py::tuple number_tuple(const aspen_number_t& from) {
+  return py::make_tuple(to_python(from.value));
+}
+
+py::tuple rate_decision_tuple(const aspen_rate_decision_t& from) {
+  return py::make_tuple(to_python(from.allowed), to_python(from.retry_after_ns));
+}
+
+Op counter_add(Node& node, const py::str& name, int64_t delta, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_delta = delta;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_add(node.handle(), c_name, c_delta, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_add");
+}
+
+Op counter_set(Node& node, const py::str& name, int64_t value, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_value = value;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_set(node.handle(), c_name, c_value, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_set");
+}
+
+Op counter_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_counter_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_get");
+}
+
+Op counter_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_counter_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_counter_delete");
+}
+
+Op sequence_next(Node& node, const py::str& name, uint32_t block, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_block = block;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_sequence_options_t options;
+  aspen_sequence_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.block = c_block;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_sequence_next(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_sequence_next");
+}
+
+Op sequence_reserve(Node& node, const py::str& name, uint32_t count, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count = count;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_number_options_t options;
+  aspen_number_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_sequence_reserve(node.handle(), c_name, c_count, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_sequence_reserve");
+}
+
+Op rate_limiter_acquire(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
+                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_interval_ns = interval_ns;
+  const auto c_count = count;
+  const auto c_burst = burst;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rate_limiter_acquire(node.handle(), c_name, c_interval_ns, c_count, &options,
+                                                    queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rate_limiter_acquire");
+}
+
+Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_interval_ns = interval_ns;
+  const auto c_count = count;
+  const auto c_burst = burst;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rate_limiter_options_t options;
+  aspen_rate_limiter_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.burst = c_burst;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_rate_limiter_try(node.handle(), c_name, c_interval_ns, c_count, &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_rate_limiter_try");
+}
+
 using Worker = Handle<aspen_worker_t, aspen_worker_free>;
 
 py::tuple queue_item_tuple(const aspen_queue_item_t& from) {
@@ -1809,126 +1931,6 @@ Op registry_watch_next(RegistryWatch& registry_watch, int64_t timeout_ns, Queue*
   const int32_t status =
       aspen_registry_watch_next(registry_watch.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_registry_watch_next");
-py::tuple number_tuple(const aspen_number_t& from) {
-  return py::make_tuple(to_python(from.value));
-}
-
-py::tuple rate_decision_tuple(const aspen_rate_decision_t& from) {
-  return py::make_tuple(to_python(from.allowed), to_python(from.retry_after_ns));
-}
-
-Op counter_add(Node& node, const py::str& name, int64_t delta, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_delta = delta;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_number_options_t options;
-  aspen_number_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_counter_add(node.handle(), c_name, c_delta, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_counter_add");
-}
-
-Op counter_set(Node& node, const py::str& name, int64_t value, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_value = value;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_number_options_t options;
-  aspen_number_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_counter_set(node.handle(), c_name, c_value, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_counter_set");
-}
-
-Op counter_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_number_options_t options;
-  aspen_number_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_counter_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_counter_get");
-}
-
-Op counter_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_timeout_ns = timeout_ns;
-  aspen_number_options_t options;
-  aspen_number_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_counter_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_counter_delete");
-}
-
-Op sequence_next(Node& node, const py::str& name, uint32_t block, int64_t timeout_ns, Queue* queue,
-                 uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_block = block;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_sequence_options_t options;
-  aspen_sequence_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.block = c_block;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_sequence_next(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_sequence_next");
-}
-
-Op sequence_reserve(Node& node, const py::str& name, uint32_t count, int64_t timeout_ns, Queue* queue,
-                    uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_count = count;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_number_options_t options;
-  aspen_number_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  aspen_op_t* op = nullptr;
-  const int32_t status =
-      aspen_sequence_reserve(node.handle(), c_name, c_count, &options, queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_sequence_reserve");
-}
-
-Op rate_limiter_acquire(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_interval_ns = interval_ns;
-  const auto c_count = count;
-  const auto c_burst = burst;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_rate_limiter_options_t options;
-  aspen_rate_limiter_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.burst = c_burst;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_rate_limiter_acquire(node.handle(), c_name, c_interval_ns, c_count, &options,
-                                                    queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_rate_limiter_acquire");
-}
-
-Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32_t count, uint32_t burst,
-                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
-  const auto c_name = c_text("name", name);
-  const auto c_interval_ns = interval_ns;
-  const auto c_count = count;
-  const auto c_burst = burst;
-  const auto c_timeout_ns = timeout_ns;
-  aspen_rate_limiter_options_t options;
-  aspen_rate_limiter_options_init(&options, sizeof options);
-  options.timeout_ns = c_timeout_ns;
-  options.burst = c_burst;
-  aspen_op_t* op = nullptr;
-  const int32_t status = aspen_rate_limiter_try(node.handle(), c_name, c_interval_ns, c_count, &options,
-                                                queue_of({queue, tag}), tag, &op);
-  return made(status, op, "aspen_rate_limiter_try");
 }
 
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
@@ -2491,6 +2493,16 @@ void bind_api(py::module_& module) {
   module.def("health_diagnose", &health_diagnose);
   module.def("metrics_text", &metrics_text);
   module.def("metrics_samples", &metrics_samples);
+  module.def("read_number", &read_record<aspen_op_number, number_tuple>);
+  module.def("read_rate_decision", &read_record<aspen_op_rate_decision, rate_decision_tuple>);
+  module.def("counter_add", &counter_add);
+  module.def("counter_set", &counter_set);
+  module.def("counter_get", &counter_get);
+  module.def("counter_delete", &counter_delete);
+  module.def("sequence_next", &sequence_next);
+  module.def("sequence_reserve", &sequence_reserve);
+  module.def("rate_limiter_acquire", &rate_limiter_acquire);
+  module.def("rate_limiter_try", &rate_limiter_try);
   module.attr("NACK_ACTION_RETRY") = 0;
   module.attr("NACK_ACTION_REJECT") = 1;
   module.attr("NACK_ACTION_RELEASE") = 2;
@@ -2522,16 +2534,6 @@ void bind_api(py::module_& module) {
   module.def("registry_lookup", &registry_lookup);
   module.def("registry_watch_open", &registry_watch_open);
   module.def("registry_watch_next", &registry_watch_next);
-  module.def("read_number", &read_record<aspen_op_number, number_tuple>);
-  module.def("read_rate_decision", &read_record<aspen_op_rate_decision, rate_decision_tuple>);
-  module.def("counter_add", &counter_add);
-  module.def("counter_set", &counter_set);
-  module.def("counter_get", &counter_get);
-  module.def("counter_delete", &counter_delete);
-  module.def("sequence_next", &sequence_next);
-  module.def("sequence_reserve", &sequence_reserve);
-  module.def("rate_limiter_acquire", &rate_limiter_acquire);
-  module.def("rate_limiter_try", &rate_limiter_try);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);

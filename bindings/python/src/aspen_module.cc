@@ -159,6 +159,13 @@ void bind_batch(py::module_& module) {
       .def(py::init<>())
       .def("put", &Batch::put)
       .def("attach", &Batch::attach)
+      .def("enqueue",
+           [](Batch& batch, const char* queue, std::string_view data, int64_t delay_ns, const char* key,
+              const char* dedup_id) {
+             aspen_batch_enqueue(batch.handle(), queue, data.data(), data.size(), delay_ns, key, dedup_id);
+           })
+      .def("ack", [](Batch& batch, const char* queue,
+                     const char* receipt) { aspen_batch_ack(batch.handle(), queue, receipt); })
       .def("delete", &Batch::remove)
       .def("delete_range", &Batch::remove_range)
       .def("get", &Batch::get)
@@ -219,6 +226,16 @@ void bind_txn(py::module_& module) {
       .def("fence",
            [](Txn& txn, const std::string& name, uint64_t token) {
              return changed(txn.changed(aspen_txn_fence(txn.handle(), name.c_str(), token)));
+           })
+      .def("enqueue",
+           [](Txn& txn, const char* queue, std::string_view data, int64_t delay_ns, const char* key,
+              const char* dedup_id) {
+             return changed(txn.changed(
+                 aspen_txn_enqueue(txn.handle(), queue, data.data(), data.size(), delay_ns, key, dedup_id)));
+           })
+      .def("ack",
+           [](Txn& txn, const char* queue, const char* receipt) {
+             return changed(txn.changed(aspen_txn_ack(txn.handle(), queue, receipt)));
            })
       .def("commit", [](Txn& txn, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
         return txn.commit(timeout_ns, {queue, tag});

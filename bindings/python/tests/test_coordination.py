@@ -33,6 +33,25 @@ def test_every_write_can_be_fenced(embedded):
     assert kv.get("k").value == b"kept"
 
 
+def test_queue_steps_commit_with_the_writes(embedded):
+    kv, jobs = embedded.kv, embedded.queue("jobs")
+    assert not kv.batch().check("k", aspen.PRESENT).enqueue(jobs, "never").apply()
+    kv.batch().put("k", "1").enqueue(jobs, b"\xff\0", key="x").apply()
+    item = jobs.take(timeout=10)
+    assert (item.data, item.key) == (b"\xff\0", "x")
+    with kv.branch("") as outer:
+        inner = outer.branch("k")
+        inner.ack(item)
+        inner.enqueue("jobs", "second")
+        inner.commit()
+        outer.commit()
+    with pytest.raises(aspen.Fenced):
+        kv.batch().put("k", "2").ack(item).apply()
+    with pytest.raises(aspen.InvalidArgument, match="queue name"):
+        kv.batch().enqueue("", "x").apply()
+    assert (kv.get("k").value, jobs.take(timeout=10).data) == (b"1", b"second")
+
+
 def test_try_timeout_and_several_locks(embedded):
     embedded.lock("a", shared=True)
     gc.collect()
