@@ -24,6 +24,9 @@ class Tape(aspen.Daemon):
         event.publish(event.daemon, str(len(self.tape)))
         return str(len(self.tape))
 
+    def on_control(self, event: aspen.DaemonEvent) -> None:
+        print(event.kind, flush=True)
+
     def snapshot_to(self, file: BinaryIO) -> None:
         file.write(self.tape)
 
