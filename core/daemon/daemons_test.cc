@@ -124,6 +124,17 @@ TEST_F(HostedDaemons, PipelinedCallsSurviveMigrationsThereAndBack) {
   EXPECT_TRUE(eventually([&] { return a_.program->objects == 0; }));
 }
 
+TEST_F(HostedDaemons, AVolatileDaemonMigratesUnderLoadWithoutLoss) {
+  ASSERT_EQ(a_.stop(), "ok");
+  ASSERT_EQ(a_.spawn_with({.on = a_.id(), .settings = {.is_volatile = true}}), "ok");
+  auto migrated = std::async(std::launch::async, [&] { return member_.migrate(b_, 15 * kSecond); });
+  size_t calls = 0;
+  while (migrated.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+    ASSERT_EQ(a_.call("x"), std::to_string(++calls));
+  EXPECT_EQ(migrated.get(), "ok");
+  EXPECT_EQ(a_.call("?"), Bytes(calls, 'x'));
+}
+
 TEST_F(HostedDaemons, MigrationsNeitherLoseNorRepeatChannelMessages) {
   ASSERT_EQ(member_.subscribe("news/*"), "ok");
   Bytes expected;
