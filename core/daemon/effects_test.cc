@@ -24,6 +24,14 @@ TEST(Timers, MissedPeriodsFireOnceAndKeepTheSchedule) {
   EXPECT_EQ(timers.next(), 180);
 }
 
+TEST(Timers, AClockThatWentBackCostsOneDelay) {
+  Timers timers;
+  ASSERT_TRUE(timers.apply({{EffectKind::set_timer, "t", "", 10}}, 5000));
+  timers.limit_waits(100);
+  timers.limit_waits(105);
+  EXPECT_EQ(timers.next(), 110);
+}
+
 TEST(Timers, TooManyChangeNothing) {
   std::vector<Effect> effects;
   while (effects.size() <= kTimersMax)

@@ -207,6 +207,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
 
   Timers timers_;
   uint64_t timers_wait_for_ = 0;  // the position of the last input that may fire one
+  TimeNs check_clock_at_ = 0;
   rt::Timer alarm_;
 
   Outputs outputs_;

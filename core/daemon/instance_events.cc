@@ -208,7 +208,12 @@ void Instance::finish(const Queued& item, Result<Bytes> result, std::vector<Effe
 void Instance::arm_timers() {
   alarm_.disarm();
   if (timers_.next() == kNever || !serving() || processed() < timers_wait_for_ || obstacle(false)) return;
-  const DurationNs left = timers_.next() - services_.node.executor.env().wall_now();
+  const WallNs wall = services_.node.executor.env().wall_now();
+  if (now() >= check_clock_at_) {
+    check_clock_at_ = now() + kTimerRecheckPeriod;
+    timers_.limit_waits(wall);
+  }
+  const DurationNs left = timers_.next() - wall;
   // A busy daemon would otherwise keep moving an alarm that is due.
   if (left <= 0) return fire_timers();
   alarm_.arm(now() + std::min(left, kTimerRecheckPeriod));

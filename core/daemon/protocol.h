@@ -41,7 +41,7 @@ struct Spawn {
   DurationNs timeout = 0;
 
   static void fields(auto& self, auto& field) {
-    field("record", self.record);
+    Record::fields(self.record, field);
     field("timeout", self.timeout, {.max = kControlTimeMax});
   }
 };

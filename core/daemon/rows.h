@@ -255,6 +255,7 @@ struct Alarm {
   WallNs due = 0;
   DurationNs period = 0;
   Bytes data = {};
+  DurationNs delay = 0;  // from when it was scheduled until `due`
 
   static void fields(auto& self, auto& field) {
     field("name", self.name, kNameField);
@@ -262,6 +263,7 @@ struct Alarm {
     field("due", self.due, kTimeField);
     field("period", self.period, {.max = kTimerDelayMax});
     field("data", self.data, {.max = kTimerBytesMax});
+    field("delay", self.delay, {.max = kTimerDelayMax});
   }
 };
 

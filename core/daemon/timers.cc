@@ -24,7 +24,7 @@ Result<> Timers::apply(const std::vector<Effect>& effects, WallNs time) {
     return fail(Code::LIMIT_EXCEEDED, "it would have {} timers; at most {}", count, kTimersMax);
   for (const auto& [name, set] : changes) {
     erase(name);
-    if (set != nullptr) put({name, ++last_id_, time + set->delay, set->period, set->data});
+    if (set != nullptr) put({name, ++last_id_, time + set->delay, set->period, set->data, set->delay});
   }
   return {};
 }
@@ -52,7 +52,18 @@ void Timers::fire(const Input& input, WallNs time) {
   if (alarm.period == 0) return;
   alarm.id = ++last_id_;
   alarm.due += (std::max<DurationNs>(time - alarm.due, 0) / alarm.period + 1) * alarm.period;
+  alarm.delay = alarm.period;
+  alarm.due = std::min(alarm.due, time + alarm.period);
   put(alarm);
+}
+
+void Timers::limit_waits(WallNs now) {
+  for (auto& [name, alarm] : alarms_) {
+    if (alarm.due <= now + alarm.delay) continue;
+    by_time_.erase({alarm.due, name});
+    alarm.due = now + alarm.delay;
+    by_time_.emplace(alarm.due, name);
+  }
 }
 
 void Timers::put(const Alarm& alarm) {

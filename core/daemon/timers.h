@@ -20,6 +20,9 @@ class Timers {
   // Applies the timer effects of an input that was logged at `time`: all, or none. Errors: LIMIT_EXCEEDED.
   Result<> apply(const std::vector<Effect>& effects, WallNs time);
 
+  // After the clock went back, lets no timer wait longer than its delay. Hosts may differ in this, because
+  // due times decide only when an input is logged.
+  void limit_waits(WallNs now);
   // kNever if there is no timer.
   WallNs next() const { return by_time_.empty() ? kNever : by_time_.begin()->first; }
   std::vector<Input> due(WallNs now) const;

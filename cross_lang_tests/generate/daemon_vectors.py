@@ -79,7 +79,7 @@ CHECKPOINT: Row = {
     "senders": [MARK],
     "replies": [{"input": MARK, "data": b"41", "error": None}],
     "last_alarm": 6,
-    "alarms": [{"name": "tick", "id": 6, "due": 10**18, "period": 10**9, "data": b""}],
+    "alarms": [{"name": "tick", "id": 6, "due": 10**18, "period": 10**9, "data": b"", "delay": 10**9}],
     "chains": [{"to": CHANNEL, "sequence": 9, "hash": bytes(32)}],
     "outputs": [{"to": CHANNEL, "sequence": 9, "cause": b"cause", "data": b"41"}],
 }
@@ -94,13 +94,12 @@ def response(answer: Row) -> Row:
 
 
 def daemon() -> Row:
-    inline_record = {name: value for name, value in RECORD.items() if name != "message"}
     frames = {
         "event": request(EVENT),
         "output": request(EVENT | {"wants_reply": False, "source": SOURCE}),
         "inspect": request({"message": 6, "epoch": 2}),
         "save": request({"message": 7, "timeout": 10**9}),
-        "spawn": request({"message": 2, "record": inline_record, "timeout": 10**9}),
+        "spawn": request(RECORD | {"message": 2, "timeout": 10**9}),
         "subscribe": request({"message": 3, "pattern": "pages/>"}),
         "migrate": request({"message": 4, "target": NODE, "timeout": 10**9}),
         "step": request(STEP),

@@ -274,10 +274,6 @@ rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
 }
 
 void DaemonLoad::finish() {
-  // Timers follow the wall clock, which faults may have set back.
-  for (Machine* machine : cluster_.machines()) {
-    if (machine->host() != nullptr) machine->host()->jump_wall(kSecond * 3600 * 10);
-  }
   start_programs();
   world_.run_for(kDaemonQuietTime);
   lab::visit(world_, cluster_, cluster_.member(0), Random(0), kDaemonRecoveryTime, "daemon audit",
