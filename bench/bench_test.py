@@ -99,6 +99,11 @@ class BenchTest(unittest.TestCase):
             for row in rows:
                 self.assertGreaterEqual(row["p99_us"], row["p50_us"], what)
 
+    @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "nats-server")), "no NATS here (scripts/setup --bench)")
+    def test_coordination(self):
+        document = run("coordination", [0, 1], "--only", "64 clients: aspen")
+        self.assertEqual([ratio > 0 for _, ratio, _ in document["goals"]], [True])
+
     def test_groups(self):
         with tempfile.TemporaryDirectory(dir=BUILD) as directory:
             command = [os.path.join(BUILD, "bin", "groups_bench"), directory, "--seconds", "0.2", "--groups", "0,2"]
