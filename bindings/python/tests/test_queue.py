@@ -32,6 +32,7 @@ def test_items_are_delivered_in_order_and_acknowledged_once(node):
     assert [(info.name, info.acked, info.bytes) for info in node.queues()] == [("q", 3, 0)]
     queue.delete()
     assert node.queues() == []
+    assert node.counter("q").add() == 1
 
 
 def test_dead_letters_are_listed_redriven_and_discarded(node):
@@ -54,6 +55,7 @@ def test_dead_letters_are_listed_redriven_and_discarded(node):
 def test_bad_input_changes_nothing(embedded):
     queue = embedded.queue("q", items_max=2)
     queue.put("a")
+    embedded.counter("hits").add()
     for error, text, call in [
         (aspen.LimitExceeded, "is full", lambda: queue.put_many(["b", "c"])),
         (aspen.LimitExceeded, "1048576", lambda: queue.put(bytes(2**20 + 1))),
@@ -65,6 +67,7 @@ def test_bad_input_changes_nothing(embedded):
         (aspen.InvalidArgument, "concurrency", lambda: queue.work(print, 0)),
         (aspen.InvalidArgument, "name", lambda: embedded.queue("a b").put("")),
         (aspen.NotFound, "no dead letter", lambda: queue.redrive(1)),
+        (aspen.WrongKind, "counter", lambda: embedded.queue("hits").work(print)),
         (TypeError, "list", lambda: queue.put_many("ab")),
     ]:
         with pytest.raises(error, match=text):
@@ -82,6 +85,17 @@ def test_a_restart_keeps_delays_and_attempts(tmp_path):
         assert node.queue("later").take(timeout=30).data == b"a"
         assert time.time() >= due
         assert node.queue("held").take(timeout=30).attempt == 2
+
+
+def test_a_backup_has_the_items_in_flight(embedded, tmp_path):
+    embedded.queue("q").put_many(["a", "b"], key="k")
+    held = embedded.queue("q").take(0.3)
+    embedded.backup(tmp_path / "backup")
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        with node.queue("q").take(timeout=30) as item:
+            assert (item.data, item.attempt) == (b"a", 2)
+            assert item.token > held.token
+        assert node.queue("q").take(timeout=30).data == b"b"
 
 
 def test_waiters_are_served_in_order_and_close_cancels_them(embedded):
