@@ -47,7 +47,9 @@ func (i *QueueItem) Reject(ctx context.Context, reason string) error {
 }
 
 // Release returns the item to the front of the queue. The attempt does not count.
-func (i *QueueItem) Release(ctx context.Context) error { return i.nack(ctx, apiNackActionRelease, "", 0) }
+func (i *QueueItem) Release(ctx context.Context) error {
+	return i.nack(ctx, apiNackActionRelease, "", 0)
+}
 
 func (i *QueueItem) nack(ctx context.Context, action int32, reason string, delay time.Duration) error {
 	return apiQueueNack(ctx, i.queue.node, i.queue.name, []string{i.receipt}, action, reason, delay)
