@@ -102,15 +102,15 @@ def call_of(node, op, timeout_ns):
         )
     if op["op"] == "put":
         _, key, value = (part.encode() for part in changes[0])
-        return _calls.Call(lambda queue, tag: native.put(key, value, 0, False, timeout_ns, queue, tag), write_reply)
+        return _calls.Call(lambda queue, tag: native.put(key, value, 0, False, None, timeout_ns, queue, tag), write_reply)
     if op["op"] == "delete":
         key = changes[0][1].encode()
-        return _calls.Call(lambda queue, tag: native.delete(key, False, timeout_ns, queue, tag), write_reply)
+        return _calls.Call(lambda queue, tag: native.delete(key, False, None, timeout_ns, queue, tag), write_reply)
     if op["op"] == "cas":
         _, key, value = (part.encode() for part in changes[0])
         expected = comparison(checks[0])
         return _calls.Call(
-            lambda queue, tag: native.cas(key, *expected, value, 0, timeout_ns, queue, tag), write_reply
+            lambda queue, tag: native.cas(key, *expected, value, 0, None, timeout_ns, queue, tag), write_reply
         )
     batch = _native.Batch()
     for check in checks:
@@ -120,7 +120,7 @@ def call_of(node, op, timeout_ns):
             batch.put(change[1].encode(), change[2].encode(), 0, False)
         else:
             batch.delete(change[1].encode(), False)
-    return _calls.Call(lambda queue, tag: native.apply(batch, timeout_ns, queue, tag), write_reply)
+    return _calls.Call(lambda queue, tag: native.apply(batch, None, timeout_ns, queue, tag), write_reply)
 
 
 def perform(node, client, op, timeout_s):
