@@ -18,7 +18,7 @@ seconds. Keys and values are bytes; `str` is taken as UTF-8.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping
 from types import MappingProxyType
 from typing import Literal
 
@@ -144,9 +144,9 @@ LIMITS: Mapping[str, int] = MappingProxyType(_native.limits())
 ABSENT = Expect.ABSENT
 PRESENT = Expect.PRESENT
 
-_WRITES: Sequence[type] = (Batch, BatchResult, CasResult, Change, DeleteRangeResult, DeleteResult, PutResult)
-_READS: Sequence[type] = (Entry, Expect, KeyRange, KeyValue, NestedBatch, NestedResult, RangeResult, Revision)
-_LONG_LIVED: Sequence[type] = (
+_WRITES: Collection[type] = (Batch, BatchResult, CasResult, Change, DeleteRangeResult, DeleteResult, PutResult)
+_READS: Collection[type] = (Entry, Expect, KeyRange, KeyValue, NestedBatch, NestedResult, RangeResult, Revision)
+_LONG_LIVED: Collection[type] = (
     Branch,
     Command,
     Event,
@@ -171,7 +171,7 @@ _LONG_LIVED: Sequence[type] = (
     Watch,
     WatchBatch,
 )
-_KEEPING: Sequence[type] = (
+_KEEPING: Collection[type] = (
     Directory,
     GroupStatus,
     IndexEntry,
@@ -181,7 +181,7 @@ _KEEPING: Sequence[type] = (
     Verification,
     Quota,
 )
-_MESSAGING: Sequence[type] = (
+_MESSAGING: Collection[type] = (
     Barrier,
     CallContext,
     CallOptions,
