@@ -52,7 +52,7 @@ class Programs:
         self.started: list[subprocess.Popen[str]] = []
 
     def start(self, language: str, name: str, *arguments: object, **options: Any) -> subprocess.Popen[str]:
-        options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "env": self.environment} | options
+        options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "env": self.environment, **options}
         process = subprocess.Popen([*command(language, name), *map(str, arguments)], encoding="utf-8", **options)
         self.started.append(process)
         return process
