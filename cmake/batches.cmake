@@ -5,6 +5,10 @@
 
 aspen_batch(capi backup cq directory info lease machine op tuple watch)
 aspen_batch(capi batch housekeeping index kv kv_call members node txn)
+aspen_batch(capi channel_gen)
+aspen_batch(capi daemon_gen fleet_gen)
+aspen_batch(capi queue_gen collection_gen lock_gen number_gen registry_gen)
+aspen_batch(capi rpc_gen)
 aspen_batch(capi backup_test directory_test housekeeping_test transaction_test txn_test)
 aspen_batch(capi capi_test lease_test tuple_test)
 aspen_batch(capi index_test machine_test members_test watch_test)
