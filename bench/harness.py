@@ -1,0 +1,239 @@
+"""Side-by-side benchmarks: runs each row on each system with fresh processes, prints a table and checks the goals.
+
+    def ours(trial: Trial) -> Result:
+        server = trial.start([program, "serve"], dir=trial.directory).read()
+        return trial.measure(trial.start([program, "call"], target=server["target"], seconds=trial.seconds))
+
+    arguments = argument_parser(__doc__).parse_args()
+    sys.exit(run(arguments, [Row("RPC", {"aspen": ours, "gRPC": theirs}, [Goal("gRPC", at_least=5)])]))
+
+A program takes its options as `--name value`, prints one JSON object per line on stdout, flushes each, and runs until
+its stdin closes or it is killed. A server prints one line when it is ready, with whatever its clients need. A load
+prints two:
+
+    {"measuring": true}                                                  after connecting and warming up
+    {"operations": 9000, "seconds": 5.0, "p50_us": 40, "p99_us": 95}     after `--seconds`
+
+It counts only the operations that arrived intact between the two lines, and exits with an error if one fails. CPU time
+is that of all the trial's processes between the same lines. Memory is the sum of their peak resident sizes.
+"""
+
+import argparse
+import json
+import os
+import queue
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from clusters import die_with_parent, option_list
+from report import ROOT, load_before, print_columns, print_markdown, say
+
+SECONDS = 5.0  # shorter runs measure buffers filling up
+QUICK_SECONDS = 0.5
+PATIENCE_SECONDS = 60  # for a line, beyond the time of the measurement
+
+
+@dataclass(frozen=True)
+class Result:
+    per_s: float
+    p50_us: float
+    p99_us: float
+    cpu_us_per_op: float
+    memory_mib: float
+
+
+class Process:
+    def __init__(self, command: Sequence[str], environment: Mapping[str, str], log: Path, patience: float) -> None:
+        self.name, self.log, self.patience = " ".join(command)[:200], log, patience
+        self.peak_kib = 0
+        self.lines: queue.Queue[bytes] = queue.Queue()
+        with log.open("wb") as errors:
+            self.popen = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
+                                          env={**os.environ, **environment}, preexec_fn=die_with_parent)  # fmt: skip
+        threading.Thread(target=self._collect, daemon=True).start()
+
+    def _collect(self) -> None:
+        assert self.popen.stdout is not None
+        with self.popen.stdout as lines:
+            for line in lines:
+                self.lines.put(line)
+        self.lines.put(b"")
+
+    def failure(self, what: str) -> SystemExit:
+        return SystemExit(f"bench: `{self.name}` {what}\n{self.log.read_text(errors='replace')[-2000:]}")
+
+    def read(self) -> Any:
+        """The next line that it prints."""
+        try:
+            line = self.lines.get(timeout=self.patience)
+            return json.loads(line)
+        except queue.Empty:
+            raise self.failure(f"printed nothing for {self.patience:.0f} s") from None
+        except ValueError:
+            raise self.failure(f"printed {line!r}, which is not JSON" if line else "ended early") from None
+
+    def sample(self) -> float:
+        """CPU seconds so far. Also updates `peak_kib`, which /proc no longer has after an exit."""
+        proc = Path(f"/proc/{self.popen.pid}")
+        if peak := (proc / "status").read_text().partition("VmHWM:")[2]:
+            self.peak_kib = int(peak.split()[0])
+        fields = (proc / "stat").read_text().rpartition(")")[2].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def end(self) -> None:
+        with suppress(ProcessLookupError):
+            os.killpg(self.popen.pid, signal.SIGKILL)
+        self.popen.wait()
+        assert self.popen.stdin is not None
+        self.popen.stdin.close()
+
+
+class Trial(ExitStack):
+    """The processes and the empty directory of one system in one row. All are removed when it ends."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__()
+        self.seconds = seconds
+        self.directory = self.enter_context(tempfile.TemporaryDirectory(prefix="bench-"))
+        self.processes: list[Process] = []
+
+    def start(self, command: Sequence[str], environment: Mapping[str, str] | None = None, **options: object) -> Process:
+        """Starts a server or a load. `in_flight=8` becomes `--in-flight 8`, and True a flag without a value."""
+        log = Path(self.directory, f"process-{len(self.processes)}.log")
+        words = [*command, *option_list("--", options)]
+        process = Process(words, environment or {}, log, self.seconds + PATIENCE_SECONDS)
+        self.callback(process.end)
+        self.processes.append(process)
+        return process
+
+    def certificate(self) -> tuple[str, str]:
+        """The paths of a new self-signed certificate for localhost and 127.0.0.1, and of its key."""
+        certificate, key = f"{self.directory}/certificate.pem", f"{self.directory}/key.pem"
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=localhost"
+        names = "subjectAltName=DNS:localhost,IP:127.0.0.1"
+        subprocess.run([*command.split(), "-addext", names, "-out", certificate, "-keyout", key],
+                       check=True, capture_output=True)  # fmt: skip
+        return certificate, key
+
+    def measure(self, *loads: Process) -> Result:
+        """Waits for the loads' two lines. Their rates add up, and the percentiles are those of the slowest."""
+        for load in loads:
+            if load.read() != {"measuring": True}:
+                raise load.failure("did not announce its measurement")
+        before = sum(process.sample() for process in self.processes)
+        lines = [load.read() for load in loads]
+        cpu_seconds = sum(process.sample() for process in self.processes) - before
+        for load, line in zip(loads, lines, strict=True):
+            if not line["operations"]:
+                raise load.failure("completed no operation")
+        return Result(
+            per_s=sum(line["operations"] / line["seconds"] for line in lines),
+            p50_us=max(line["p50_us"] for line in lines),
+            p99_us=max(line["p99_us"] for line in lines),
+            cpu_us_per_op=cpu_seconds * 1e6 / sum(line["operations"] for line in lines),
+            memory_mib=sum(process.peak_kib for process in self.processes) / 1024,
+        )
+
+
+System = Callable[[Trial], Result]
+
+
+@dataclass(frozen=True)
+class Goal:
+    """Bounds on the ratio of `system`'s figure to `peer`'s in one row. Without bounds the ratio is only shown."""
+
+    peer: str
+    at_least: float | None = None
+    at_most: float | None = None
+    figure: Literal["per_s", "p50_us", "p99_us", "cpu_us_per_op", "memory_mib"] = "per_s"
+    system: str = "aspen"
+
+    def judge(self, row: str, results: Mapping[str, Result]) -> dict[str, Any]:
+        ratio = getattr(results[self.system], self.figure) / max(getattr(results[self.peer], self.figure), 1e-9)
+        met = (self.at_least is None or ratio >= self.at_least) and (self.at_most is None or ratio <= self.at_most)
+        return {"row": row, **asdict(self), "ratio": ratio, "met": met}
+
+
+@dataclass(frozen=True)
+class Row:
+    name: str
+    systems: Mapping[str, System]
+    goals: Sequence[Goal] = ()
+
+
+def argument_parser(description: str | None) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seconds", type=float, help=f"length of each measurement ({SECONDS:g})")
+    parser.add_argument("--quick", action="store_true", help=f"measure for {QUICK_SECONDS} s, as a check only")
+    parser.add_argument("--rounds", type=int, default=1, help="repeat each row, and report the median rate (1)")
+    parser.add_argument("--only", action="append", metavar="TEXT", help="run only where 'ROW: SYSTEM' contains this")
+    parser.add_argument("--build", type=os.path.abspath, default=f"{ROOT}/build/release", help="build to measure")
+    parser.add_argument("--peers", type=os.path.abspath, default=f"{ROOT}/build/peers", help="the other systems")
+    parser.add_argument("-o", "--output", choices=["text", "markdown", "json"], default="text")
+    return parser
+
+
+def measure_row(name: str, systems: Mapping[str, System], seconds: float, rounds: int) -> dict[str, Result]:
+    runs: dict[str, list[Result]] = {system: [] for system in systems}
+    for _ in range(rounds):
+        for system, measure in systems.items():
+            with Trial(seconds) as trial:
+                runs[system].append(measure(trial))
+            say(f"{name}: {system}: {runs[system][-1].per_s:,.0f}/s")
+    return {system: sorted(results, key=lambda one: one.per_s)[rounds // 2] for system, results in runs.items()}
+
+
+def print_tables(document: Mapping[str, Any], show: Callable[[list[list[str]]], None]) -> None:
+    def number(value: float) -> str:
+        return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+    figures = {"per_s": "per second", "p50_us": "p50 us", "p99_us": "p99 us", "cpu_us_per_op": "CPU us/op",
+               "memory_mib": "peak MiB"}  # fmt: skip
+    table = [["", "system", *figures.values()]]
+    for row, results in document["rows"].items():
+        for place, (system, result) in enumerate(results.items()):
+            table.append(["" if place else row, system, *(number(result[figure]) for figure in figures)])
+    show(table)
+    table = [["", "figure", "ratio of", "ratio", "goal", ""]]
+    for goal in document["goals"]:
+        bounds = [f"{key.replace('_', ' ')} {goal[key]:g}" for key in ("at_least", "at_most") if goal[key] is not None]
+        verdict = ("met" if goal["met"] else "missed") if bounds else ""
+        names = [goal["row"], figures[goal["figure"]], f"{goal['system']} to {goal['peer']}"]
+        table.append([*names, f"{goal['ratio']:.2f}", ", ".join(bounds), verdict])
+    if document["goals"]:
+        print()
+        show(table)
+
+
+def run(arguments: argparse.Namespace, rows: Sequence[Row]) -> int:
+    """Measures and prints the selected rows. Returns the exit status: 1 if a goal is missed, 2 for a bad option."""
+    seconds = (QUICK_SECONDS if arguments.quick else SECONDS) if arguments.seconds is None else arguments.seconds
+    if not 0 < seconds <= 3600 or arguments.rounds < 1:
+        say("--seconds must be above 0 and at most 3600, and --rounds at least 1")
+        return 2
+    for number in signal.SIGINT, signal.SIGTERM:
+        signal.signal(number, lambda received, _: sys.exit(128 + received))  # unwinds, which ends the processes
+    document: dict[str, Any] = {"load_before": load_before(), "seconds": seconds, "rows": {}, "goals": []}
+    for row in rows:
+        systems = {name: system for name, system in row.systems.items()
+                   if any(text in f"{row.name}: {name}" for text in arguments.only or [""])}  # fmt: skip
+        if results := measure_row(row.name, systems, seconds, arguments.rounds):
+            document["rows"][row.name] = {system: asdict(result) for system, result in results.items()}
+            goals = [goal for goal in row.goals if {goal.system, goal.peer} <= results.keys()]
+            document["goals"] += [goal.judge(row.name, results) for goal in goals]
+    if not document["rows"]:
+        say("--only matches none of these rows:\n  " + "\n  ".join(row.name for row in rows))
+        return 2
+    if arguments.output == "json":
+        print(json.dumps(document))
+    else:
+        print_tables(document, print_markdown if arguments.output == "markdown" else print_columns)
+    return 0 if all(goal["met"] for goal in document["goals"]) else 1
