@@ -59,6 +59,12 @@ export abstract class Daemon {
   onControl?(event: DaemonEvent): void | Promise<void>;
 }
 
+type DaemonWith<Method extends keyof Daemon> = Required<Pick<Daemon, Method>>;
+/** A daemon that can save and load its state. */
+export type CompleteDaemon = Daemon &
+  (DaemonWith<'snapshot'> | DaemonWith<'snapshotParts'>) &
+  (DaemonWith<'restore'> | DaemonWith<'restoreFrom'>);
+
 export interface SpawnOptions extends CallOptions {
   /** The first host's node id. */
   on?: string | undefined;
@@ -205,7 +211,7 @@ export interface DaemonHost extends Handle {
 /** The daemons of a network. */
 export interface Daemons extends Supervising {
   /** Hosts `kind`, and keeps the process running, until the registration or the node is closed. */
-  register(kind: string, Class: new () => Daemon, options?: CallOptions): Promise<DaemonHost>;
+  register(kind: string, Class: new () => CompleteDaemon, options?: CallOptions): Promise<DaemonHost>;
   /** Starts a daemon on the node `on`, or on any host. Fails with NOT_FOUND (no host), ALREADY_EXISTS, REMOTE_ERROR. */
   spawn(kind: string, name: string, options?: SpawnOptions): Promise<DaemonHandle>;
   /** Looks up a daemon. Fails with NOT_FOUND. */

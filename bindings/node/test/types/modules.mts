@@ -3,8 +3,8 @@ import * as aspen from 'aspen';
 class Counter extends aspen.Daemon {
   total = 0;
   process(event: aspen.DaemonEvent) { this.total += Number(event.data); }
-  snapshot() { return String(this.total); }
-  restore(state: Buffer) { this.total = Number(state); }
+  override snapshot() { return String(this.total); }
+  override restore(state: Buffer) { this.total = Number(state); }
 }
 
 await using node = await aspen.connect(undefined, { tags: ['gpu'] });
