@@ -89,11 +89,12 @@ func (in *apiInputs) headers(name string, headers map[string]string) *C.aspen_he
 	return &list[0]
 }
 
+// textList keeps an empty list apart from none: a ticket with no list of permissions has all of them.
 func (in *apiInputs) textList(name string, texts []string) **C.char {
-	if len(texts) == 0 {
+	if texts == nil {
 		return nil
 	}
-	list := apiArray[*C.char](in, len(texts))
+	list := apiArray[*C.char](in, len(texts)+1)
 	for i, text := range texts {
 		list[i] = in.copiedText(name, text)
 	}
