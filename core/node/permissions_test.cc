@@ -93,7 +93,8 @@ class PermissionsTest : public ClusterTest {
         {"erase range in steps", write,
          [this](Holder& h) {
            EXPECT_TRUE(admin_.put("app/k", "v"));
-           return attempt<RangeErased>(h, &Node::erase_range, kv::KeyRange{"app/", "app0"});
+           return outcome(wait_for<RangeErased>(
+               [&](auto done) { h.node->erase_range({"app/", "app0"}, kCallTimeout, std::move(done)); }));
          }},
         {"put, previous", both, operation({.key = "app/k", .previous = true})},
         {"erase, previous", both, operation({.kind = OpKind::erase, .key = "app/k", .previous = true})},
