@@ -147,7 +147,10 @@ std::string did_you_mean(const CLI::App& app, const std::string& word) {
     if (typed.size() > 2 && (name.starts_with(typed) || typed.starts_with(name))) offer(name, 1);
     offer(name, typing_distance(typed, name));
   }
-  for (const CLI::App* group : commands_in(app)) {
+  auto groups = commands_in(app);
+  // Several groups have `put` and `get`. Typed alone, they most likely mean the store's.
+  std::ranges::stable_partition(groups, [](const CLI::App* group) { return group->get_name() == "kv"; });
+  for (const CLI::App* group : groups) {
     if (command_named(*group, typed) != nullptr) offer(group->get_name() + " " + typed, 0);
   }
   return best.empty() || best == word ? "" : fmt::format("; did you mean `{}`?", best);
