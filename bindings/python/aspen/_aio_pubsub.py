@@ -20,7 +20,8 @@ T = TypeVar("T")
 class _Subscribed(AsyncReader[T]):
     async def ack(self, *, timeout: float | None = None) -> None:
         """As `aspen.Subscription.ack`."""
-        await run(_channels.ack(self._source, timeout))
+        if not self._source.holds_unread():
+            await run(_channels.ack(self._source, timeout))
 
     async def statistics(self, *, timeout: float | None = None) -> _channels.SubscriptionStatistics:
         """As `aspen.Subscription.statistics`."""

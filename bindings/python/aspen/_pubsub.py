@@ -20,7 +20,8 @@ T = TypeVar("T")
 class _Subscribed(Reader[T]):
     def ack(self, *, timeout: float | None = None) -> None:
         """In a reliable queue group, acknowledges the last message. Asking for the next one does so too."""
-        run(_channels.ack(self._source, timeout))
+        if not self._source.holds_unread():  # else its fetch has acknowledged all that the program has seen
+            run(_channels.ack(self._source, timeout))
 
     def statistics(self, *, timeout: float | None = None) -> _channels.SubscriptionStatistics:
         """How many messages were read, were lost and are waiting."""

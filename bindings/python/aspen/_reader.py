@@ -52,6 +52,11 @@ class Source(Generic[T]):
             raise EOFError(f"{self.description} has ended") if self.finite else Shutdown("the node is closed")
         return bool(self.items)
 
+    def holds_unread(self) -> bool:
+        """Whether an item was fetched and not yet returned, as after a cancelled read. Needs no lock."""
+        op = self._op
+        return not self.closed and (bool(self.items) or (op is not None and op.status() == 0))
+
     def fetch(self, deadline_ns: int | None) -> Call[None]:
         def submit(queue: _native.Queue | None, tag: int) -> _native.Op:
             timeout_ns = 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)

@@ -142,3 +142,23 @@ def test_a_cancelled_read_loses_nothing(tmp_path):
                 assert int(message.data) == number
 
     asyncio.run(main())
+
+
+def test_an_ack_after_a_cancelled_read_leaves_the_unseen_message_to_the_group(tmp_path):
+    async def main():
+        async with await aio.open(tmp_path / "node") as node:
+            leaving = await node.subscribe("a", "workers", delivery="reliable")
+            await node.publish_many("a", ["seen", "unseen"])
+            await leaving.next(WAIT)
+            reading = asyncio.create_task(leaving.next())
+            await asyncio.sleep(0)
+            while leaving._source._op.status() != 0:  # the engine answers before the task can see it
+                pass
+            reading.cancel()
+            await asyncio.wait([reading])
+            await leaving.ack()
+            leaving.close()
+            staying = await node.subscribe("a", "workers", delivery="reliable")
+            assert (await staying.next(WAIT)).data == b"unseen"
+
+    asyncio.run(main())
