@@ -276,6 +276,20 @@ TEST_F(FeedTest, AGroupsUnhandledMessagesWaitForTheNextMember) {
   EXPECT_TRUE(router_.flushed(3, Flush::handled, now_).value());
 }
 
+TEST_F(FeedTest, AGroupGetsTheUnhandledValuesOfAClosedProducerWithAConsumerLimit) {
+  const Terms member{.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"};
+  resubscribe(member);
+  const uint64_t id = router_.open_producer("a", {.consumers_max = 1}).value();
+  Publication value{.channel = "a", .messages = {"1"}, .producer = id};
+  ASSERT_TRUE(router_.try_publish(value, now_).value());
+  exchange();
+  router_.close_producer(id);
+  resubscribe(member);
+  router_.rebalance(now_);
+  transmit();
+  EXPECT_EQ(drain(), "1 read, 0 missed");
+}
+
 TEST_F(FeedTest, AProducerKeepsItsEgressLimit) {
   resubscribe({1});
   const uint64_t id = router_.open_producer("a", {.bytes_per_second = 1000}).value();

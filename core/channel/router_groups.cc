@@ -19,7 +19,10 @@ Feed& Router::choose(const std::vector<Feed*>& members, TimeNs now) const {
 }
 
 Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs now) const {
-  const Producer closed{payload.channel, payload.producer};
+  // A closed producer keeps its conditions, but has no consumer limit: it admits nobody any more.
+  ProducerOptions conditions = payload.producer ? *payload.producer : ProducerOptions();
+  conditions.consumers_max = 0;
+  const Producer closed{payload.channel, std::make_shared<ProducerOptions>(std::move(conditions))};
   const Producer* source = payload.producer ? &closed : nullptr;
   for (const auto& [id, open] : producers_) {
     if (open.options == payload.producer) source = &open;
