@@ -5,6 +5,7 @@ package aspen
 import (
 	"bytes"
 	"encoding"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -114,7 +115,7 @@ func conform(plain any, declared reflect.Type) (any, *FieldError) {
 	case target.Elem().CanInt() || target.Elem().CanUint():
 		return conformInteger(plain, target.Interface())
 	case kind == reflect.Slice && declared.Elem().Kind() == reflect.Uint8:
-		if jsonKind(plain) != "a string" || unmarshalPlain(plain, target.Interface()) != nil {
+		if !isBase64(plain) {
 			return nil, expectKind("base64 text", plain)
 		}
 	case kind == reflect.Slice || kind == reflect.Array:
@@ -126,6 +127,13 @@ func conform(plain any, declared reflect.Type) (any, *FieldError) {
 		return known, conformStruct(plain, declared, known)
 	}
 	return plain, nil
+}
+
+// isBase64 accepts only the canonical form, as the other languages do. The decoder ignores newlines and spare bits.
+func isBase64(plain any) bool {
+	text, isText := plain.(string)
+	data, err := base64.StdEncoding.DecodeString(text)
+	return isText && err == nil && base64.StdEncoding.EncodeToString(data) == text
 }
 
 func conformInteger(plain, target any) (any, *FieldError) {

@@ -6,6 +6,7 @@ The rules are the same in every language: see "Types" in docs/streams.md.
 from __future__ import annotations
 
 import base64
+import contextlib
 import dataclasses
 import enum
 import functools
@@ -85,10 +86,13 @@ def _number(value: Any) -> float:
 
 
 def _bytes(value: Any) -> bytes:
-    try:
-        return b"" if value is None else base64.b64decode(value, validate=True)
-    except (TypeError, ValueError):
-        raise _expected("base64 text", value) from None
+    if value is None:
+        return b""
+    with contextlib.suppress(TypeError, ValueError):
+        data = base64.b64decode(value)
+        if base64.b64encode(data).decode() == value:  # only the canonical form
+            return data
+    raise _expected("base64 text", value)
 
 
 def _choice(options: Sequence[Any], value: object) -> Any:
@@ -116,13 +120,13 @@ def _tuple(members: list[Decoder], value: Any) -> tuple[Any, ...]:
 
 
 def _record(declared: Any, known: dict[Any, Decoder]) -> Decoder:
-    fields: list[tuple[str, Decoder, Decoder | None]] = []
+    fields: list[tuple[str, Decoder, Decoder | None, Decoder | None]] = []  # None selects the field's default
 
     def decode(value: Any) -> Any:
         _exactly(dict, value)
         arguments = {}
-        for name, present, absent in fields:
-            if chosen := present if name in value else absent:
+        for name, present, null, absent in fields:
+            if chosen := absent if name not in value else null if value[name] is None else present:
                 arguments[name] = _at(name, chosen, value.get(name))
         try:
             return declared(**arguments)
@@ -137,7 +141,8 @@ def _record(declared: Any, known: dict[Any, Decoder]) -> Decoder:
             present = _compile(hint, known)
             has_default = field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
             optional = hint in (Any, object) or types.NoneType in typing.get_args(hint)
-            fields.append((field.name, present, None if has_default else present if optional else _missing))
+            null = None if has_default and not optional else present
+            fields.append((field.name, present, null, None if has_default else present if optional else _missing))
     return decode
 
 
