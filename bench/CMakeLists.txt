@@ -6,6 +6,11 @@ foreach(name fdatasync round_trip leader_reads)
     OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
 endforeach()
 
+# aspen's side of bench/vs_grpc.
+add_executable(rpc_load rpc_load.cc)
+target_link_libraries(rpc_load PRIVATE aspen_tools)
+set_target_properties(rpc_load PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
+
 # The journal, beside the bare ways to make bytes durable.
 add_executable(journal_bench journal_bench.cc)
 target_link_libraries(journal_bench PRIVATE aspen_journal nlohmann_json::nlohmann_json)

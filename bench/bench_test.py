@@ -104,6 +104,11 @@ class BenchTest(unittest.TestCase):
         document = run("coordination", [0, 1], "--only", "64 clients: aspen")
         self.assertEqual([ratio > 0 for _, ratio, _ in document["goals"]], [True])
 
+    def test_vs_grpc(self):
+        only = ["--only", "128 in flight, C: aspen", "--only", "parts: aspen"]
+        rows = run("vs_grpc", [0], "--seconds", "0.1", *only)["rows"]
+        self.assertEqual([row["aspen"]["per_s"] > 0 for row in rows.values()], [True, True])
+
     def test_groups(self):
         with tempfile.TemporaryDirectory(dir=BUILD) as directory:
             command = [os.path.join(BUILD, "bin", "groups_bench"), directory, "--seconds", "0.2", "--groups", "0,2"]

@@ -193,7 +193,7 @@ def measure_row(name: str, systems: Mapping[str, System], seconds: float, rounds
 
 def print_tables(document: Mapping[str, Any], show: Callable[[list[list[str]]], None]) -> None:
     def number(value: float) -> str:
-        return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+        return f"{value:,.0f}" if value >= 100 else f"{value:.3g}" if value else ""
 
     figures = {"per_s": "per second", "p50_us": "p50 us", "p99_us": "p99 us", "cpu_us_per_op": "CPU us/op",
                "memory_mib": "peak MiB"}  # fmt: skip
