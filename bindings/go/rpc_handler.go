@@ -4,14 +4,34 @@ package aspen
 
 import (
 	"context"
+	"errors"
 	"io"
 )
 
 // A Handler answers the calls of one method. Unary, Streaming, ClientStreaming and Duplex make one.
 type Handler struct {
 	run            func(ctx context.Context, call *incomingCall) error
+	check          func(request apiRpcBody) error
 	streamsRequest bool
 	streamsReply   bool
+}
+
+// refusal says why the handler must not start. As in the other languages, a bad request comes before a wrong shape of
+// reply.
+func (h Handler) refusal(call *incomingCall) error {
+	if call.streamsRequest() && !h.streamsRequest {
+		return localError(ErrBadRequest, "the method takes one request, not a stream")
+	}
+	wrongReply := h.streamsReply && !call.streamsReply()
+	if !call.streamsRequest() && (h.streamsRequest || wrongReply) { // otherwise run checks it first
+		if err := h.check(apiRpcBody{call.data, call.encoding}); err != nil {
+			return err
+		}
+	}
+	if wrongReply {
+		return errors.New("the method streams its reply; make a streaming call")
+	}
+	return nil
 }
 
 // Methods are the handlers of a service by method name.
@@ -44,14 +64,15 @@ func Streaming[Request, Part any](handle func(ctx context.Context, request Reque
 	if handle == nil {
 		return Handler{}
 	}
-	return Handler{streamsReply: true, run: func(ctx context.Context, call *incomingCall) error {
+	run := func(ctx context.Context, call *incomingCall) error {
 		request, err := decodeRequest[Request](apiRpcBody{call.data, call.encoding})
 		if err != nil {
 			return err
 		}
 		call.started = true
 		return handle(ctx, request, func(part Part) error { return call.send(ctx, part) })
-	}}
+	}
+	return Handler{run: run, check: checkRequest[Request], streamsReply: true}
 }
 
 // ClientStreaming is like Unary for a request that arrives in parts. Its receive returns io.EOF after the last part,
@@ -70,7 +91,7 @@ func Duplex[In, Out any](handle func(ctx context.Context, receive func() (In, er
 	if handle == nil {
 		return Handler{}
 	}
-	return Handler{streamsRequest: true, streamsReply: true, run: func(ctx context.Context, call *incomingCall) error {
+	run := func(ctx context.Context, call *incomingCall) error {
 		if !call.streamsRequest() {
 			call.unread = []apiRpcBody{{call.data, call.encoding}}
 		}
@@ -83,7 +104,8 @@ func Duplex[In, Out any](handle func(ctx context.Context, receive func() (In, er
 		}
 		call.started = true
 		return handle(ctx, receive, func(part Out) error { return call.send(ctx, part) })
-	}}
+	}
+	return Handler{run: run, check: checkRequest[In], streamsRequest: true, streamsReply: true}
 }
 
 func replyOnce[In, Out any](handle func(context.Context, In) (Out, error)) func(context.Context, In, func(Out) error) error {
@@ -107,6 +129,11 @@ func decodeRequest[T any](received apiRpcBody) (request T, err error) {
 		return request, (&FieldError{Fault: "expected JSON, got raw bytes"}).badRequest()
 	}
 	return decodeTyped[T](body.Data)
+}
+
+func checkRequest[T any](received apiRpcBody) error {
+	_, err := decodeRequest[T](received)
+	return err
 }
 
 type incomingCall struct {

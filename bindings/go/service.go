@@ -119,11 +119,8 @@ func (s *Service) forget(request apiRpcRequest) {
 
 func (s *Service) answer(ctx context.Context, call *incomingCall) error {
 	handler := s.methods[call.method]
-	if handler.streamsReply && !call.streamsReply() {
-		return errors.New("the method streams its reply; make a streaming call")
-	}
-	if call.streamsRequest() && !handler.streamsRequest {
-		return localError(ErrBadRequest, "the method takes one request, not a stream")
+	if err := handler.refusal(call); err != nil {
+		return err
 	}
 	if err := handler.run(ctx, call); err != nil || !call.streamsReply() {
 		return err
