@@ -283,10 +283,11 @@ class Calls(Writer):
         self.add_call(shape, method, [body])
 
     def call_typed(self) -> None:
+        """Any shape of call to any shape of handler."""
         shape = self.pick("call", "callStream", "upload", "duplex")
-        methods = {"call": ["order"], "callStream": ["order", "lines"], "upload": ["order", "total"]}
-        method = self.pick(*methods.get(shape, ["order", "lines", "total", "each"]))
+        method = self.pick("order", "lines", "total", "each")
         last = self.pick(self.order(), self.order(), self.doubtful_order(), self.doubtful_order())
+        last = self.mostly([last], [{"hex": "7b7d"}])
         bodies = [last]
         if shape in ("upload", "duplex") and (method == "total" or (shape, method) == ("duplex", "each")):
             bodies = self.several(self.order, 3) + self.mostly([[last], [last], []], [[OVERSIZED]])

@@ -23,8 +23,10 @@ WAIT = 120
 
 DROP_HEADERS = """
 import runpy, sys, aspen
-publish = aspen.Node.publish
-aspen.Node.publish = lambda *arguments, headers=None, **options: publish(*arguments, **options)
+def without_headers(method):
+    return lambda *arguments, headers=None, **options: method(*arguments, **options)
+aspen.Node.publish_many = without_headers(aspen.Node.publish_many)
+aspen.Producer.send_many = without_headers(aspen.Producer.send_many)
 runpy.run_path(sys.argv.pop(1), run_name="__main__")
 """
 
@@ -57,9 +59,10 @@ def comparable(step, result, counters):
         if len(value) == 1 and (name := min(value)) in COUNTERS:
             seen = counters.setdefault(name, {0: 0})
             return f"{name} {seen.setdefault(value[name], len(seen))}"
-        # Other messages are for people, and may name a function or a type of the language.
-        keeps_message = value.get("error") == "BAD_REQUEST" or value.get("status") or "error" not in value
-        return {name: plain(item) for name, item in value.items() if name != "message" or keeps_message}
+        if "error" in value:  # the wording may differ, except for a bad field's name and a status's message
+            fixed = value["error"] == "BAD_REQUEST" or value["status"]
+            value = value | {"message": value["message"].split("expected")[0] if fixed else ""}
+        return {name: plain(item) for name, item in value.items()}
 
     if "timeoutMs" in step and step["op"] != "next":  # the call may expire before or after a provider has it
         result = result | {"applied": None}
