@@ -110,6 +110,7 @@ rt::Task<Result<>> Backups::begin(rt::Cx& cx, Copy& copy, const BackupOptions& o
 
 rt::Task<Result<>> Backups::copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options) {
   ASPEN_CO_TRY(auto source, co_await open_source(cx, options.stale));
+  on_begun(Caller::member(self_));
   ASPEN_CO_CHECK(co_await begin(cx, *copy, options, source->origin));
   for (bool more = true; more;) {
     auto damage = std::make_shared<std::optional<Error>>();  // of the store
@@ -237,7 +238,8 @@ void Backups::accept(net::Stream& stream) {
   }
   if (replica_ == nullptr || region_.state() != rt::Region::State::open) return stream.reset(Code::SHUTDOWN);
   auto inbox = FrameInbox::of(region_, stream);
-  region_.spawn("backup", [this, inbox](rt::Cx& cx) { return serve(cx, inbox); })
+  const Caller caller = Caller::peer(stream.connection().peer(), stream.connection().membership());
+  region_.spawn("backup", [this, inbox, caller](rt::Cx& cx) { return serve(cx, inbox, caller); })
       .then([inbox](rt::Outcome<> outcome) {
         inbox->stop();
         if (inbox->stream() == nullptr) return;
@@ -247,7 +249,7 @@ void Backups::accept(net::Stream& stream) {
       });
 }
 
-rt::Task<Result<>> Backups::serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox) {
+rt::Task<Result<>> Backups::serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox, Caller caller) {
   ASPEN_CO_TRY(auto first, co_await inbox->next(cx));
   if (!first) co_return std::unexpected(inbox->why());
   ASPEN_CO_TRY(BackupRequest request, decode_backup_request(*first));
@@ -258,6 +260,7 @@ rt::Task<Result<>> Backups::serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox)
                    version);
   }
   ASPEN_CO_CHECK(inbox->stream()->send(encode(source->origin)));
+  on_begun(caller);
   for (;;) {
     auto chunk = co_await lane_.run(cx, [source] { return source->chunks->next(); });
     if (!chunk) store_failed(chunk.error());

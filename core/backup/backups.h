@@ -57,6 +57,8 @@ class Backups {
 
   // A kBackup stream that a peer opened.
   void accept(net::Stream& stream);
+  // Called on the member that serves a backup, once its revision is fixed.
+  std::function<void(const Caller&)> on_begun = [](const Caller&) {};
 
  private:
   struct Source;
@@ -71,7 +73,7 @@ class Backups {
   struct Offer;
   rt::Task<Result<Offer>> find_member(rt::Cx& cx, bool stale);
   rt::Task<Result<Offer>> ask(rt::Cx& cx, NodeId member, bool stale);
-  rt::Task<Result<>> serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox);
+  rt::Task<Result<>> serve(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox, Caller caller);
   void store_failed(const Error& error);
 
   Platform& platform_;

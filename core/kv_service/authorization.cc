@@ -102,6 +102,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
     {module::Area::daemon_group, kDaemonRule, kDaemonRule},
     {module::Area::placement, {Need::ticket}, {Need::admin}},
+    {module::Area::audit, {Need::admin}, {Need::leader}},
     {module::Area::revocation, {Need::leader}, {Need::leader}},
 };
 

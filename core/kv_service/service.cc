@@ -114,6 +114,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
     case RequestKind::members:
       return counted(members());
     case RequestKind::join:
+      auditor_->observe(caller, request, counted);
       return join(caller, request.body, std::move(counted));
     case RequestKind::remove_member:
     case RequestKind::transfer_leadership:
@@ -121,6 +122,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
           !allowed) {
         return counted(failure(allowed.error()));
       }
+      auditor_->observe(caller, request, counted);
       return change_members(request, std::move(counted));
     case RequestKind::group_command:
       return group_command(request.body, std::move(counted));
@@ -166,6 +168,13 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     command = kv::encode(*decoded);
   }
   if (!valid) return respond(failure(valid.error()));
+  if (keyspace == kv::Keyspace::system) {
+    const Result<bool> amended = auditor_->amend(caller, *decoded);
+    if (!amended) return respond(failure(amended.error()));
+    if (*amended) command = kv::encode(*decoded);
+  } else if (decoded->kind != kv::Command::Kind::write) {
+    auditor_->observe(caller, *decoded, respond);
+  }
   if (decoded->kind == kv::Command::Kind::quota_set) {
     decoded->rows_max = ASPEN_BUGGIFY("node-quota-first-step-small") ? 1 : limits::kQuotaStepRows;
     command = kv::encode(*decoded);

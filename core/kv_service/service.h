@@ -28,6 +28,19 @@
 
 namespace aspen::node {
 
+// Sees the authorized requests of a Service, for the audit log.
+class Auditor {
+ public:
+  using Respond = std::move_only_function<void(Response)>;
+  virtual ~Auditor() = default;
+
+  // May refuse a command of the system keyspace, or add operations to it; true if it did that.
+  virtual Result<bool> amend(const Caller& caller, kv::Command& command) = 0;
+  // These may wrap `respond`, to record a success.
+  virtual void observe(const Caller& caller, const kv::Command& command, Respond& respond) = 0;
+  virtual void observe(const Caller& caller, const Request& request, Respond& respond) = 0;
+};
+
 class Service {
  public:
   using Respond = std::move_only_function<void(Response)>;
@@ -36,13 +49,14 @@ class Service {
 
   // `status` makes the member's status document. The replica and the groups outlive the service.
   Service(rt::Executor& executor, Replica& replica, Groups& groups, std::function<std::string()> status,
-          CheckRows check_rows)
+          CheckRows check_rows, std::unique_ptr<Auditor> auditor)
       : executor_(executor),
         replica_(replica),
         groups_(groups),
         leases_{{replica, kv::Keyspace::user}, {replica, kv::Keyspace::system}},
         status_(std::move(status)),
         check_rows_(check_rows),
+        auditor_(std::move(auditor)),
         alive_(std::make_shared<bool>(true)) {}
 
   ~Service();
@@ -104,6 +118,7 @@ class Service {
   StepService steps_{executor_, replica_};
   std::function<std::string()> status_;
   CheckRows check_rows_;
+  std::unique_ptr<Auditor> auditor_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;
   uint64_t requests_ = 0;

@@ -42,6 +42,8 @@ constexpr Description kDescriptions[] = {
     {"mesh_records_refused_total", "Peer records that were invalid or over a limit."},
     {"revocation_revoked", "Revoked tickets and nodes."},
     {"revocation_lists_refused_total", "Revocation lists that could not be verified."},
+    {"admin_audit_pending", "Audit entries that this member holds until the leader has written them."},
+    {"admin_audit_dropped_total", "Audit entries that this member could not have written."},
     {"channels_published_total", "Messages that this node published."},
     {"channels_delivered_total", "Messages delivered to this node's subscriptions."},
     {"channels_missed_total", "Messages that this node's subscriptions lost."},

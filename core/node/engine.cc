@@ -2,14 +2,18 @@
 
 #include <algorithm>
 
+#include "core/admin/admin.h"
+#include "core/admin/audit_log.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/coord/extension.h"
+#include "core/daemon/fleet/fleet.h"
 #include "core/daemon/row_access.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/monitor/monitor.h"
 #include "core/net/address.h"
+#include "core/node/auditor.h"
 #include "core/node/group_reads.h"
 #include "core/node/modules.h"
 #include "core/node/monitor_host.h"
@@ -196,6 +200,8 @@ Result<> Engine::make_modules() {
   modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
   router_->may_retry = [this] { return check_grant(); };
   ASPEN_CHECK(add_modules(*modules_, context, options_, identity_->has_log));
+  modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
+                                               modules_->get<daemon::Fleet>().orders()));
   // Last, so that it reports only on modules that run.
   modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
   return {};
@@ -300,7 +306,8 @@ Result<> Engine::open_replica() {
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
   service_ = std::make_unique<Service>(
-      platform_.executor(), *replica_, *groups_, [this] { return member_status(); }, daemon::authorize_rows);
+      platform_.executor(), *replica_, *groups_, [this] { return member_status(); }, daemon::authorize_rows,
+      make_auditor(modules_->get<admin::Admin>().audit_log(), *replica_));
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_service_[keyspace] = std::make_unique<WatchService>(platform_.executor(), *replica_, keyspace);
   }
@@ -346,6 +353,10 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   ASPEN_CO_CHECK(open_replica());
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
+  backups_->on_begun = [this](const Caller& caller) {
+    modules_->get<admin::Admin>().audit_log().note({caller.node, *caller.ticket},
+                                                   {"backup", id().to_string()}, 0, [] {});
+  };
   router_->attach(endpoint_.get(), service_.get());
   peers_->attach(endpoint_.get(), address_, modules_->subprotocols());
   ASPEN_CO_CHECK(revocations_->activate());

@@ -1,5 +1,7 @@
 #include "core/node/revocation_host.h"
 
+#include "core/admin/admin.h"
+#include "core/admin/audit_log.h"
 #include "core/node/engine.h"
 
 namespace aspen::node {
@@ -32,6 +34,17 @@ class RevocationHost final : public revocation::Host {
       if (core.config().find(gone.node) == nullptr) roster.removed.push_back(gone.node);
     }
     return roster;
+  }
+
+  uint64_t applied() const override { return replica().machine().applied(); }
+  bool has_system_keyspace() const override {
+    return replica().machine().cluster_version() >= kv::version_needed(kv::Keyspace::system);
+  }
+  Result<> require_system_keyspace() override {
+    return replica().version().require(kv::version_needed(kv::Keyspace::system));
+  }
+  Result<> audit(const module::Caller& caller, const std::string& id, kv::Transaction& transaction) override {
+    return engine_.modules().get<admin::Admin>().audit_log().attach(caller, {"revoke", id}, transaction);
   }
 
   Result<kv::GetReply> get(const kv::GetRequest& request) const override {

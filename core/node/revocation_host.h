@@ -1,4 +1,4 @@
-// Gives the revocation module access to its engine.
+// Gives the revocation and admin modules access to their engine.
 #pragma once
 
 #include "core/revocation/host.h"

@@ -35,6 +35,7 @@ class Edit {
   // Begins to delete the daemon, unless its name has been reused. Its hosts finish the deletion.
   Edit& remove(const std::string& name, Stored stored);
 
+  const kv::Transaction& transaction() const { return transaction_; }
   bool empty() const { return transaction_.then.empty(); }
   // The new revision, or 0 if a condition failed.
   rt::Task<Result<uint64_t>> commit(rt::Cx& cx, module::SystemStore& store) const;

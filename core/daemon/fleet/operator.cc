@@ -1,11 +1,7 @@
 #include "core/daemon/fleet/operator.h"
 
-#include "core/base/codes.h"
-
 namespace aspen::daemon {
 namespace {
-
-constexpr int kOrderAttempts = 16;
 
 Bytes placement_key(BytesView rest) {
   return module::system_key(module::Area::placement, rest);
@@ -24,34 +20,27 @@ HostInfo host_info(const NodeId& node, NodeState state, const Result<Report>& re
   return info;
 }
 
+Result<std::string> plan_migration(const Order& order, Stored stored, Edit& edit) {
+  Record& record = stored.record;
+  if (!stored.hosted() || record.migration == 0)
+    return fail(Code::NOT_FOUND, "{} has no migration that is before its cutover", label(order.daemon));
+  const bool cuts_over = order.kind == Order::Kind::cutover;
+  if (cuts_over) {
+    record.forced = true;
+  } else {
+    record.phase = Phase::running;
+    record.migration = 0;
+  }
+  edit.expect(module::system_key(module::Area::daemon_owner, order.daemon), stored.owner_revision);
+  edit.update(order.daemon, stored);
+  return fmt::format("{} the migration of {} from {} to {}", cuts_over ? "cut over" : "abort",
+                     label(order.daemon), record.host.short_string(), record.target.short_string());
+}
+
 }  // namespace
 
-rt::Task<Result<>> Operator::apply(rt::Cx& cx, Order order, Edit also) {
+rt::Task<Result<>> Operator::apply(rt::Cx& cx, Order order) {
   ASPEN_CO_CHECK(services_.node.identity.membership.require(crypto::Permission::admin, {}));
-  for (int attempt = 0; attempt < kOrderAttempts; ++attempt) {
-    Edit edit = also;
-    ASPEN_CO_CHECK(co_await plan(cx, order, edit));
-    ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
-    if (written != 0) co_return Result<>();
-  }
-  co_return fail(code::FENCED, "the order conflicts with other changes; try again");
-}
-
-rt::Task<Result<>> Operator::plan(rt::Cx& cx, const Order& order, Edit& edit) {
-  if (order.kind == Order::Kind::evict) co_return co_await plan_eviction(cx, order, edit);
-  if (order.kind == Order::Kind::thaw) {
-    edit.erase(placement_key(kFreezeKey));
-    co_return Result<>();
-  }
-  if (order.kind != Order::Kind::freeze) co_return co_await plan_node(cx, order, edit);
-  if (order.duration < kSecond || order.duration > kFreezeTimeMax)
-    co_return fail(Code::INVALID_ARGUMENT, "a freeze lasts from 1 to {} s", kFreezeTimeMax / kSecond);
-  ASPEN_CO_TRY(const kv::LeaseId lease, co_await store_.grant(cx, order.duration));
-  edit.put(placement_key(kFreezeKey), codec::encode(Freeze{cx.env().wall_now() + order.duration}), lease);
-  co_return Result<>();
-}
-
-rt::Task<Result<>> Operator::plan_node(rt::Cx& cx, const Order& order, Edit& edit) {
   if (!order.node)
     co_return fail(Code::INVALID_ARGUMENT, "the node id is empty; `aspen hosts` lists the ids");
   ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, store_));
@@ -61,37 +50,59 @@ rt::Task<Result<>> Operator::plan_node(rt::Cx& cx, const Order& order, Edit& edi
                    order.node->short_string());
   const Bytes key = placement_key(order.node->view());
   const NodeRule rule{order.kind == Order::Kind::drain ? NodeState::draining : NodeState::cordoned};
+  Edit edit;
   order.kind == Order::Kind::uncordon ? edit.erase(key) : edit.put(key, codec::encode(rule));
+  ASPEN_CO_CHECK(co_await edit.commit(cx, store_));
   co_return Result<>();
 }
 
-rt::Task<Result<>> Operator::plan_eviction(rt::Cx& cx, const Order& order, Edit& edit) {
-  ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, order.daemon));
+rt::Task<Result<std::string>> Operator::plan(rt::Cx& cx, Order order, bool dry_run, Edit& edit) {
+  if (order.kind == Order::Kind::thaw) {
+    ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, store_));
+    edit.erase(placement_key(kFreezeKey));
+    co_return rules.freeze ? "thaw placement" : "thaw placement, which is not frozen";
+  }
+  if (order.kind != Order::Kind::freeze) co_return co_await plan_daemon(cx, order, edit);
+  if (order.duration < kSecond || order.duration > kFreezeTimeMax)
+    co_return fail(Code::INVALID_ARGUMENT, "a freeze lasts from 1 to {} s", kFreezeTimeMax / kSecond);
+  if (!dry_run) {
+    ASPEN_CO_TRY(const kv::LeaseId lease, co_await store_.grant(cx, order.duration));
+    edit.put(placement_key(kFreezeKey), codec::encode(Freeze{cx.env().wall_now() + order.duration}), lease);
+  }
+  co_return fmt::format("freeze placement for {} s", order.duration / kSecond);
+}
+
+rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& order, Edit& edit) {
   ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon).find(cx));
+  if (order.kind != Order::Kind::evict && order.kind != Order::Kind::restart)
+    co_return plan_migration(order, std::move(stored), edit);
   Record& record = stored.record;
   if (!is_alive(stored))
-    co_return fail(Code::INVALID_ARGUMENT, "{} has exited, so it has no host", label(order.daemon));
-  ASPEN_CO_TRY(record.host, co_await services_.placer->choose(cx, order.daemon, record, order.node, true));
+    co_return fail(Code::INVALID_ARGUMENT, "{} has exited, so it has no host; resume it",
+                   label(order.daemon));
+  std::string effect = fmt::format("restart {} on {}", label(order.daemon), record.host.short_string());
+  if (order.kind == Order::Kind::evict) {
+    const NodeId from = record.host;
+    ASPEN_CO_TRY(record.host, co_await services_.placer->choose(cx, order.daemon, record, order.node, true));
+    std::erase_if(record.policy.standbys, [&](const NodeId& node) { return node != record.host; });
+    effect = fmt::format("evict {} from {} to {}", label(order.daemon), from.short_string(),
+                         record.host.short_string());
+  }
   record.phase = Phase::recovering;
   record.failure.reset();
-  std::erase_if(record.policy.standbys, [&](const NodeId& node) { return node != record.host; });
-  edit.release(order.daemon, stored).erase(placement_key("evict"));
-  co_return Result<>();
+  edit.release(order.daemon, stored);
+  co_return effect + (record.settings.is_volatile ? "; it loses the events since its last checkpoint" : "");
 }
 
 rt::Task<Result<std::vector<std::string>>> Operator::affected(rt::Cx& cx, Order order) {
+  if (!order.daemon.empty()) co_return std::vector{order.daemon};
   std::vector<std::string> names;
-  if (order.kind == Order::Kind::evict) {
-    Edit unused;
-    ASPEN_CO_CHECK(co_await plan_eviction(cx, order, unused));
-    co_return std::vector{order.daemon};
-  }
   for (std::string after;;) {
     ASPEN_CO_TRY(const Listing page,
                  co_await list_stored(cx, store_, services_.node.identity.membership, after));
     if (page.empty()) co_return names;
     for (const auto& [name, stored] : page) {
-      if (is_alive(stored) && (!order.node || stored.record.host == order.node)) names.push_back(name);
+      if (is_alive(stored)) names.push_back(name);
     }
     after = page.rbegin()->first;
   }

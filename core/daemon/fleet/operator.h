@@ -1,6 +1,8 @@
-// Operators' orders about placement. Each is one transaction, which apply() commits.
+// Operators' orders about placement. Each is one transaction, so it works when a host hangs or is
+// unreachable.
 //
-// Only a ticket with the permission `admin` can write Area::placement, and every order writes it.
+// An admin's node commits cordon, uncordon and drain itself. The others are forced actions, which the leader
+// plans here and commits in core/admin.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -10,12 +12,21 @@
 namespace aspen::daemon {
 
 struct Order {
-  // evict restarts a daemon on another host without its present host's help, even while placement is frozen.
-  enum class Kind : uint8_t { cordon, uncordon, drain, freeze, thaw, evict };
+  enum class Kind : uint8_t {
+    cordon,
+    uncordon,
+    drain,
+    freeze,
+    thaw,
+    evict,            // restarts a daemon on another host, even while placement is frozen
+    restart,          // fences the instance; a host then restores the checkpoint and replays the log
+    cutover,          // the target takes over once it has restored the state, without catching up first
+    abort_migration,  // the daemon stays on the source, and the migration fails with UNAVAILABLE
+  };
 
   Kind kind = Kind::cordon;
   std::optional<NodeId> node = {};  // of an eviction: the new host; none: the best one
-  std::string daemon = {};          // of an eviction
+  std::string daemon = {};          // from evict on
   DurationNs duration = 0;          // of a freeze
 };
 
@@ -23,9 +34,12 @@ class Operator {
  public:
   explicit Operator(Services& services) : services_(services), store_(*services.node.store) {}
 
-  // Commits the order together with `also`. Errors: FENCED if a condition of `also` keeps failing.
-  rt::Task<Result<>> apply(rt::Cx& cx, Order order, Edit also = {});
-  // The daemons that the order concerns: the evicted one, a node's, or all. Needs the permission `daemon`.
+  // Requires: cordon, uncordon or drain.
+  rt::Task<Result<>> apply(rt::Cx& cx, Order order);
+  // Adds any other order to `edit`, and returns its effect in words. Errors: NOT_FOUND, and those of
+  // placement.
+  rt::Task<Result<std::string>> plan(rt::Cx& cx, Order order, bool dry_run, Edit& edit);
+  // The daemons that a forced action concerns: the named one, or all.
   rt::Task<Result<std::vector<std::string>>> affected(rt::Cx& cx, Order order);
 
   // The live hosts and the cordoned nodes.
@@ -36,9 +50,7 @@ class Operator {
   rt::Task<Result<HostInfo>> wait_for_progress(rt::Cx& cx, NodeId node, uint64_t daemons);
 
  private:
-  rt::Task<Result<>> plan(rt::Cx& cx, const Order& order, Edit& edit);
-  rt::Task<Result<>> plan_node(rt::Cx& cx, const Order& order, Edit& edit);
-  rt::Task<Result<>> plan_eviction(rt::Cx& cx, const Order& order, Edit& edit);
+  rt::Task<Result<std::string>> plan_daemon(rt::Cx& cx, const Order& order, Edit& edit);
   rt::Task<Result<Report>> probe(rt::Cx& cx, NodeId node);
 
   Services& services_;

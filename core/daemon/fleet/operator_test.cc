@@ -15,33 +15,10 @@ class Hosts : public node::ClusterTest {
   DaemonNode join(node::TicketOptions limits = {}) {
     return DaemonNode(open(options(node::Mode::client, "", a_.ticket(std::move(limits)).value())));
   }
-  std::string order(const Order& given) {
-    return outcome(
-        a_.with<Fleet, void>([&](Fleet& fleet, rt::Cx& cx) { return fleet.orders().apply(cx, given); }));
-  }
 
   DaemonNode a_{open(options(node::Mode::found, "a"))};
   DaemonNode b_ = join();
 };
-
-TEST_F(Hosts, AFreezeHoldsEverythingButAnEviction) {
-  a_.host();
-  ASSERT_EQ(a_.spawn(), "ok");
-  EXPECT_THAT(order({Order::Kind::evict, {}, "d"}), HasSubstr("no other running node"));
-  b_.host();
-  EXPECT_EQ(a_.call("x"), "1");
-  EXPECT_EQ(order({Order::Kind::freeze, {}, "", 600 * kSecond}), "ok");
-  EXPECT_THAT(b_.spawn("e"), HasSubstr("frozen"));
-  EXPECT_THAT(a_.migrate(b_), HasSubstr("frozen"));
-  a_.program->hangs = WorkKind::snapshot;
-  EXPECT_EQ(order({Order::Kind::evict, {}, "d"}), "ok");
-  EXPECT_EQ(a_.call("?"), "x");
-  EXPECT_EQ(a_.info().host, b_.id());
-  b_.unregister();
-  EXPECT_TRUE(eventually([&] { return a_.call("?", "d", 300 * kMillisecond).contains("frozen"); }));
-  EXPECT_EQ(order({Order::Kind::thaw}), "ok");
-  EXPECT_EQ(a_.call("?"), "x");
-}
 
 TEST_F(Hosts, TheMostCurrentStandbyIsPromotedWithoutAReplay) {
   DaemonNode c = join();

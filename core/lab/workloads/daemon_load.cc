@@ -1,8 +1,9 @@
 #include "core/lab/workloads/daemon_load.h"
 
+#include "core/admin/admin.h"
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
-#include "core/daemon/forced.h"
+#include "core/daemon/storage.h"
 
 namespace aspen::lab {
 namespace {
@@ -116,11 +117,11 @@ rt::Task<Result<>> DaemonLoad::spawn(rt::Cx& cx, Visit at, std::string name) {
 }
 
 rt::Task<Result<>> DaemonLoad::force(rt::Cx& cx, Visit at, std::string name) {
-  constexpr std::array kActions{daemon::restart_daemon, daemon::force_cutover, daemon::abort_migration};
+  constexpr std::array kActions{"restart", "cutover", "abort"};
   ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
   if (at.dead()) co_return Result<>();
-  ASPEN_CO_CHECK(
-      co_await kActions.at(at.random.below(kActions.size()))(cx, {at.engine->system_store(), name}, false));
+  const char* action = kActions.at(at.random.below(kActions.size()));
+  ASPEN_CO_CHECK(co_await at.engine->modules().get<admin::Admin>().force(cx, action, name, {}));
   co_return Result<>();
 }
 

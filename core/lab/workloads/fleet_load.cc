@@ -1,5 +1,6 @@
 #include "core/lab/workloads/fleet_load.h"
 
+#include "core/admin/admin.h"
 #include "core/daemon/daemons.h"
 #include "core/daemon/fleet/fleet.h"
 #include "core/daemon/fleet/group_spec.h"
@@ -159,8 +160,14 @@ rt::Task<Result<>> FleetLoad::operate(rt::Cx& cx, Visit at) {
   constexpr std::array kOrders{drain, drain, cordon, uncordon, uncordon, uncordon, uncordon, evict, freeze};
   module::ModuleSet& modules = at.engine->modules();
   const daemon::Order order{kOrders.at(at.random.below(kOrders.size())),
-                            modules.get<Daemons>().services().id(), "warm", kSecond};
-  return modules.get<Fleet>().orders().apply(cx, order);
+                            modules.get<Daemons>().services().id()};
+  if (order.kind != evict && order.kind != freeze)
+    co_return co_await modules.get<Fleet>().orders().apply(cx, order);
+  auto& leader = modules.get<admin::Admin>();
+  auto forced = order.kind == evict ? leader.force(cx, "evict", "warm", {.to = order.node})
+                                    : leader.force(cx, "freeze", "", {.duration = kSecond});
+  ASPEN_CO_CHECK(co_await std::move(forced));
+  co_return Result<>();
 }
 
 rt::Task<Result<std::string>> FleetLoad::divergence(rt::Cx& cx, Visit at) {
