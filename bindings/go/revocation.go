@@ -27,6 +27,9 @@ func toRevocation(r apiRevocation) Revocation {
 // Revoke revokes a ticket, with everything made from it, or one node, for good. The target is a ticket, a ticket id or
 // a node id. It needs the admin permission, and fails with ErrInvalidArgument if it would cut off a quorum or this node.
 func (n *Node) Revoke(ctx context.Context, target string) (Revocation, error) {
+	if err := refuseInDaemon(ctx); err != nil {
+		return Revocation{}, err
+	}
 	entry, err := apiRevoke(ctx, n, target)
 	if err != nil {
 		return Revocation{}, err
@@ -36,6 +39,9 @@ func (n *Node) Revoke(ctx context.Context, target string) (Revocation, error) {
 
 // RevokeMember removes a member and revokes it, with its ticket unless another member or this node depends on that.
 func (n *Node) RevokeMember(ctx context.Context, nodeID string) (RevokedMember, error) {
+	if err := refuseInDaemon(ctx); err != nil {
+		return RevokedMember{}, err
+	}
 	member, err := apiRevokeMember(ctx, n, nodeID)
 	return RevokedMember{Revoked: member.revoked, Warning: member.warning}, err
 }

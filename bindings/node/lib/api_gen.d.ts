@@ -2,6 +2,106 @@
 
 export interface NodeHandle { readonly opaque: 'node' }
 
+/** A request for a forced action and, unless it was only inspected, the leader's answer. */
+export interface ForcedAction {
+  /** what operators sign: aspenrequest1... */
+  request: string;
+  network: string;
+  action: string;
+  target: string;
+  /** the other signed arguments, for people */
+  arguments: string;
+  expiresUnixMs: bigint;
+  /** what it does, for people */
+  effect: string;
+  /** the first 1,000 daemons that it affects */
+  daemons: string[];
+  daemonsTotal: bigint;
+  /** the signatures that it needs */
+  required: number;
+  /** the public keys of those who signed */
+  signers: string[];
+  applied: boolean;
+}
+
+/** Who must sign forced actions. */
+export interface Operators {
+  /** 0: the admin permission is enough */
+  required: number;
+  keys: string[];
+}
+
+/** A new key pair. */
+export interface OperatorKey {
+  /** the public key: operator-... */
+  key: string;
+  /** aspensecret1... */
+  secret: string;
+}
+
+/** One operator's approval of one request. */
+export interface OperatorSignature {
+  /** the signer's public key */
+  key: string;
+  /** aspensignature1... */
+  signature: string;
+}
+
+/** An administrative action that was carried out. */
+export interface AuditEntry {
+  /** at which the entry was written */
+  revision: bigint;
+  /** by the clock of the member that served the action */
+  timeUnixMs: bigint;
+  /** the node that asked for it */
+  by: string;
+  /** the id of that node's ticket; empty for the founder */
+  ticket: string;
+  action: string;
+  target: string;
+  /** for people */
+  detail: string;
+  /** operators' public keys */
+  signers: string[];
+}
+
+/** Forces `evict`, `restart`, `cutover` or `abort` on the daemon `target`; or, with an empty target,
+ * `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request signed,
+ * and submit that. */
+export function force(
+  node: NodeHandle, tag: number, timeoutNs: number, action: string, target: string, to: string, durationNs: number, required: number, keys: readonly string[], lifetimeNs: number, dryRun: boolean,
+): Promise<ForcedAction>;
+
+/** Carries out a signed request. A request works once; after that it fails with ALREADY_EXISTS. */
+export function forceSubmit(
+  node: NodeHandle, tag: number, timeoutNs: number, request: string, signatures: readonly string[], dryRun: boolean,
+): Promise<ForcedAction>;
+
+/** Decodes a request, so that an operator sees what a signature would allow. */
+export function forceInspect(
+  node: NodeHandle, tag: number, timeoutNs: number, request: string,
+): Promise<ForcedAction>;
+
+/** Signs a request with an operator's secret key. */
+export function forceSign(
+  node: NodeHandle, tag: number, timeoutNs: number, request: string, secret: string,
+): Promise<OperatorSignature>;
+
+/** Makes an operator's key pair, and stores it nowhere. */
+export function operatorKeygen(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<OperatorKey>;
+
+/** Returns the operators' keys and how many of them must sign. */
+export function operatorList(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<Operators>;
+
+/** Lists the administrative actions, oldest first: the latest 1,000 of each kind. */
+export function auditList(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<AuditEntry[]>;
+
 /** as the policy says, or else ordered */
 export const DELIVERY_AUTOMATIC: 0;
 

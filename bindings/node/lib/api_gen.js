@@ -4,6 +4,97 @@
 const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 
 /** @param {unknown[]} flat */
+function readForcedAction(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 12) {
+    records.push({
+      request: flat[at + 0],
+      network: flat[at + 1],
+      action: flat[at + 2],
+      target: flat[at + 3],
+      arguments: flat[at + 4],
+      expiresUnixMs: flat[at + 5],
+      effect: flat[at + 6],
+      daemons: flat[at + 7],
+      daemonsTotal: flat[at + 8],
+      required: flat[at + 9],
+      signers: flat[at + 10],
+      applied: flat[at + 11],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readOperatorSignature(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      key: flat[at + 0],
+      signature: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readOperatorKey(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      key: flat[at + 0],
+      secret: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readOperators(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      required: flat[at + 0],
+      keys: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readAuditEntryList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 8) {
+    records.push({
+      revision: flat[at + 0],
+      timeUnixMs: flat[at + 1],
+      by: flat[at + 2],
+      ticket: flat[at + 3],
+      action: flat[at + 4],
+      target: flat[at + 5],
+      detail: flat[at + 6],
+      signers: flat[at + 7],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} args */
+exports.force = (...args) => native.force(...args).then(readForcedAction);
+/** @param {unknown[]} args */
+exports.forceSubmit = (...args) => native.forceSubmit(...args).then(readForcedAction);
+/** @param {unknown[]} args */
+exports.forceInspect = (...args) => native.forceInspect(...args).then(readForcedAction);
+/** @param {unknown[]} args */
+exports.forceSign = (...args) => native.forceSign(...args).then(readOperatorSignature);
+/** @param {unknown[]} args */
+exports.operatorKeygen = (...args) => native.operatorKeygen(...args).then(readOperatorKey);
+/** @param {unknown[]} args */
+exports.operatorList = (...args) => native.operatorList(...args).then(readOperators);
+/** @param {unknown[]} args */
+exports.auditList = (...args) => native.auditList(...args).then(readAuditEntryList);
+
+/** @param {unknown[]} flat */
 function readChannelMessageList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 10) {

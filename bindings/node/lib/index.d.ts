@@ -22,6 +22,7 @@ import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
 import type { Branch, TransactOptions, Transaction } from './transaction.js';
+import type { Admin } from './types/admin.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type * as collections from './types/collections.js';
@@ -47,6 +48,7 @@ export { type BackupManifest, type Verification } from './keeping.js';
 export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
 export { Branch, type Draft, type TransactOptions, Transaction } from './transaction.js';
+export * from './types/admin.js';
 export * from './types/channel.js';
 export * from './types/daemon.js';
 export * from './types/supervision.js';
@@ -437,6 +439,7 @@ export interface Node
   once(name: string): collections.OnceCell;
   priorityQueue(name: string): collections.PriorityQueue;
   readonly daemons: Daemons;
+  readonly admin: Admin;
 }
 
 /** How a client appears in the mesh. */

@@ -2,6 +2,7 @@
 
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
+const { Admin } = require('./admin.js');
 const channels = require('./channel.js');
 const typedStreams = require('./typed_stream.js');
 const { Daemons } = require('./daemon.js');
@@ -56,6 +57,7 @@ class Node {
       kv: { value: new KV(handle) },
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
+      admin: { value: new Admin(this.#owner) },
       daemons: { value: new Daemons(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.

@@ -3,16 +3,23 @@
 
 const api = require('./api_gen.js');
 const { text } = require('./call.js');
+const { refuseInDaemon } = require('./daemon_event.js');
 const { invoke } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
 
 /** @type {(owner: Owner, target: string, options?: aspen.CallOptions) => Promise<aspen.Revocation>} */
-const revoke = (owner, target, options) => invoke(api.revoke, owner.handle, options, text(target, 'target'));
+const revoke = (owner, target, options) => {
+  refuseInDaemon();
+  return invoke(api.revoke, owner.handle, options, text(target, 'target'));
+};
 
 /** @type {(owner: Owner, nodeId: string, options?: aspen.CallOptions) => Promise<aspen.RevokedMember>} */
-const revokeMember = (owner, nodeId, options) => invoke(api.revokeMember, owner.handle, options, text(nodeId, 'nodeId'));
+const revokeMember = (owner, nodeId, options) => {
+  refuseInDaemon();
+  return invoke(api.revokeMember, owner.handle, options, text(nodeId, 'nodeId'));
+};
 
 /** @type {(owner: Owner, options?: aspen.CallOptions) => Promise<aspen.Revocation[]>} */
 const list = (owner, options) => invoke(api.revocations, owner.handle, options);

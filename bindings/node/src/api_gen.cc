@@ -3,6 +3,183 @@
 
 namespace {
 
+void flatten_forced_action(FlatArray& to, const aspen_forced_action_t& from) {
+  to.add(from.request);
+  to.add(from.network);
+  to.add(from.action);
+  to.add(from.target);
+  to.add(from.arguments);
+  to.add(from.expires_unix_ms);
+  to.add(from.effect);
+  to.add(from.daemons, from.daemons_count);
+  to.add(from.daemons_total);
+  to.add(from.required);
+  to.add(from.signers, from.signers_count);
+  to.add(from.applied);
+}
+
+void flatten_operators(FlatArray& to, const aspen_operators_t& from) {
+  to.add(from.required);
+  to.add(from.keys, from.keys_count);
+}
+
+void flatten_operator_key(FlatArray& to, const aspen_operator_key_t& from) {
+  to.add(from.key);
+  to.add(from.secret);
+}
+
+void flatten_operator_signature(FlatArray& to, const aspen_operator_signature_t& from) {
+  to.add(from.key);
+  to.add(from.signature);
+}
+
+void flatten_audit_entry(FlatArray& to, const aspen_audit_entry_t& from) {
+  to.add(from.revision);
+  to.add(from.time_unix_ms);
+  to.add(from.by);
+  to.add(from.ticket);
+  to.add(from.action);
+  to.add(from.target);
+  to.add(from.detail);
+  to.add(from.signers, from.signers_count);
+}
+
+Napi::Value force(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_action = in.text("action");
+  const auto c_target = in.text("target");
+  const auto c_to = in.text("to");
+  const auto c_duration_ns = in.number<int64_t>("durationNs");
+  const auto c_required = in.number<uint32_t>("required");
+  const auto c_keys = in.text_list("keys");
+  const auto c_lifetime_ns = in.number<int64_t>("lifetimeNs");
+  const auto c_dry_run = in.flag("dryRun");
+  if (!in.valid()) return in.throw_error();
+  aspen_force_options_t options;
+  aspen_force_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.to = c_to;
+  options.duration_ns = c_duration_ns;
+  options.required = c_required;
+  options.keys = c_keys.data();
+  options.keys_count = c_keys.size();
+  options.lifetime_ns = c_lifetime_ns;
+  options.dry_run = c_dry_run;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_force(node, c_action, c_target, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_forced_action, flatten_forced_action>, start);
+}
+
+Napi::Value force_submit(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_request = in.text("request");
+  const auto c_signatures = in.text_list("signatures");
+  const auto c_dry_run = in.flag("dryRun");
+  if (!in.valid()) return in.throw_error();
+  aspen_force_submit_options_t options;
+  aspen_force_submit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.dry_run = c_dry_run;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_force_submit(node, c_request, c_signatures.data(), c_signatures.size(), &options, queue, tag,
+                              op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_forced_action, flatten_forced_action>, start);
+}
+
+Napi::Value force_inspect(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_request = in.text("request");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_force_inspect(node, c_request, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_forced_action, flatten_forced_action>, start);
+}
+
+Napi::Value force_sign(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_request = in.text("request");
+  const auto c_secret = in.text("secret");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_force_sign(node, c_request, c_secret, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_operator_signature, flatten_operator_signature>,
+                  start);
+}
+
+Napi::Value operator_keygen(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_operator_keygen(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_operator_key, flatten_operator_key>, start);
+}
+
+Napi::Value operator_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_operator_list(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_operators, flatten_operators>, start);
+}
+
+Napi::Value audit_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_audit_list(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_audit_entry_list, flatten_audit_entry>, start);
+}
+
 void flatten_channel_message(FlatArray& to, const aspen_channel_message_t& from) {
   to.add(from.channel);
   to.add(from.data, from.data_size);
@@ -2945,6 +3122,13 @@ Napi::Value rpc_drain(Info info) {
 }  // namespace
 
 void add_api_functions(Napi::Object exports) {
+  add_function(exports, "force", force);
+  add_function(exports, "forceSubmit", force_submit);
+  add_function(exports, "forceInspect", force_inspect);
+  add_function(exports, "forceSign", force_sign);
+  add_function(exports, "operatorKeygen", operator_keygen);
+  add_function(exports, "operatorList", operator_list);
+  add_function(exports, "auditList", audit_list);
   add_function(exports, "channelPublish", channel_publish);
   add_function(exports, "channelPublishMany", channel_publish_many);
   add_function(exports, "channelFlush", channel_flush);

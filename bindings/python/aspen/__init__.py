@@ -24,6 +24,8 @@ from typing import Literal
 
 from . import _native, aio
 from . import tuple as tuple
+from ._admin import Admin
+from ._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
 from ._batch import NestedBatch
 from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
@@ -182,6 +184,11 @@ _KEEPING: Collection[type] = (
     Quota,
 )
 _MESSAGING: Collection[type] = (
+    Admin,
+    AuditEntry,
+    ForcedAction,
+    OperatorKey,
+    Operators,
     Barrier,
     CallContext,
     CallOptions,
@@ -278,8 +285,10 @@ __all__ = [
     "ABSENT",
     "LIMITS",
     "PRESENT",
+    "Admin",
     "AlreadyExists",
     "AspenError",
+    "AuditEntry",
     "Backpressure",
     "BadRequest",
     "Barrier",
@@ -339,6 +348,8 @@ __all__ = [
     "Fenced",
     "GrantExpired",
     "Finding",
+    "ForceOptions",
+    "ForcedAction",
     "Group",
     "GroupLeader",
     "GroupStatus",
@@ -373,6 +384,8 @@ __all__ = [
     "NotFound",
     "NotLeader",
     "OnceCell",
+    "OperatorKey",
+    "Operators",
     "OperationResult",
     "Overloaded",
     "Peer",

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
 from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
+from ._aio_admin import Admin
 from ._aio_pubsub import PubSub
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
@@ -147,6 +148,11 @@ class Messaging(PubSub, Queues, RpcMethods):
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
+
+    @property
+    def admin(self) -> Admin:
+        """Forced actions, operators' signatures and the audit log."""
+        return Admin(self)
 
     @property
     def daemons(self) -> Daemons:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
 from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
+from ._admin import Admin
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import Serving
@@ -156,6 +157,11 @@ class Messaging(PubSub, Queues, RpcMethods):
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
+
+    @property
+    def admin(self) -> Admin:
+        """Forced actions, operators' signatures and the audit log."""
+        return Admin(self)
 
     @property
     def daemons(self) -> Daemons:

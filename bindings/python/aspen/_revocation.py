@@ -7,6 +7,7 @@ from functools import partial
 
 from . import _native
 from ._calls import Call, to_nanoseconds, to_text
+from ._daemon_event import refuse_in_daemon
 from ._lifetime import NodeBase
 
 
@@ -37,11 +38,13 @@ def _revocation(id: str, by: str, time_ms: int) -> Revocation:
 
 
 def revoke(node: NodeBase, target: str, timeout: float | None) -> Call[Revocation]:
+    refuse_in_daemon()
     submit = partial(_native.revoke, node._native, to_text(target, "target"), to_nanoseconds(timeout))
     return Call(submit, lambda op: _revocation(*_native.read_revocation(op)))
 
 
 def revoke_member(node: NodeBase, node_id: str, timeout: float | None) -> Call[RevokedMember]:
+    refuse_in_daemon()
     submit = partial(_native.revoke_member, node._native, to_text(node_id, "node_id"), to_nanoseconds(timeout))
     return Call(submit, lambda op: RevokedMember(*_native.read_revoked_member(op)))
 

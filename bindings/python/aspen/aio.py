@@ -19,6 +19,7 @@ from typing import Any
 from . import _batch, _calls, _keeping, _lifetime, _native
 from . import _directory, _index
 from . import _leases
+from ._aio_admin import Admin
 from ._aio_collections import (
     Cell,
     Collections,
@@ -465,6 +466,7 @@ async def verify(dir: str | os.PathLike[str]) -> Verification:
 
 
 __all__ = [
+    "Admin",
     "Barrier",
     "Batch",
     "Branch",
@@ -517,6 +519,7 @@ __all__ = [
 ]
 
 for _class in (
+    Admin,
     Barrier,
     Branch,
     DaemonExits,

@@ -4,6 +4,132 @@
 namespace aspen::python {
 namespace {
 
+py::tuple forced_action_tuple(const aspen_forced_action_t& from) {
+  return py::make_tuple(to_python(from.request), to_python(from.network), to_python(from.action),
+                        to_python(from.target), to_python(from.arguments), to_python(from.expires_unix_ms),
+                        to_python(from.effect), to_python(from.daemons, from.daemons_count),
+                        to_python(from.daemons_total), to_python(from.required),
+                        to_python(from.signers, from.signers_count), to_python(from.applied));
+}
+
+py::tuple operators_tuple(const aspen_operators_t& from) {
+  return py::make_tuple(to_python(from.required), to_python(from.keys, from.keys_count));
+}
+
+py::tuple operator_key_tuple(const aspen_operator_key_t& from) {
+  return py::make_tuple(to_python(from.key), to_python(from.secret));
+}
+
+py::tuple operator_signature_tuple(const aspen_operator_signature_t& from) {
+  return py::make_tuple(to_python(from.key), to_python(from.signature));
+}
+
+py::tuple audit_entry_tuple(const aspen_audit_entry_t& from) {
+  return py::make_tuple(to_python(from.revision), to_python(from.time_unix_ms), to_python(from.by),
+                        to_python(from.ticket), to_python(from.action), to_python(from.target),
+                        to_python(from.detail), to_python(from.signers, from.signers_count));
+}
+
+Op force(Node& node, const py::str& action, const py::str& target, const py::str& to, int64_t duration_ns,
+         uint32_t required, const std::vector<py::str>& keys, int64_t lifetime_ns, bool dry_run,
+         int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_action = c_text("action", action);
+  const auto c_target = c_text("target", target);
+  const auto c_to = c_text("to", to);
+  const auto c_duration_ns = duration_ns;
+  const auto c_required = required;
+  const auto c_keys = c_text_list("keys", keys);
+  const auto c_lifetime_ns = lifetime_ns;
+  const auto c_dry_run = static_cast<uint8_t>(dry_run);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_force_options_t options;
+  aspen_force_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.to = c_to;
+  options.duration_ns = c_duration_ns;
+  options.required = c_required;
+  options.keys = c_keys.data();
+  options.keys_count = c_keys.size();
+  options.lifetime_ns = c_lifetime_ns;
+  options.dry_run = c_dry_run;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_force(node.handle(), c_action, c_target, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_force");
+}
+
+Op force_submit(Node& node, const py::str& request, const std::vector<py::str>& signatures, bool dry_run,
+                int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_request = c_text("request", request);
+  const auto c_signatures = c_text_list("signatures", signatures);
+  const auto c_dry_run = static_cast<uint8_t>(dry_run);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_force_submit_options_t options;
+  aspen_force_submit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.dry_run = c_dry_run;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_force_submit(node.handle(), c_request, c_signatures.data(),
+                                            c_signatures.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_force_submit");
+}
+
+Op force_inspect(Node& node, const py::str& request, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_request = c_text("request", request);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_force_inspect(node.handle(), c_request, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_force_inspect");
+}
+
+Op force_sign(Node& node, const py::str& request, const py::str& secret, int64_t timeout_ns, Queue* queue,
+              uint64_t tag) {
+  const auto c_request = c_text("request", request);
+  const auto c_secret = c_text("secret", secret);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_force_sign(node.handle(), c_request, c_secret, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_force_sign");
+}
+
+Op operator_keygen(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_operator_keygen(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_operator_keygen");
+}
+
+Op operator_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_operator_list(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_operator_list");
+}
+
+Op audit_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_audit_list(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_audit_list");
+}
+
 using Producer = Handle<aspen_producer_t, aspen_producer_free>;
 
 using Subscription = Handle<aspen_subscription_t, aspen_subscription_free>;
@@ -2291,6 +2417,18 @@ Op rpc_drain(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
 }  // namespace
 
 void bind_api(py::module_& module) {
+  module.def("read_forced_action", &read_record<aspen_op_forced_action, forced_action_tuple>);
+  module.def("read_operator_signature", &read_record<aspen_op_operator_signature, operator_signature_tuple>);
+  module.def("read_operator_key", &read_record<aspen_op_operator_key, operator_key_tuple>);
+  module.def("read_operators", &read_record<aspen_op_operators, operators_tuple>);
+  module.def("read_audit_entry_list", &read_records<aspen_op_audit_entry_list, audit_entry_tuple>);
+  module.def("force", &force);
+  module.def("force_submit", &force_submit);
+  module.def("force_inspect", &force_inspect);
+  module.def("force_sign", &force_sign);
+  module.def("operator_keygen", &operator_keygen);
+  module.def("operator_list", &operator_list);
+  module.def("audit_list", &audit_list);
   module.attr("DELIVERY_AUTOMATIC") = 0;
   module.attr("DELIVERY_LOSSY") = 1;
   module.attr("DELIVERY_ORDERED") = 2;
