@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <ctime>
 
 namespace aspen::tools {
 
@@ -49,6 +50,15 @@ Result<std::string> MeshClient::read_input() {
   if (size < 0) return fail(ASPEN_IO, "cannot read standard input: {}", std::strerror(errno));
   bytes.resize(static_cast<size_t>(size));
   return bytes;
+}
+
+std::string utc_time(uint64_t unix_ms) {
+  const auto seconds = static_cast<time_t>(unix_ms / 1000);
+  tm utc{};
+  gmtime_r(&seconds, &utc);
+  std::string time(32, '\0');
+  time.resize(strftime(time.data(), time.size(), "%Y-%m-%dT%H:%M:%SZ", &utc));
+  return time;
 }
 
 void print_rows(Format format, const std::string& name, const Json& rows,

@@ -82,6 +82,8 @@ inline std::vector<std::string> texts(const char* const* first, size_t count) {
   return {first, first + count};
 }
 
+// 2026-01-31T12:00:00Z
+std::string utc_time(uint64_t unix_ms);
 // Prints {"NAME": rows}, or a table with a column for each of `members`.
 void print_rows(Format format, const std::string& name, const Json& rows,
                 const std::vector<std::string>& members);

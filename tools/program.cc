@@ -101,6 +101,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_daemon(*this);
   add_supervision(*this);
   add_hosts(*this);
+  add_force(*this);
   add_kv(*this);
   add_index(*this);
   add_dir(*this);

@@ -1,7 +1,5 @@
 #include "tools/revoke.h"
 
-#include <ctime>
-
 #include "tools/mesh_client.h"
 #include "tools/node_ids.h"
 
@@ -25,12 +23,7 @@ constexpr const char* kRevokedHelp = R"(Examples:
   aspen ticket revoked -o json | jq -r '.revocations[].id')";
 
 Json revocation_row(const aspen_revocation_t& entry) {
-  const auto seconds = static_cast<time_t>(entry.time_unix_ms / 1000);
-  tm utc{};
-  gmtime_r(&seconds, &utc);
-  std::string time(32, '\0');
-  time.resize(strftime(time.data(), time.size(), "%Y-%m-%dT%H:%M:%SZ", &utc));
-  return {{"id", entry.id}, {"time", time}, {"by", entry.by}};
+  return {{"id", entry.id}, {"time", utc_time(entry.time_unix_ms)}, {"by", entry.by}};
 }
 
 Result<int> revoke_target(const Common& common, const std::string& given) {
