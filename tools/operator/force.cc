@@ -104,6 +104,13 @@ void print_request(std::FILE* file, const aspen_forced_action_t& action) {
   }
 }
 
+// The usual hints of these codes are about tickets and the store's limits.
+Result<Op> with_force_hint(Result<Op> op) {
+  if (!op && (op.error().code == ASPEN_PERMISSION_DENIED || op.error().code == ASPEN_LIMIT_EXCEEDED))
+    op.error().hint = "`aspen help force` shows what a forced action needs";
+  return op;
+}
+
 int print_forced(const Common& common, const Op& op, bool as_request) {
   const aspen_forced_action_t& action = *aspen_op_forced_action(op.get());
   const std::vector<std::string> daemons = texts(action.daemons, action.daemons_count);
@@ -147,7 +154,8 @@ Result<int> force_action(const Common& common, const char* action, const ForceAr
   options.keys_count = pointers.size();
   options.lifetime_ns = given.lifetime_ns;
   options.dry_run = given.dry_run || given.request;
-  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_force, options, action, given.daemon.c_str()));
+  TOOLS_TRY(const Op op,
+            with_force_hint(client.run(Kind::WRITE, aspen_force, options, action, given.daemon.c_str())));
   return print_forced(common, op, given.request);
 }
 
@@ -161,8 +169,8 @@ Result<int> submit_request(const Common& common, const ForceArguments& given) {
   MeshClient client(common);
   aspen_force_submit_options_t options = client.options(aspen_force_submit_options_init);
   options.dry_run = given.dry_run;
-  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_force_submit, options, request.c_str(),
-                                    pointers.data(), pointers.size()));
+  TOOLS_TRY(const Op op, with_force_hint(client.run(Kind::WRITE, aspen_force_submit, options, request.c_str(),
+                                                    pointers.data(), pointers.size())));
   return print_forced(common, op, false);
 }
 
