@@ -342,6 +342,28 @@ TEST_F(Capi, AQueuesDescriptorMayBeAskedForLate) {
   EXPECT_EQ(readable(), 1);
 }
 
+TEST_F(Capi, AnOperationMayGetItsQueueBeforeOrAfterItCompletes) {
+  NodePtr node = embedded();
+  aspen_cq_t* raw = nullptr;
+  ASSERT_EQ(aspen_cq_new(&raw), ASPEN_OK);
+  Queue queue(raw);
+  for (uint64_t tag = 0; tag < 200; ++tag) {
+    aspen_op_t* op = nullptr;
+    ASSERT_EQ(aspen_kv_get(node.get(), "k", 1, nullptr, nullptr, 0, &op), ASPEN_OK);
+    const Op owner(op);
+    while (tag % 2 == 0 && aspen_op_spin(op) == 0) std::this_thread::yield();
+    EXPECT_EQ(aspen_op_set_queue(op, nullptr, tag), ASPEN_INVALID_ARGUMENT);
+    ASSERT_EQ(aspen_op_set_queue(op, raw, tag), ASPEN_OK);
+    EXPECT_EQ(aspen_op_set_queue(op, raw, tag + 1), ASPEN_INVALID_ARGUMENT);
+    ASSERT_EQ(aspen_cq_wait(raw, tag % 2 == 0 ? 0 : 10'000'000'000), ASPEN_OK);
+    aspen_event_t events[2];
+    ASSERT_EQ(aspen_cq_poll(raw, events, 2), 1u);
+    EXPECT_EQ(events[0].tag, tag);
+    EXPECT_EQ(events[0].op, op);
+    EXPECT_EQ(events[0].status, ASPEN_OK);
+  }
+}
+
 TEST_F(Capi, ADirectoryIsOpenOnce) {
   NodePtr node = embedded();
   Op second = open_op(ASPEN_MODE_EMBEDDED, root_ + "/db");

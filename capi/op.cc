@@ -55,6 +55,20 @@ void OpState::complete(OpResult result) {
   if (wake_waiting) completed_.notify_all();
 }
 
+bool OpState::set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag) {
+  std::unique_lock lock(mutex_);
+  if (queue_ != nullptr) return false;
+  queue_ = std::move(queue);
+  tag_ = tag;
+  if (!done_) return true;
+  const int32_t status = result_.error ? static_cast<int32_t>(result_.error->code) : ASPEN_OK;
+  const CompletionQueue::Pushed event = queue_->push({tag_, handle_, status, 0, 0});
+  event_ = event.number;
+  lock.unlock();
+  if (event.wake) queue_->wake();
+  return true;
+}
+
 bool OpState::wait(int64_t timeout_ns) {
   if (forked() || set_in_a_moment(settled_, timeout_ns)) return true;
   std::unique_lock lock(mutex_);
@@ -196,6 +210,18 @@ int32_t aspen_op_wait(aspen_op_t* op, int64_t timeout_ns) {
 
 uint8_t aspen_op_done(const aspen_op_t* op) {
   return op != nullptr && op->state->done() ? 1 : 0;
+}
+
+uint8_t aspen_op_spin(aspen_op_t* op) {
+  return op != nullptr && op->state->spin() ? 1 : 0;
+}
+
+int32_t aspen_op_set_queue(aspen_op_t* op, aspen_cq_t* queue, uint64_t tag) {
+  if (op == nullptr || queue == nullptr || op->state->forked() || queue->queue->forked()) {
+    return ASPEN_INVALID_ARGUMENT;
+  }
+  const auto state = op->state;  // whoever takes the event may free `op`
+  return state->set_queue(queue->queue, tag) ? ASPEN_OK : ASPEN_INVALID_ARGUMENT;
 }
 
 void aspen_op_cancel(aspen_op_t* op) {

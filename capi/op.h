@@ -111,6 +111,9 @@ class OpState : public std::enable_shared_from_this<OpState> {
   void complete(OpResult result);
   bool wait(int64_t timeout_ns);
   bool done() const;
+  bool spin() const { return forked() || set_in_a_moment(settled_, -1); }
+  // False if it has a queue already.
+  bool set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag);
   // True in a forked child. There a pending operation has failed, and the lock is never taken.
   bool forked() const { return process_ != this_process(); }
   // Null while pending.
@@ -147,7 +150,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
 
   mutable std::mutex mutex_;
   std::condition_variable completed_;
-  const std::shared_ptr<CompletionQueue> queue_;
+  std::shared_ptr<CompletionQueue> queue_;  // set at most once
   uint64_t tag_;
   aspen_op_t* handle_ = nullptr;
   bool done_ = false;
