@@ -153,6 +153,18 @@ def test_handlers_use_the_node_and_threads_end_with_it(embedded):
     wait_until(lambda: not any(thread.name.startswith("aspen deep") for thread in threading.enumerate()))
 
 
+def test_a_blocked_handler_delays_no_other_call_of_its_burst(tmp_path):
+    together = threading.Barrier(20, timeout=WAIT)
+
+    async def main():
+        async with await aio.open(tmp_path / "n") as node:
+            await node.serve("s", {"meet": lambda _: together.wait()})
+            for _ in "new threads", "idle threads":
+                assert sorted(await asyncio.gather(*(node.call("s.meet") for _ in range(20)))) == list(range(20))
+
+    asyncio.run(main())
+
+
 def test_a_closed_service_finishes_running_calls(embedded):
     started = threading.Event()
 
