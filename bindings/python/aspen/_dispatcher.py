@@ -67,27 +67,27 @@ class Dispatcher(ABC):
     def _abandon(self) -> None:
         """Drops waiting work and cancels running work."""
 
-    def _start_task(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> Future[None]:
-        """Runs `job` on the event loop, from any thread. `fail` gets what it raises, unless the task is cancelled."""
-
-        async def contained() -> None:
-            task = asyncio.current_task()
-            assert task is not None
-            self._tasks.add(task)
-            try:
-                await job()
-            except (KeyboardInterrupt, GeneratorExit):
+    async def _contained(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> None:
+        """The body of a task that runs `job`. `fail` gets what it raises, unless the task is cancelled."""
+        task = asyncio.current_task()
+        assert task is not None
+        self._tasks.add(task)
+        try:
+            await job()
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
+        except BaseException as error:
+            if isinstance(error, asyncio.CancelledError) and task.cancelling():
                 raise
-            except BaseException as error:
-                if isinstance(error, asyncio.CancelledError) and task.cancelling():
-                    raise
-                fail(error)
-            finally:
-                self._tasks.discard(task)
+            fail(error)
+        finally:
+            self._tasks.discard(task)
 
+    def _start_task(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> Future[None]:
+        """Runs `_contained` on the event loop, from any thread."""
         if self._loop is None:
             raise TypeError("the result is asynchronous; open the node with aspen.aio")
-        return asyncio.run_coroutine_threadsafe(contained(), self._loop)
+        return asyncio.run_coroutine_threadsafe(self._contained(job, fail), self._loop)
 
     def run(self) -> None:
         try:

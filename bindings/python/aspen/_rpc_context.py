@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import threading
 import time
@@ -42,8 +43,10 @@ class CallContext:
         self._streams_reply = kind in (_native.REQUEST_KIND_STREAM, _native.REQUEST_KIND_DUPLEX)
         self._started = False
         self._deadline = time.monotonic() + timeout_ns / 1e9 if timeout_ns else None
-        self._cancelled = threading.Event()
-        self._task: Future[None] | None = None
+        self._cancelled = False
+        self._running = threading.Lock()  # held until a cancellation; an Event costs as much as the rest of a call
+        self._running.acquire()
+        self._task: Future[None] | asyncio.Task[None] | None = None
 
     @property
     def time_left(self) -> float | None:
@@ -53,11 +56,18 @@ class CallContext:
     @property
     def cancelled(self) -> bool:
         """Whether the caller has stopped waiting, or this node has closed."""
-        return self._cancelled.is_set()
+        return self._cancelled
 
     def wait_cancelled(self, timeout: float | None = None) -> bool:
         """Blocks the thread until the call is cancelled (True) or `timeout` seconds pass (False)."""
-        return self._cancelled.wait(timeout)
+        if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
+            self._running.release()
+        return self._cancelled
+
+    def _cancel(self) -> None:
+        """Requires: called once."""
+        self._cancelled = True
+        self._running.release()
 
 
 current: contextvars.ContextVar[CallContext] = contextvars.ContextVar("aspen.current_call")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping
@@ -63,8 +64,9 @@ class Server(Dispatcher):
                     pool.submit(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
                 except RuntimeError as error:
                     self._fail(call, error)
-            else:
-                self._move_to_loop(call, invoke)
+            else:  # only an asyncio node has such handlers, and it dispatches on its event loop
+                job = self._contained(partial(self._answer_async, call, invoke), partial(self._fail, call))
+                call._task = asyncio.create_task(job)
         return bool(requests)
 
     def _abandon(self) -> None:
@@ -75,7 +77,7 @@ class Server(Dispatcher):
 
     def _cancel(self, id: int) -> None:
         if call := self._calls.pop(id, None):
-            call._cancelled.set()
+            call._cancel()
             pool = self._pools.get(call.method)
             if (pool is not None and pool.discard(id)) or call._task is not None:
                 self._give_up(call)
