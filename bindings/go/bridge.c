@@ -55,6 +55,11 @@ size_t aspen_go_drain(aspen_cq_t* queue, aspen_go_result_t* results, size_t max)
   return done;
 }
 
+void aspen_go_read(aspen_op_t* op, aspen_go_result_t* result) {
+  const aspen_event_t event = {.op = op, .status = aspen_op_status(op)};
+  read_result(&event, result);
+}
+
 void aspen_go_entries(const aspen_op_t* op, size_t first, aspen_go_entry_t* entries, size_t count) {
   for (size_t i = 0; i < count; ++i) read_entry(op, first + i, &entries[i]);
 }

@@ -47,6 +47,9 @@ void aspen_go_log_to_stderr(int32_t level);
 // Takes up to `max` finished operations from the queue, without waiting, and returns how many.
 size_t aspen_go_drain(aspen_cq_t* queue, aspen_go_result_t* results, size_t max);
 
+// Reads one finished operation that has no queue.
+void aspen_go_read(aspen_op_t* op, aspen_go_result_t* result);
+
 // Reads `count` entries of a finished operation, from the one with index `first` on.
 void aspen_go_entries(const aspen_op_t* op, size_t first, aspen_go_entry_t* entries, size_t count);
 

@@ -83,7 +83,7 @@ func (kv *KV) Get(ctx context.Context, key []byte, options ...ReadOption) (*Entr
 		return nil, err
 	}
 	k := lend(key)
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+	op, err := kv.node.runRead(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		return C.aspen_go_get(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&k[0])), C.size_t(len(key)),
 			consistency, C.int64_t(read.staleness), C.uint64_t(read.revision), timeout(ctx), queue, tag)
 	})

@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unsafe"
 )
@@ -24,6 +25,35 @@ type operation struct {
 
 // start makes an operation of the engine, on its queue and with its tag.
 type start func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t
+
+// finishedUnqueued is the status of a start whose operation has finished without the queue.
+const finishedUnqueued = -1
+
+// loneReadWaitNs covers waking the engine, and is too short to delay a cancellation or other goroutines noticeably.
+const loneReadWaitNs = 100_000
+
+var readsInFlight atomic.Int32
+
+// runRead is run, of a read that the engine may answer from memory. A lone read first waits on its own thread, which
+// saves the way through the poller and the scheduler. Concurrent reads share that cost, and must not hold a thread each.
+func (n *Node) runRead(ctx context.Context, begin start) (*operation, error) {
+	defer readsInFlight.Add(-1)
+	if readsInFlight.Add(1) > 1 {
+		return n.run(ctx, begin)
+	}
+	return n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		started := begin(nil, 0)
+		if started.status != C.ASPEN_OK {
+			return started
+		}
+		if C.aspen_op_wait(started.op, loneReadWaitNs) == C.ASPEN_OK {
+			started.status = finishedUnqueued
+		} else {
+			C.aspen_op_set_queue(started.op, queue, tag)
+		}
+		return started
+	})
+}
 
 // run starts an operation and waits for it; when ctx is done first, it is asked to end, and still waited for.
 // One without error is the caller's to free.
@@ -63,6 +93,10 @@ func complete(ctx context.Context, begin start) (*operation, error) {
 	started := begin(q.cq, tag)
 	if started.status != C.ASPEN_OK {
 		q.forget(tag)
+		if started.status == finishedUnqueued {
+			C.aspen_go_read(started.op, &op.result)
+			return op, nil
+		}
 		code := Code(started.status)
 		return nil, localError(code, code.info().text)
 	}

@@ -1,6 +1,7 @@
 // From a caller's arguments to one operation of the engine and its promise.
 'use strict';
 
+const { setImmediate } = require('node:timers');  // not the global one, which a program's tests may replace
 const native = require('./native.js');
 const { AspenError, errorClass } = require('./error.js');
 
@@ -139,6 +140,20 @@ async function runOn(handle, options, submit) {
   return run((tag) => submit(handle, tag, timeoutNs, consistency), signal);
 }
 
+let collecting = false;
+
+function collect() {
+  collecting = false;
+  native.collect();
+}
+
+// Must accompany native.get. The engine reads while the event loop gives timers and I/O their turn.
+function collectSoon() {
+  if (!collecting) setImmediate(collect);
+  collecting = true;
+}
+
 module.exports = {
-  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, fenceOf, leaseNumber, run, runOn,
+  attachedLease, bytes, text, nanoseconds, uint64, count, checkOptions, checkSignal, collectSoon, fenceOf, leaseNumber,
+  run, runOn,
 };

@@ -2,7 +2,7 @@
 
 const native = require('./native.js');
 const { Batch } = require('./batch.js');
-const { bytes, nanoseconds, uint64, checkOptions, fenceOf, leaseNumber, runOn } = require('./call.js');
+const { bytes, nanoseconds, uint64, checkOptions, collectSoon, fenceOf, leaseNumber, runOn } = require('./call.js');
 const { expectation } = require('./compare.js');
 const { directories, moveDirectory, openDirectory, removeDirectory } = require('./directory.js');
 const { createIndex, dropIndex, indexes, scanIndex } = require('./index_scan.js');
@@ -51,8 +51,12 @@ class KV {
     warnUnknown('kv.get', options, 'get');
     const k = bytes(key, 'key');
     const { revision, stalenessMs } = checkOptions(options);
-    const rest = [uint64(revision, 'revision'), nanoseconds(stalenessMs, 'stalenessMs')];
-    return firstEntry(await this.#run(options, (...call) => native.get(...call, k, ...rest)));
+    const at = uint64(revision, 'revision');
+    const stalenessNs = nanoseconds(stalenessMs, 'stalenessMs');
+    return firstEntry(await this.#run(options, (handle, tag, timeoutNs, consistency) => {
+      collectSoon();
+      return native.get(handle, tag, timeoutNs, consistency, k, at, stalenessNs);
+    }));
   }
 
   async delete(key, options) {

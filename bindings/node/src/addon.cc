@@ -164,10 +164,16 @@ Napi::Value get(Info info) {
   if (!call || !key) return type_error(info.Env(), "get: arguments");
   call->options.revision = get_uint64(info[5]);
   call->options.staleness_ns = get_integer(info[6]);
-  return call->promise(info.Env(), convert_entries,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_kv_get(node, key->data, key->size, &call->options, queue, tag, op);
-                       });
+  const auto submit = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_kv_get(node, key->data, key->size, &call->options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).read(call->handle, call->tag, convert_entries, submit);
+}
+
+// collect(): must follow get() in the next iteration of the event loop
+Napi::Value collect(Info info) {
+  Instance::of(info.Env()).collect();
+  return info.Env().Undefined();
 }
 
 // put(node, tag, timeoutNs, consistency, key, value, lease, previous): a revision; with `previous` what a
@@ -330,6 +336,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add("ticket", ticket);
   add("status", status);
   add("cancel", cancel);
+  add("collect", collect);
   add("shutDown", shut_down);
   add("get", get);
   add("put", put);

@@ -37,6 +37,29 @@ Napi::Value Instance::background(const HandlePtr& handle, uint64_t tag, Convert 
   });
 }
 
+Napi::Value Instance::read(const HandlePtr& handle, uint64_t tag, Convert convert, const SubmitOn& submit) {
+  reads_.push_back(tag);
+  return promise_on(handle, tag, convert, [&](aspen_node_t* node, aspen_cq_t*, uint64_t, aspen_op_t** op) {
+    return submit(node, nullptr, 0, op);
+  });
+}
+
+void Instance::collect() {
+  const std::vector<uint64_t> tags = std::exchange(reads_, {});
+  for (const uint64_t tag : tags) {
+    const auto found = pending_.find(tag);
+    if (found == pending_.end()) continue;
+    aspen_op_t* op = found->second.op;
+    // Many reads share one wake-up, and spinning for each would stall the event loop.
+    if ((tags.size() == 1 ? aspen_op_spin(op) : aspen_op_done(op)) != 0) {
+      const Napi::HandleScope scope(env_);
+      take({tag, op, aspen_op_status(op), 0, 0});
+    } else {
+      aspen_op_set_queue(op, queue_.get(), tag);
+    }
+  }
+}
+
 Napi::Value Instance::next(const MachinePtr& machine, uint64_t tag) {
   aspen_op_free(std::exchange(machine->jobs, nullptr));
   Pending pending;

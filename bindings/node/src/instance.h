@@ -22,6 +22,7 @@
 #include <unordered_map>
 #include <unordered_set>
 #include <utility>
+#include <vector>
 
 #include "queue.h"
 
@@ -81,6 +82,11 @@ class Instance {
   Napi::Value promise_on(const HandlePtr& handle, uint64_t tag, Convert convert, const SubmitOn& submit);
   // The same of one that goes on in the background: it does not keep the event loop alive.
   Napi::Value background(const HandlePtr& handle, uint64_t tag, Convert convert, const SubmitOn& submit);
+  // The same of a read that the engine may answer from memory. It stays off the queue until collect(), which
+  // JavaScript must call in the next iteration of the event loop.
+  Napi::Value read(const HandlePtr& handle, uint64_t tag, Convert convert, const SubmitOn& submit);
+  // Settles the reads that have completed, for which no thread had to be woken, and queues the others.
+  void collect();
   // Promises what the machine is to do next, in the background too. What it was given before is over.
   Napi::Value next(const MachinePtr& machine, uint64_t tag);
   // Closes a node and frees it when that is done.
@@ -117,6 +123,7 @@ class Instance {
   Napi::Env env_;
   Queue queue_;
   std::unordered_map<uint64_t, Pending> pending_;
+  std::vector<uint64_t> reads_;  // the tags of operations without a queue
   std::unordered_set<HandlePtr> nodes_;
   std::unordered_set<DraftPtr> drafts_;
   uint64_t own_tag_;  // of operations JavaScript did not start

@@ -21,6 +21,17 @@ test('1,000 concurrent puts', async (t) => {
   values.forEach((entry, i) => assert.equal(entry.value.toString(), `v${i}`));
 });
 
+test('every get lets the event loop run', async (t) => {
+  const { kv } = await embedded(t);
+  await kv.put('k', 'v');
+  let iterations = 0;
+  for (let i = 1; i <= 1000; i++) {
+    setImmediate(() => iterations++);
+    assert.equal((await kv.get('k')).value.toString(), 'v');
+    assert.equal(iterations, i);
+  }
+});
+
 test('more in flight than the limit are refused, and the others done', async (t) => {
   const { kv } = await embedded(t);
   const results = await Promise.allSettled(

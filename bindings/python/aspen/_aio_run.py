@@ -7,7 +7,9 @@ flight; an idle loop holds nothing of aspen's.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
+import types
+from collections.abc import Callable, Generator, Iterator
+from functools import partial
 from typing import Generic, Self, TypeVar
 
 from . import _calls, _lifetime, _native
@@ -26,7 +28,7 @@ class Completions:
         self._last_tag = 0
         loop.add_reader(self._queue.fd, self._drain)
 
-    async def of(self, submit: Callable[[_native.Queue | None, int], _native.Op]) -> _native.Op:
+    async def of(self, submit: Callable[[_native.Queue, int], _native.Op]) -> _native.Op:
         """Submits, and gives the completed operation."""
         self._last_tag = tag = self._last_tag + 1
         op = submit(self._queue, tag)
@@ -83,6 +85,33 @@ def completions_here() -> Completions:
 
 async def run(call: _calls.Call[T]) -> T:
     return call.finish(await completions_here().of(call.submit))
+
+
+@types.coroutine
+def _next_iteration() -> Generator[None, None, None]:
+    yield
+
+
+async def run_read(call: _calls.Call[T]) -> T:
+    """Like `run`, for a read that the engine may answer from memory.
+
+    The engine works during one iteration of the loop, in which timers, I/O and other tasks have their turn. If it has
+    finished by then, no thread had to be woken.
+    """
+    op = call.submit(None, 0)
+    try:
+        await _next_iteration()
+    except asyncio.CancelledError:
+        op.cancel()  # a read has no effect to wait for
+        raise
+    if not op.spin():
+        await completions_here().of(partial(_queued, op))
+    return call.finish(op)
+
+
+def _queued(op: _native.Op, queue: _native.Queue, tag: int) -> _native.Op:
+    op.set_queue(queue, tag)
+    return op
 
 
 class Items(Generic[T]):

@@ -50,7 +50,7 @@ from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, R
 from ._aio_pubsub import Consumer, Producer, Subscription
 from ._aio_queue import Queue, QueueItem, Worker
 from ._aio_rpc_node import Duplex, Service, Stream
-from ._aio_run import Items, Range, run
+from ._aio_run import Items, Range, run, run_read
 from ._aio_supervision import DaemonExits, DaemonGroup, hand_over
 from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
@@ -99,7 +99,7 @@ class KeyValue:
         timeout: float | None = None,
     ) -> Entry | None:
         """As `aspen.KeyValue.get`."""
-        return await run(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
+        return await run_read(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
 
     async def put(
         self,

@@ -77,6 +77,11 @@ py::class_<Op> bind_op(py::module_& module) {
   py::class_<Op> op(module, "Op");
   op.def("wait", &Op::wait, py::arg("timeout_ns") = -1)
       .def("done", [](const Op& op) { return aspen_op_done(op.get()) != 0; })
+      .def("spin", [](const Op& op) { return aspen_op_spin(op.get()) != 0; })
+      .def("set_queue",
+           [](Op& op, const Queue& queue, uint64_t tag) {
+             require(aspen_op_set_queue(op.get(), queue.get(), tag), "aspen_op_set_queue");
+           })
       .def("cancel", [](const Op& op) { aspen_op_cancel(op.get()); })
       .def("status", [](const Op& op) { return aspen_op_status(op.get()); })
       .def("message", [](const Op& op) { return aspen_op_message(op.get()); })

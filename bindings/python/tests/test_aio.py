@@ -89,7 +89,32 @@ def test_the_loop_runs_while_operations_wait(tmp_path: Path) -> None:
     assert asyncio.run(main()) > 50
 
 
+def test_every_get_lets_the_loop_run(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with await aio.open(tmp_path / "n") as node:
+            await node.kv.put("k", "v")
+            ran: list[int] = []
+            for i in range(1000):
+                asyncio.get_running_loop().call_soon(ran.append, i)
+                entry = await node.kv.get("k")
+                assert entry is not None and entry.value == b"v" and len(ran) == i + 1
+
+    asyncio.run(main())
+    assert leftovers() == 0
+
+
 class TestCancel:
+    def test_a_get_that_was_just_submitted(self, tmp_path: Path) -> None:
+        async def main() -> None:
+            async with await aio.open(tmp_path / "n") as node:
+                task = asyncio.ensure_future(node.kv.get("k"))
+                await asyncio.sleep(0)
+                assert task.cancel()
+                with pytest.raises(asyncio.CancelledError):
+                    await task
+
+        asyncio.run(main())
+
     def test_ends_the_operation_and_then_the_task(self, tmp_path: Path) -> None:
         async def main() -> None:
             with aspen.found(tmp_path / "gone", "127.0.0.1:0") as gone:
