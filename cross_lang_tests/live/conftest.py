@@ -20,6 +20,8 @@ sys.path.insert(0, str(ROOT / "scripts"))
 
 from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
 
+sys.path += map(str, Path(WORK).glob("venv/lib/*/site-packages"))  # for the tests that import aspen themselves
+
 SOURCES = Path(__file__).parent / "programs"
 
 
