@@ -59,6 +59,7 @@ class DaemonModule final : public Daemons {
   rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
+    ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
     ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind));
     host_.queue(registration)->set_streams_restore(stream_restore);
     Result<> announced = co_await services_.mesh.sync(cx);

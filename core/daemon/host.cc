@@ -13,7 +13,6 @@ constexpr int kReconcileTasks = 4;
 }  // namespace
 
 Result<uint64_t> Host::add_kind(const std::string& kind) {
-  if (retiring(kind)) remove_kind(retiring_.at(kind));
   if (queue_of(kind)) {
     return fail(Code::ALREADY_EXISTS, "daemon kind {} is already registered on this node",
                 aspen::quoted(kind, module::kNameBytesMax));

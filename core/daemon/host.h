@@ -15,7 +15,7 @@ class Host {
  public:
   explicit Host(Services& services) : services_(services), lease_(*services.node.store) {}
 
-  // Returns the registration. Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
+  // Returns the registration. Requires: !retiring(kind). Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
   Result<uint64_t> add_kind(const std::string& kind);
   void remove_kind(uint64_t registration);
   // Takes no further daemons of the kind. False if the registration is removed or retiring already.

@@ -68,6 +68,15 @@ TEST_F(OneHost, AVolatileDaemonReturnsToItsCheckpoint) {
   EXPECT_EQ(only_.call("?"), "a");
 }
 
+TEST_F(OneHost, RegisteringAClosedKindAgainKeepsVolatileState) {
+  start({.is_volatile = true, .checkpoint_interval = 3600 * kSecond});
+  EXPECT_EQ(only_.call("a"), "1");
+  only_.node->post(
+      [id = only_.program->registration](module::ModuleSet& modules) { modules.get<Daemons>().retire(id); });
+  only_.host();
+  EXPECT_EQ(only_.call("?"), "a");
+}
+
 TEST_F(OneHost, AVolatileDaemonTakesCheckpointsByItself) {
   start({.is_volatile = true, .checkpoint_interval = 20 * kMillisecond});
   EXPECT_EQ(only_.call("a"), "1");

@@ -103,6 +103,17 @@ void Drainer::retire(uint64_t registration) {
   });
 }
 
+rt::Task<Result<>> Drainer::wait_retired(rt::Cx& cx, std::string kind) {
+  while (host_.retiring(kind)) {
+    if (const Result<> woken = co_await changed_.wait(cx); !woken) {
+      co_return fail(woken.error().code,
+                     "{}: the closed registration of this kind is still moving its daemons; try again",
+                     woken.error().message);
+    }
+  }
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Drainer::hand_over(rt::Cx& cx) {
   for (const uint64_t registration : host_.registrations()) retire(registration);
   while (retiring_ > 0) ASPEN_CO_CHECK(co_await changed_.wait(cx));

@@ -23,6 +23,8 @@ class Drainer {
   void on_record(const std::string& name);
   // Moves the registration's daemons, shuts down those that cannot move, and then removes it.
   void retire(uint64_t registration);
+  // Waits until no registration of the kind is retiring. Ending one early would lose volatile state.
+  rt::Task<Result<>> wait_retired(rt::Cx& cx, std::string kind);
   // Retires all registrations and waits for that.
   rt::Task<Result<>> hand_over(rt::Cx& cx);
   // Answers a Probe.
