@@ -15,6 +15,11 @@ void ModuleHandle::close() const {
   if (auto owner = node.lock(); owner != nullptr && !owner->forked()) post_close(*owner->node, kind, id);
 }
 
+OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
+  if (std::string_view(handle_.kind->name) != "daemon host") return;
+  if (const auto owner = handle_.node.lock()) owner->hosts_daemons = true;
+}
+
 void OpenHandle::close() {
   if (!closed_.exchange(true)) handle_.close();
 }

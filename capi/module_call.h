@@ -31,7 +31,7 @@ void close_with(module::ModuleSet& modules, uint64_t id) {
 // A handle that the program has taken. Thread safety: any thread but the engine's.
 class OpenHandle {
  public:
-  explicit OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {}
+  explicit OpenHandle(ModuleHandle handle);
   ~OpenHandle() { close(); }
   OpenHandle(const OpenHandle&) = delete;
   OpenHandle& operator=(const OpenHandle&) = delete;

@@ -181,9 +181,10 @@ TEST_F(ModuleCalls, ClosingTheNodeEndsEveryWait) {
       aspen_op_take_daemon_host(succeed(aspen_daemon_register, node(), "k", nullptr).get()));
   const MeshWatch watch(aspen_op_take_mesh_watch(succeed(aspen_mesh_watch_open, node(), nullptr).get()));
   const std::array waits{next(subscription), start(aspen_service_next, service.get(), nullptr),
-                         start(aspen_daemon_host_next, host.get(), nullptr),
                          start(aspen_mesh_watch_next, watch.get(), nullptr)};
+  const Op work = start(aspen_daemon_host_next, host.get(), nullptr);
   succeed(aspen_node_close, node());
+  EXPECT_TRUE(list_of(aspen_op_daemon_work_list, work).empty());  // its registration closed first
   for (const Op& op : waits) EXPECT_TRUE(fails(op, ASPEN_SHUTDOWN));
   EXPECT_TRUE(fails(publish("a"), ASPEN_SHUTDOWN));
   node_.reset();

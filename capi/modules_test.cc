@@ -21,6 +21,7 @@ class LogHost {
   void run() {
     for (;;) {
       const Op op = start(aspen_daemon_host_next, host_.get(), nullptr);
+      if (status_of(op) == ASPEN_SHUTDOWN) return;
       const auto batch = list_of(aspen_op_daemon_work_list, op);
       if (batch.empty()) return;
       for (const aspen_daemon_work_t& work : batch) answer(work);
@@ -123,6 +124,21 @@ TEST_F(ClusterClients, ADaemonMigratesWithItsState) {
   EXPECT_GT(aspen_op_migration(moved.get())->epoch, aspen_op_daemon_info(spawned.get())->epoch);
   EXPECT_GT(aspen_op_migration(moved.get())->pause_ns, 0);
   EXPECT_EQ(call_log(source, "b"), "ab");
+}
+
+TEST_F(ClusterClients, ClosingAHostMovesItsDaemonsFirst) {
+  aspen_node_t* leaving = client();
+  aspen_node_t* staying = client();
+  const LogHost first(leaving);
+  const LogHost second(staying);
+  auto spawn = defaults(aspen_spawn_options_init);
+  spawn.on = aspen_node_id(leaving);
+  spawn.is_volatile = 1;  // a restart would lose the event
+  succeed(aspen_daemon_spawn, staying, "log", "d", &spawn);
+  EXPECT_EQ(call_log(staying, "a"), "a");
+  succeed(aspen_node_close, leaving);
+  succeed(aspen_node_close, leaving);
+  EXPECT_EQ(call_log(staying, "b"), "ab");
 }
 
 // The parameter says whether caller and server are one embedded node.

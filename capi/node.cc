@@ -8,6 +8,7 @@
 #include "capi/node_handle.h"
 #include "capi/options.h"
 #include "core/base/limits.h"
+#include "core/daemon/fleet/fleet.h"
 
 using aspen::Code;
 using aspen::Error;
@@ -237,8 +238,20 @@ int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, as
   *op = nullptr;
   if (node == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
-  node->handle->node->close(
-      [state](Result<> closed) { state->complete(closed ? OpResult{} : failed(closed.error())); });
+  // The node outlives its callbacks. Daemons that have not moved restart on other hosts.
+  const auto close = [state, engine = node->handle->node.get()](const Result<>& /*moved*/) {
+    engine->close(
+        [state](Result<> closed) { state->complete(closed ? OpResult{} : failed(closed.error())); });
+  };
+  if (!node->handle->hosts_daemons) {
+    close({});
+    return ASPEN_OK;
+  }
+  const auto hand_over = [](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
+    return [&modules](aspen::rt::Cx& cx) { return modules.get<aspen::daemon::Fleet>().hand_over(cx); };
+  };
+  aspen::capi::cancel_with(*state, node->handle,
+                           node->handle->node->call<void>("hand over", 0, true, hand_over, close));
   return ASPEN_OK;
 }
 

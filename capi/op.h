@@ -38,6 +38,7 @@ struct NodeHandle {
 
   node::NodeFacts facts;
   std::unique_ptr<node::Node> node;
+  std::atomic<bool> hosts_daemons = false;  // then it has to keep serving while they move away
 
  private:
   uint32_t process_;

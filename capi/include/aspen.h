@@ -288,10 +288,11 @@ ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t str
 ASPEN_API int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
 /* Leaves: hands leadership on when it has it, completes all operations of the node (SHUTDOWN), flushes and
- * closes its data. Later calls with the node complete with SHUTDOWN. */
+ * closes its data. Later calls with the node complete with SHUTDOWN. A host of daemons first moves them, as
+ * aspen_daemon_hand_over does, and serves until then; cancelling the operation skips the rest of that. */
 ASPEN_API int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 /* Closes an open node first, waiting for it. One whose transactions are not freed yet stays open until they
- * are. */
+ * are. It does not move daemons. */
 ASPEN_API void aspen_node_free(aspen_node_t* node);
 
 /* Borrowed from the node. The id is 52 characters; the address is "" without a network. */

@@ -66,7 +66,9 @@ class NodeBase:
         _warn(self)
         self._mark_closed()
         if self._handle is not None:
-            self._handle.close(None, 0).wait(_EXIT_CLOSE_NS)
+            closing = self._handle.close(None, 0)
+            closing.cancel()  # skips moving daemons, whose threads have stopped
+            closing.wait(_EXIT_CLOSE_NS)
 
 
 def _warn(node: NodeBase) -> None:
