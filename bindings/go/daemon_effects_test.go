@@ -56,3 +56,19 @@ func TestDaemonEffects(t *testing.T) {
 	close(proceed)
 	wantEqual(t, <-controls, DaemonBackpressureOn)
 }
+
+func TestDaemonCannotIssueOperatorCommands(t *testing.T) {
+	ctx := background(t)
+	host, user := memberAndClient(t)
+	refusals := make(chan error, 3)
+	observe := func(ctx context.Context, _ DaemonEvent) {
+		refusals <- host.Daemons().Cordon(ctx, host.ID())
+		refusals <- errorOf(host.RemoveMember(ctx, host.ID()))
+		refusals <- errorOf(host.TransferLeadership(ctx, ""))
+	}
+	must(host.Daemons().Register(ctx, "k", func() Daemon { return &counter{observe: observe} }))
+	wantTotal(t, must(user.Daemons().Spawn(ctx, "k", "d")), 1, 1)
+	for i := 0; i < cap(refusals); i++ {
+		wantFailure(t, <-refusals, ErrPermissionDenied, "operator commands")
+	}
+}

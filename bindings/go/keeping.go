@@ -84,6 +84,9 @@ func (kv *KV) Quotas(ctx context.Context) ([]Quota, error) {
 // ErrDeadlineExceeded (another change of members is under way, or of the voters that would stay no majority answers;
 // the message says which).
 func (n *Node) RemoveMember(ctx context.Context, nodeID string) (bool, error) {
+	if err := refuseInDaemon(ctx); err != nil {
+		return false, err
+	}
 	if strings.IndexByte(nodeID, 0) >= 0 {
 		return false, localError(ErrInvalidArgument, "text with a NUL in it")
 	}
@@ -103,6 +106,9 @@ func (n *Node) RemoveMember(ctx context.Context, nodeID string) (bool, error) {
 // of who leads then; writes wait meanwhile. Errors: ErrInvalidArgument (not a node id), ErrNotFound (not a voter, or of
 // "": no other one is in contact), ErrPermissionDenied (as RemoveMember), ErrDeadlineExceeded (it could not take over).
 func (n *Node) TransferLeadership(ctx context.Context, to string) (string, error) {
+	if err := refuseInDaemon(ctx); err != nil {
+		return "", err
+	}
 	if strings.IndexByte(to, 0) >= 0 {
 		return "", localError(ErrInvalidArgument, "text with a NUL in it")
 	}

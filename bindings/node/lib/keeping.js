@@ -4,6 +4,7 @@
 const native = require('./native.js');
 const { bytes, checkOptions, count, runOn, uint64 } = require('./call.js');
 const { run, text } = require('./call.js');
+const { refuseInDaemon } = require('./daemon_event.js');
 const { warnUnknown } = require('./options.js');
 
 const QUOTA_SIZE = 6;
@@ -35,12 +36,14 @@ async function quotas(handle, options) {
 }
 
 function removeMember(handle, nodeId, options) {
+  refuseInDaemon();
   const id = text(nodeId, 'nodeId');
   const { timeoutMs, signal } = checkOptions(options);
   return runOn(handle, { timeoutMs, signal }, (...call) => native.memberRemove(...call, id));
 }
 
 function transferLeadership(handle, nodeId, options) {
+  refuseInDaemon();
   const id = nodeId === undefined ? undefined : text(nodeId, 'nodeId');
   const { timeoutMs, signal } = checkOptions(options);
   return runOn(handle, { timeoutMs, signal }, (...call) => native.leaderTransfer(...call, id));

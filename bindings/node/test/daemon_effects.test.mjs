@@ -52,3 +52,13 @@ test('a full mailbox rejects and tells the daemon', async (t) => {
   await until(() => controls.length === 2, 'the control events');
   assert.deepEqual(controls, ['backpressure_on', 'backpressure_off']);
 });
+
+test('a daemon cannot issue operator commands', async (t) => {
+  const node = await embedded(t);
+  const commands = [() => node.daemons.drain(node.id), () => node.removeMember(node.id), () => node.transferLeadership()];
+  await node.daemons.register('meddling', class extends Counter {
+    process() { return commands.pop()(); }
+  });
+  const daemon = await node.daemons.spawn('meddling', 'd');
+  while (commands.length > 0) await rejects(daemon.call(''), { code: 'REMOTE_ERROR', message: /operator commands/ });
+});

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from . import _native
 from ._calls import Call, to_nanoseconds, to_number, to_optional_number
 from ._calls import to_optional_text, to_text
+from ._daemon_event import refuse_in_daemon
 from ._keys import to_bytes
 from ._lifetime import NodeBase
 from ._types import Bytes
@@ -77,11 +78,13 @@ def quotas(node: NodeBase, timeout: float | None) -> Call[tuple[Quota, ...]]:
 
 
 def remove_member(node: NodeBase, node_id: str, timeout: float | None) -> Call[bool]:
+    refuse_in_daemon()
     native, id, timeout_ns = node._native, to_text(node_id, "node_id"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.member_remove(id, timeout_ns, queue, tag), _native.Op.succeeded)
 
 
 def transfer_leadership(node: NodeBase, to: str | None, timeout: float | None) -> Call[str]:
+    refuse_in_daemon()
     native, id, timeout_ns = node._native, to_optional_text(to, "to"), to_nanoseconds(timeout)
     return Call(lambda queue, tag: native.leader_transfer(id, timeout_ns, queue, tag), _native.Op.text)
 

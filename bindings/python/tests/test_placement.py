@@ -78,11 +78,15 @@ def test_only_admins_drain(member, host):
         assert [h.state for h in admin.daemons.hosts()] == ["drained"]
 
 
-def test_a_daemon_cannot_drain_its_host(member):
-    class Draining(Counter):
-        def process(self, event):
-            member.daemons.drain(member.id)
+def test_a_daemon_cannot_issue_operator_commands(member):
+    commands = [member.daemons.drain, member.remove_member, member.transfer_leadership]
 
-    member.daemons.register("draining", Draining)
-    with pytest.raises(aspen.RemoteError, match="cannot issue operator commands"):
-        member.daemons.spawn("draining", "d").call()
+    class Meddling(Counter):
+        def process(self, event):
+            commands.pop()(member.id)
+
+    member.daemons.register("meddling", Meddling)
+    daemon = member.daemons.spawn("meddling", "d")
+    while commands:
+        with pytest.raises(aspen.RemoteError, match="cannot issue operator commands"):
+            daemon.call()
