@@ -16,8 +16,9 @@ import aspen
 from aspen import aio
 
 WAIT = 300
-MIGRATIONS = 7
+MIGRATIONS = 3
 EVENT = bytes(32)
+HOST = os.getpid().to_bytes(len(EVENT))
 
 Figures = dict[str, float]
 
@@ -28,7 +29,7 @@ class Counter(aspen.Daemon):
 
     def process(self, event: aspen.DaemonEvent) -> bytes:
         self.total += 1
-        return event.data
+        return HOST
 
     def snapshot(self) -> bytes:
         return self.ballast
@@ -54,20 +55,24 @@ def milliseconds(function: Callable[..., object], *arguments: object) -> float:
     return (time.perf_counter() - began) * 1000
 
 
+def migrate_under_calls(daemon: aspen.DaemonHandle, pool: ThreadPoolExecutor) -> Figures:
+    """The pause is the time of the first call that the new host answers; the cutover is the engine's part of it."""
+    source = answered_by = daemon.call(EVENT)
+    migration, latencies = pool.submit(daemon.migrate, timeout=WAIT), [0.0]
+    while answered_by == source and not (migration.done() and migration.exception()):
+        began = time.perf_counter()
+        answered_by = daemon.call(EVENT)
+        latencies.append((time.perf_counter() - began) * 1000)
+    return {"pause_ms": latencies[-1], "cutover_ms": migration.result().pause * 1000, "slowest_call_ms": max(latencies)}
+
+
 def pause(node: aspen.Node, large_mib: int) -> Figures:
-    """The pause is the engine's. The slowest call also includes the snapshot and writes that wait behind its chunks."""
     figures = {"large_mib": large_mib, "put_ms": median(milliseconds(node.kv.put, "k", EVENT) for _ in range(300))}
     with host(), host(), ThreadPoolExecutor() as pool:
-        for name, mib in (("small", 1), ("large", large_mib)):
+        for name, mib, count in (("small", 1, 7 * MIGRATIONS), ("large", large_mib, MIGRATIONS)):
             daemon = node.daemons.spawn("counter", name, snapshot=os.urandom(mib << 20), timeout=WAIT)
-            pauses, slowest = [], []
-            for _ in range(MIGRATIONS):
-                migration, latencies = pool.submit(daemon.migrate, timeout=WAIT), [0.0]
-                while not migration.done():
-                    latencies.append(milliseconds(daemon.call, EVENT))
-                pauses.append(migration.result().pause * 1000)
-                slowest.append(max(latencies))
-            figures |= {f"{name}_pause_ms": median(pauses), f"{name}_slowest_call_ms": median(slowest)}
+            runs = [migrate_under_calls(daemon, pool) for _ in range(count)]
+            figures |= {f"{name}_{figure}": median(run[figure] for run in runs) for figure in runs[0]}
     return figures
 
 
