@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import io
+import os
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
@@ -18,12 +19,15 @@ from ._arguments import to_name
 from ._calls import Call, to_nanoseconds
 from ._daemon_event import EVENT_KINDS, PART_BYTES, DaemonEvent, Effect, StateReader, StateWriter, in_daemon
 from ._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from ._intake import Intake
 from ._keys import to_bytes
 from ._lifetime import NodeBase
 from ._pool import Pool
 from ._types import Bytes
+from .errors import AspenError
 
 KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
+_LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
 
 
 class Daemon(ABC):
@@ -91,7 +95,7 @@ class _Work(NamedTuple):
     size: int
 
 
-@dataclass
+@dataclass(slots=True)
 class _Instance:
     daemon: Daemon | None = None
     queue: deque[_Work] = field(default_factory=deque)
@@ -136,12 +140,20 @@ class Host(Dispatcher):
         self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX)
         self._instances: dict[int, _Instance] = {}
         self._lock = threading.Lock()  # guards each instance's `queue` and `scheduled`
+        self._next = partial(_native.daemon_host_next, handle, 0)
+        self._intake = Intake(self._next) if loop is None else None
+        self._lingering = threading.Lock()
 
     def _fetch(self) -> Call[bool]:
-        return Call(partial(_native.daemon_host_next, self._handle, 0), self._dispatch)
+        return Call(self._next, self._dispatch)
 
-    def _dispatch(self, op: _native.Op) -> bool:
-        batch = _native.read_daemon_work_list(op)
+    def _fetch_blocking(self) -> bool:
+        assert self._intake is not None
+        return self._intake.take(self._dispatch, None) is not False
+
+    def _dispatch(self, op: _native.Op, kept: list[_Instance] | None = None) -> bool:
+        """With `kept`, the first instance that gets work is added to it and not to the pool."""
+        batch = [] if self.node.closed else _native.read_daemon_work_list(op)
         for work in map(_Work._make, batch):
             if work.kind == _native.WORK_KIND_DESTROY:
                 self._destroy(work.instance)
@@ -156,9 +168,28 @@ class Host(Dispatcher):
                 else:
                     instance.queue.append(work)
                 scheduled, instance.scheduled = instance.scheduled, True
-            if not scheduled:
-                self._pool.submit(work.instance, partial(self._work_off, instance))
+            if scheduled:
+                continue
+            if kept is None or kept:
+                self._pool.submit(work.instance, partial(self._work, instance))
+            else:
+                kept.append(instance)
         return bool(batch)
+
+    def _work(self, first: _Instance) -> None:
+        in_daemon.set(True)
+        pid, kept = os.getpid(), [first]
+        while kept:
+            self._work_off(kept.pop())
+            # After a fork in a handler, the work is the parent's.
+            if self._intake is None or os.getpid() != pid or not self._lingering.acquire(blocking=False):
+                return
+            try:
+                self._intake.take(partial(self._dispatch, kept=kept), _LINGER_SECONDS)
+            except AspenError:
+                pass  # the next operation fails too, and the fetcher gets that one
+            finally:
+                self._lingering.release()
 
     def _abandon(self) -> None:
         self._pool.close()
@@ -176,7 +207,6 @@ class Host(Dispatcher):
                 instance.task.cancel()
 
     def _work_off(self, instance: _Instance) -> None:
-        in_daemon.set(True)
         while True:
             with self._lock:
                 if instance.destroyed or not instance.queue:
@@ -186,7 +216,7 @@ class Host(Dispatcher):
                 instance.controls -= work.kind == _native.WORK_KIND_CONTROL
             try:
                 result = self._invoke(instance, work)
-                if not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
+                if result is not None and not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
                     self._answer_from_loop(instance, work, result)
                 else:
                     self._answer(instance, work, result)

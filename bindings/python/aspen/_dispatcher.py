@@ -89,12 +89,15 @@ class Dispatcher(ABC):
             raise TypeError("the result is asynchronous; open the node with aspen.aio")
         return asyncio.run_coroutine_threadsafe(self._contained(job, fail), self._loop)
 
+    def _fetch_blocking(self) -> bool:
+        return _run.run(self._fetch())
+
     def run(self) -> None:
         try:
             more = True
             while more:
                 try:
-                    more = _run.run(self._fetch())
+                    more = self._fetch_blocking()
                 except Overloaded:  # the program has too many operations in flight
                     time.sleep(_POLL_SECONDS)
         except Shutdown:
