@@ -15,6 +15,10 @@ struct StorelessHost final : Host {
   void cut_off() override {}
   bool has_replica() const override { return false; }
   Roster roster() const override { return {}; }
+  uint64_t applied() const override { return 0; }
+  bool has_system_keyspace() const override { return false; }
+  Result<> require_system_keyspace() override { return none(); }
+  Result<> audit(const module::Caller&, const std::string&, kv::Transaction&) override { return none(); }
   Result<kv::GetReply> get(const kv::GetRequest&) const override { return none(); }
   Result<kv::RangeReply> range(const kv::RangeRequest&) const override { return none(); }
   rt::Task<Result<>> catch_up(rt::Cx&) override { co_return none(); }
