@@ -32,6 +32,21 @@ bool all_see_each_other(const std::vector<Machine*>& machines) {
   return true;
 }
 
+// A member whose journal failed in the background stops at the next write, and is then restarted. The checks
+// that follow need every process to stay up, so that write comes first.
+bool restart_failed_members(World& world, Cluster& cluster) {
+  for (Machine* machine : cluster.machines()) {
+    lab::visit(world, cluster, *machine, world.random("last write"), kNever, "policy writer",
+               [](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+                 if (at.dead()) co_return Result<>();
+                 co_return co_await at.engine->modules().get<channel::Channels>().set_policy(cx, "unused",
+                                                                                             {});
+               });
+  }
+  world.run_for(kSecond);
+  return cluster.settle();
+}
+
 }  // namespace
 
 void isolate_machine(World& world, Cluster& cluster, Random& random) {
@@ -196,6 +211,7 @@ void ChannelLoad::await_delivery(const char* oracle) {
 }
 
 void ChannelLoad::finish() {
+  if (!restart_failed_members(world_, cluster_)) return;
   joiners_.finish_jobs();
   await_delivery(kChannelLoss);
   const std::vector<Machine*> machines = cluster_.machines();
