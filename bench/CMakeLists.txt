@@ -11,6 +11,13 @@ add_executable(rpc_load rpc_load.cc)
 target_link_libraries(rpc_load PRIVATE aspen_tools)
 set_target_properties(rpc_load PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
 
+# The loads of bench/vs_nats and bench/scale.
+foreach(name channel_load scale_load)
+  add_executable(${name} ${name}.cc)
+  target_link_libraries(${name} PRIVATE aspen_tools)
+  set_target_properties(${name} PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib")
+endforeach()
+
 # The journal, beside the bare ways to make bytes durable.
 add_executable(journal_bench journal_bench.cc)
 target_link_libraries(journal_bench PRIVATE aspen_journal nlohmann_json::nlohmann_json)

@@ -109,6 +109,15 @@ class BenchTest(unittest.TestCase):
         rows = run("vs_grpc", [0], "--seconds", "0.1", *only)["rows"]
         self.assertEqual([row["aspen"]["per_s"] > 0 for row in rows.values()], [True, True])
 
+    @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "nats-server")), "no NATS here (scripts/setup --bench)")
+    def test_vs_nats(self):
+        document = run("vs_nats", [0, 1], "--only", "1:1: aspen, 1 per", "--only", "1:1: NATS with")
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True])
+
+    def test_scale(self):
+        for row in run("scale", [0], "--only", ": 3 peers")["rows"].values():
+            self.assertGreater(row["3 peers"]["per_s"], 0)
+
     def test_groups(self):
         with tempfile.TemporaryDirectory(dir=BUILD) as directory:
             command = [os.path.join(BUILD, "bin", "groups_bench"), directory, "--seconds", "0.2", "--groups", "0,2"]
