@@ -158,19 +158,22 @@ std::vector<Message> Inbox::read(size_t count_max, TimeNs now) {
   const size_t count = count_max == 0 ? default_count_ : std::min(count_max, kReadCountMax);
   const size_t bytes_before = bytes_;
   std::vector<Message> batch;
+  batch.reserve(std::min(count, retained_.size() + count_));
   for (; !retained_.empty() && batch.size() < count; retained_.pop_front())
     batch.push_back(std::move(retained_.front()));
   while (!empty() && batch.size() < count && bytes_before - bytes_ < kReadBytes) {
     Source& source = *heads_.begin()->second;
     const Origin origin = source.origin;
     const Item item = pop(source);
-    Payload own = item.payload.use_count() == 1 ? std::move(*item.payload) : *item.payload;
-    batch.push_back({std::move(own.channel), std::move(own.data), origin.node, origin.session, own.sequence,
-                     item.missed, item.kind});
-    if (own.extras) {
-      batch.back().headers = own.extras->headers;
-      batch.back().stamp = own.extras->stamp;
-      if (own.extras->stamp) batch.back().cause = own.extras->stamp->cause;
+    Payload& payload = *item.payload;
+    const bool shared = item.payload.use_count() > 1;
+    Message& message = batch.emplace_back(shared ? Bytes(payload.channel) : std::move(payload.channel),
+                                          shared ? Bytes(payload.data) : std::move(payload.data), origin.node,
+                                          origin.session, payload.sequence, item.missed, item.kind);
+    if (payload.extras) {
+      message.headers = payload.extras->headers;
+      message.stamp = payload.extras->stamp;
+      if (message.stamp) message.cause = message.stamp->cause;
     }
     if (terms_.redelivers()) unhandled_.try_emplace(origin, item.position);
   }

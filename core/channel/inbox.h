@@ -4,6 +4,7 @@
 // Thread safety: none.
 #pragma once
 
+#include <deque>
 #include <list>
 
 #include "core/channel/payload.h"
@@ -70,7 +71,7 @@ class Inbox {
   struct Source {
     Origin origin;
     uint64_t position = 0;
-    std::list<Item> items = {};
+    std::deque<Item> items = {};
     size_t bytes = 0;
     bool forgotten = false;
     uint64_t missed = 0;  // since the last item

@@ -18,21 +18,56 @@ bool is_direct(const Payload& payload) {
   return payload.producer && payload.producer->to;
 }
 
-bool ends_with(const Batch& batch, const Payload& payload) {
-  return !batch.messages.empty() && batch.messages.back().sequence == payload.sequence;
-}
+// Collects queued entries and encodes them as a Batch, without an allocation for each. The feeds keep their
+// entries meanwhile.
+class BatchBuilder {
+ public:
+  bool empty() const { return picks_.empty(); }
+  size_t targets() const { return picks_.size(); }
+  bool ends_with(const Payload& payload) const { return payload.sequence == last_sequence_; }
 
-void add_next_unsent(Batch& batch, Feed& feed) {
-  const Feed::Entry& entry = feed.queue[feed.sent++];
-  const Payload& payload = *entry.payload;
-  if (!ends_with(batch, payload)) {
-    batch.messages.push_back(
-        {payload.channel, payload.sequence, payload.data, {}, payload.tally != nullptr, is_direct(payload)});
-    if (payload.extras) batch.messages.back().extras = *payload.extras;
+  void add_next_unsent(Feed& feed) {
+    const Feed::Entry& entry = feed.queue[feed.sent++];
+    if (!ends_with(*entry.payload)) ++messages_;
+    last_sequence_ = entry.payload->sequence;
+    picks_.push_back(
+        {entry.payload.get(),
+         {feed.terms.subscription, entry.position, feed.acknowledged, entry.overrun, entry.kind}});
   }
-  batch.messages.back().targets.push_back(
-      {feed.terms.subscription, entry.position, feed.acknowledged, entry.overrun, entry.kind});
-}
+
+  Bytes encode() const {
+    codec::Encoder encoder;
+    encoder.out.begin(Batch::kKind);
+    encoder.out.u64(messages_);
+    Delivery message;
+    for (auto pick = picks_.begin(); pick != picks_.end();) {
+      const Payload& payload = *pick->payload;
+      message.channel = payload.channel;
+      message.sequence = payload.sequence;
+      message.data = payload.data;
+      message.targets.clear();
+      for (; pick != picks_.end() && pick->payload->sequence == payload.sequence; ++pick)
+        message.targets.push_back(pick->target);
+      message.report = payload.tally != nullptr;
+      message.direct = is_direct(payload);
+      message.extras.reset();
+      if (payload.extras) message.extras = *payload.extras;
+      Delivery::fields(message, encoder);
+    }
+    encoder.out.end();
+    return encoder.out.take();
+  }
+
+ private:
+  struct Pick {
+    const Payload* payload;
+    Target target;
+  };
+
+  std::vector<Pick> picks_;
+  size_t messages_ = 0;
+  uint64_t last_sequence_ = 0;
+};
 
 size_t datagram_size(const Feed::Entry& entry) {
   return entry.payload->cost() - kMessageOverheadBytes + kDeliveryFramingBytes;
@@ -46,17 +81,17 @@ bool fits_datagram(const Feed::Entry& entry, size_t datagram_bytes) {
 // The next unsent messages that travel the same way.
 Outbox::LossyFrame next_lossy_frame(Feed& feed, size_t datagram_bytes) {
   const bool datagram = fits_datagram(feed.queue[feed.sent], datagram_bytes);
-  Batch batch;
+  BatchBuilder batch;
   for (size_t bytes = kBatchFramingBytes;
-       feed.sent < feed.queue.size() && batch.messages.size() < kFrameItemsMax;) {
+       feed.sent < feed.queue.size() && batch.targets() < kFrameItemsMax;) {
     const Feed::Entry& entry = feed.queue[feed.sent];
     bytes += datagram_size(entry);
     if (fits_datagram(entry, datagram_bytes) != datagram) break;
-    if (!batch.messages.empty() && bytes > (datagram ? datagram_bytes : kFrameBytes)) break;
+    if (!batch.empty() && bytes > (datagram ? datagram_bytes : kFrameBytes)) break;
     if (!datagram) feed.streamed = entry.position;
-    add_next_unsent(batch, feed);
+    batch.add_next_unsent(feed);
   }
-  return {codec::encode(batch), datagram};
+  return {batch.encode(), datagram};
 }
 
 }  // namespace
@@ -202,7 +237,8 @@ Feed::Entry Outbox::erase(Feed& feed, size_t index, Outcome outcome) {
   const bool first_unsent = index == feed.sent;
   if (first_unsent) unlist_unsent(feed);
   Feed::Entry entry = std::move(feed.queue[index]);
-  feed.queue.erase(feed.queue.begin() + static_cast<ptrdiff_t>(index));
+  index == 0 ? feed.queue.pop_front()
+             : void(feed.queue.erase(feed.queue.begin() + static_cast<ptrdiff_t>(index)));
   const size_t cost = entry.payload->cost();
   feed.bytes -= cost;
   bytes_ -= cost;
@@ -250,21 +286,24 @@ void Outbox::attach(const crypto::Membership& membership) {
 }
 
 Bytes Outbox::take_frame() {
-  Batch batch;
+  BatchBuilder batch;
   size_t bytes = 0;
-  for (size_t targets = 0; targets < kFrameItemsMax && has_unsent(); ++targets) {
-    Feed& feed = *unsent_.begin()->second;
-    if (const Payload& payload = *feed.queue[feed.sent].payload; !ends_with(batch, payload)) {
-      if (bytes >= kFrameBytes) break;
-      bytes += payload.cost();
-    }
-    add_next_unsent(batch, feed);
+  for (bool full = false; !full && has_unsent();) {
     auto place = unsent_.extract(unsent_.begin());
+    Feed& feed = *place.mapped();
+    // The feed goes on until another one has an older message.
+    while (feed.sent < feed.queue.size() && (unsent_.empty() || unsent_key(feed) < unsent_.begin()->first)) {
+      const Payload& payload = *feed.queue[feed.sent].payload;
+      full = batch.targets() == kFrameItemsMax || (bytes >= kFrameBytes && !batch.ends_with(payload));
+      if (full) break;
+      if (!batch.ends_with(payload)) bytes += payload.cost();
+      batch.add_next_unsent(feed);
+    }
     if (feed.sent == feed.queue.size()) continue;
     place.key() = unsent_key(feed);
     unsent_.insert(std::move(place));
   }
-  return codec::encode(batch);
+  return batch.encode();
 }
 
 std::vector<Outbox::LossyFrame> Outbox::take_lossy(size_t datagram_bytes, size_t stream_bytes, TimeNs now) {

@@ -53,6 +53,12 @@ class Subscriber {
     bool may_publish = false;
     bool may_subscribe = false;
   };
+  // A target of a message on one channel.
+  struct Recipient {
+    uint64_t id = 0;
+    Subscription* subscription = nullptr;  // null if it is closed
+    bool wanted = false;
+  };
 
   Subscription* find(uint64_t id);
   rt::Task<Result<>> announce(rt::Cx& cx);
@@ -61,7 +67,8 @@ class Subscriber {
   const std::set<std::string>& own_tags() const { return mesh_.peer(context_.identity.id())->record.tags; }
   Result<> deliver(const Link& link, BytesView frame);
   Access access(const Link& link, std::string_view channel) const;
-  Outcome deliver(const Link& link, const Access& access, const Target& target,
+  Recipient find_recipient(const Link& link, const Access& access, std::string_view channel, uint64_t id);
+  Outcome deliver(const Link& link, const Policy& policy, const Recipient& to, const Target& target,
                   const std::shared_ptr<Payload>& payload, bool direct);
   const Link* link_of(net::Stream& stream) const;
   void detach(net::Stream& stream);

@@ -63,49 +63,71 @@ Subscriber::Access Subscriber::access(const Link& link, std::string_view channel
               .has_value()};
 }
 
+// A batch is decoded one message at a time, into the same Delivery. Consecutive messages mostly have the same
+// channel and subscription, which are then checked once.
 Result<> Subscriber::deliver(const Link& link, BytesView frame) {
-  ASPEN_TRY(Batch batch, codec::decode<Batch>(frame, "channel batch"));
+  codec::Decoder decoder{wire::Reader(frame)};
+  if (decoder.in.begin() != Batch::kKind) decoder.in.refuse("it is another kind of message");
   std::set<uint64_t>& owed = owe_ack(link.origin);
   std::optional<std::string_view> checked;
   Access rules;
+  std::optional<Recipient> recipient;
   Ack refused;
-  for (Delivery& message : batch.messages) {
-    if (std::exchange(checked, message.channel) != message.channel) rules = access(link, message.channel);
+  Delivery message;
+  for (size_t left = decoder.in.count(kFrameItemsMax, "messages"); left > 0; --left) {
+    message.targets.clear();
+    message.extras.reset();
+    Delivery::fields(message, decoder);
+    if (!decoder.in.ok()) break;
+    if (std::exchange(checked, message.channel) != message.channel) {
+      rules = access(link, message.channel);
+      recipient.reset();
+    }
     ASPEN_TRY(const auto payload, to_payload(message, link.stream->connection().membership()));
     for (const Target& target : message.targets) {
       if (target.subscription > last_id_)
         return fail(Code::PROTOCOL, "subscription {} was never offered", target.subscription);
-      owed.insert(target.subscription);
-      const Outcome outcome = deliver(link, rules, target, payload, message.direct);
+      if (!recipient || recipient->id != target.subscription) {
+        recipient = find_recipient(link, rules, message.channel, target.subscription);
+        owed.insert(target.subscription);
+      }
+      const Outcome outcome = deliver(link, *rules.policy, *recipient, target, payload, message.direct);
       if (message.report && outcome != Outcome::delivered && refused.refusals.size() < kFrameItemsMax)
         refused.refusals.push_back({target.subscription, target.position, outcome});
     }
   }
+  decoder.in.end();
+  ASPEN_CHECK(decoder.in.finish("channel batch"));
   return refused.refusals.empty() ? Result<>() : link.stream->send(codec::encode(refused));
 }
 
-Outcome Subscriber::deliver(const Link& link, const Access& access, const Target& target,
+Subscriber::Recipient Subscriber::find_recipient(const Link& link, const Access& access,
+                                                 std::string_view channel, uint64_t id) {
+  Subscription* subscription = find(id);
+  if (subscription == nullptr) return {id};
+  const Terms& terms = subscription->inbox.terms();
+  return {id, subscription,
+          access.may_publish && (access.may_subscribe || terms.keeper) &&
+              matches(subscription->offer.name, channel) && satisfies(link.tags, terms.publisher_tags) &&
+              (!terms.publisher || terms.publisher == link.origin.node)};
+}
+
+Outcome Subscriber::deliver(const Link& link, const Policy& policy, const Recipient& to, const Target& target,
                             const std::shared_ptr<Payload>& payload, bool direct) {
-  Subscription* subscription = find(target.subscription);
-  if (subscription == nullptr) return Outcome::closed;
-  Inbox& inbox = subscription->inbox;
-  const Terms& terms = inbox.terms();
-  const bool wanted = access.may_publish && (access.may_subscribe || terms.keeper) &&
-                      matches(subscription->offer.name, payload->channel) &&
-                      satisfies(link.tags, terms.publisher_tags) &&
-                      (!terms.publisher || terms.publisher == link.origin.node);
-  if (!wanted) ++refused_;
+  if (to.subscription == nullptr) return Outcome::closed;
+  Inbox& inbox = to.subscription->inbox;
+  if (!to.wanted) ++refused_;
   const uint64_t missed_before = inbox.missed();
   const bool was_disconnected = inbox.disconnected();
   const Outcome outcome =
-      inbox.receive(link.origin, target, wanted ? payload : nullptr, context_.executor.now(),
-                    effective_overflow(*access.policy, terms, direct));
+      inbox.receive(link.origin, target, to.wanted ? payload : nullptr, context_.executor.now(),
+                    effective_overflow(policy, inbox.terms(), direct));
   missed_ += inbox.missed() - missed_before;
   if (inbox.disconnected() && !was_disconnected) {
     ++disconnected_;
-    mesh_.withdraw(subscription->offer);
+    mesh_.withdraw(to.subscription->offer);
   }
-  subscription->changed.notify_all();
+  to.subscription->changed.notify_all();
   return outcome;
 }
 
