@@ -171,7 +171,7 @@ int32_t aspen_channel_publish(aspen_node_t* node, const char* channel, const voi
                               uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_publish"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
+  return in.submit_publish(
       &aspen::channel::Channels::publish_with,
       std::tuple{
           in.text("channel", channel),
@@ -186,7 +186,7 @@ int32_t aspen_channel_publish_many(aspen_node_t* node, const char* channel, cons
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "channel_publish_many"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(
+  return in.submit_publish(
       &aspen::channel::Channels::publish_with,
       std::tuple{
           in.text("channel", channel),

@@ -14,7 +14,12 @@
 #include "capi/arguments.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
+#include "capi/publish_buffer.h"
 #include "capi/records.h"
+
+namespace aspen::channel {
+struct PublishOptions;
+}  // namespace aspen::channel
 
 namespace aspen::capi {
 
@@ -145,6 +150,11 @@ class ModuleCall : public ModuleTarget {
       });
     });
   }
+  // Like submit(), but tries the node's PublishBuffer first.
+  using PublishInputs = std::tuple<std::string, std::vector<Bytes>, channel::PublishOptions>;
+  using PublishMethod = module::Ordered<> (channel::Channels::*)(std::string, std::vector<Bytes>,
+                                                                 channel::PublishOptions);
+  int32_t submit_publish(PublishMethod method, PublishInputs&& inputs, Plain as);
 
  private:
   // Makes the operation unless the call is malformed. Empty if the engine is not to be asked.
@@ -165,6 +175,7 @@ class ModuleCall : public ModuleTarget {
     cancel_with(*admitted->state, node_,
                 node_->node->call<T>(traits_.name, timeout_ns_, traits_.waits || traits_.uncounted,
                                      std::move(begin), std::move(done)));
+    node_->publishes->seal();
     return ASPEN_OK;
   }
 

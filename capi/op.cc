@@ -1,5 +1,6 @@
 #include "capi/op.h"
 
+#include "capi/publish_buffer.h"
 #include "core/base/printable.h"
 
 namespace aspen::capi {
@@ -14,10 +15,12 @@ uint32_t this_process() {
   return fork_generation();
 }
 
-NodeHandle::NodeHandle() : process_(this_process()) {}
+NodeHandle::NodeHandle() : publishes(std::make_unique<PublishBuffer>()), process_(this_process()) {}
 
 NodeHandle::~NodeHandle() {
-  if (forked()) (void)node.release();
+  if (!forked()) return;
+  (void)node.release();
+  (void)publishes.release();
 }
 
 bool NodeHandle::forked() const {

@@ -26,6 +26,8 @@ namespace aspen::capi {
 // Tells a process from those that were forked from it, and costs no call to the system.
 uint32_t this_process();
 
+class PublishBuffer;
+
 // A node as C sees it. Its destruction waits for the engine thread, so only a caller's thread may hold the
 // last reference: operations keep weak ones, and an open's own is taken out before the operation goes.
 //
@@ -37,6 +39,7 @@ struct NodeHandle {
   bool forked() const;
 
   node::NodeFacts facts;
+  std::unique_ptr<PublishBuffer> publishes;  // destroyed after the node
   std::unique_ptr<node::Node> node;
   std::atomic<bool> hosts_daemons = false;  // then it has to keep serving while they move away
 

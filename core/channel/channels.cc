@@ -57,6 +57,10 @@ class ChannelModule final : public Channels {
     return counters;
   }
   void on_connected(net::Connection& connection) override { publisher_.on_connected(connection.peer()); }
+  void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) override {
+    publisher_.end_allowances();
+  }
+  Intake& intake() { return publisher_; }
 
   module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,
                                  PublishOptions options) override {
@@ -147,6 +151,10 @@ class ChannelModule final : public Channels {
 };
 
 }  // namespace
+
+Intake& intake_of(Channels& channels) {
+  return static_cast<ChannelModule&>(channels).intake();
+}
 
 std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role) {
   return std::make_unique<ChannelModule>(context, mesh, role);

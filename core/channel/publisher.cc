@@ -89,6 +89,26 @@ module::Ordered<> Publisher::publish(Publication publication, Extras extras, boo
   return enqueue(std::move(request));
 }
 
+Allowance Publisher::allowance(const std::string& channel) {
+  if (!ready() || !waiting_.empty() || !check_channel(channel)) return {};
+  if (!conditions_) conditions_ = std::make_shared<bool>();
+  return {std::min(router_.free_space(channel), kAllowanceBytesMax), conditions_};
+}
+
+void Publisher::publish_accepted(std::string channel, std::vector<Bytes> messages) {
+  Publication publication{std::move(channel), std::move(messages)};
+  schedule();
+  if (ready() && waiting_.empty() &&
+      router_.try_publish(publication, context_.executor.now()).value_or(false))
+    return;
+  end_allowances();
+  Request& request = accepted_.emplace_back();
+  request.accepted = true;
+  request.bytes = publication.cost();
+  request.publication = std::move(publication);
+  waiting_.push_back(request);
+}
+
 module::Ordered<Report> Publisher::publish_report(Publication publication, PublishOptions options) {
   const auto tally = publication.tally = std::make_shared<Tally>();
   module::Ordered<> published =
@@ -250,14 +270,16 @@ void Publisher::serve_waiting() {
   for (Request* next = waiting_.front(); next != nullptr;) {
     Request& request = *std::exchange(next, waiting_.next(*next));
     if (Result<bool> done = advance(request, blocked); !done) {
+      if (request.accepted) router_.note_refusal(done.error());
       request.complete(forward_error(std::move(done)));
     } else if (*done) {
       request.complete({});
     } else if (request.stage == Request::Stage::publish) {
-      blocked.emplace(request.publication.channel, request.publication.producer);
+      blocked.insert({request.publication.channel, request.publication.producer});
       waiting_bytes_ += request.bytes;
     }
   }
+  accepted_.remove_if([](const Request& request) { return request.done.is_set(); });
   if (!waiting_.empty()) retry_.arm(now + kProgressInterval);
 }
 
@@ -270,6 +292,7 @@ Tail Publisher::tail(const NodeId& node, uint64_t subscription) {
 
 void Publisher::on_change(const mesh::Change& change) {
   if (phase_ != Phase::running) return;
+  end_allowances();
   router_.update(change, context_.executor.now());
   subscribers_changed_.notify_all();
   schedule();
@@ -277,7 +300,10 @@ void Publisher::on_change(const mesh::Change& change) {
 
 void Publisher::on_policies_read(bool changed) {
   if (phase_ != Phase::running) return;
-  if (changed) router_.on_policies_changed();
+  if (changed) {
+    end_allowances();
+    router_.on_policies_changed();
+  }
   subscribers_changed_.notify_all();
   schedule();
 }
@@ -292,6 +318,7 @@ void Publisher::on_connected(const NodeId& node) {
 }
 
 rt::Task<Result<>> Publisher::stop(rt::Cx& cx) {
+  end_allowances();
   module::Ordered<> last = flush(Flush::received);
   Result<> flushed = co_await last(cx);
   if (!flushed && flushed.error().code == Code::UNAVAILABLE)

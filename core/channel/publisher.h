@@ -6,13 +6,14 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/channel/intake.h"
 #include "core/channel/policy_store.h"
 #include "core/channel/sender.h"
 #include "core/rt/event.h"
 
 namespace aspen::channel {
 
-class Publisher {
+class Publisher final : public Intake {
  public:
   Publisher(const module::Context& context, mesh::Mesh& mesh, PolicyStore& policies);
 
@@ -20,6 +21,10 @@ class Publisher {
   module::Ordered<> publish(Publication publication, Extras extras, bool no_wait);
   module::Ordered<Report> publish_report(Publication publication, PublishOptions options);
   module::Ordered<> flush(Flush level);
+
+  Allowance allowance(const std::string& channel) override;
+  void publish_accepted(std::string channel, std::vector<Bytes> messages) override;
+  void end_allowances() { conditions_.reset(); }
 
   rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options);
   rt::Task<Result<std::vector<ConsumerInfo>>> consumers(rt::Cx& cx, uint64_t producer, uint32_t active_min);
@@ -40,12 +45,13 @@ class Publisher {
   // Publishes keep their order per channel and producer.
   using Lines = std::set<std::pair<std::string_view, uint64_t>>;
 
-  // A waiting publish, or a flush. Owned by the caller; destroying it leaves the line.
+  // A waiting publish, or a flush. Destroying it leaves the line.
   struct Request : rt::ListNode<Request> {
     enum class Stage : uint8_t { publish, report, flush } stage = Stage::publish;
     Publication publication;
     size_t bytes = 0;
     bool no_wait = false;
+    bool accepted = false;  // it is in accepted_
     Flush level = Flush::received;
     std::optional<uint64_t> flush_through;  // known once the earlier publishes are queued
     Result<> outcome;
@@ -75,6 +81,8 @@ class Publisher {
   Router router_;
   std::map<NodeId, Sender> senders_;
   rt::List<Request, Request> waiting_;
+  std::list<Request> accepted_;  // those of waiting_ that have no caller
+  std::shared_ptr<void> conditions_;
   size_t waiting_bytes_ = 0;  // recounted by each step
   uint64_t backpressure_ = 0;
   rt::Notify subscribers_changed_;

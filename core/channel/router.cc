@@ -193,6 +193,26 @@ Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
   return true;
 }
 
+// It errs on the low side: it counts every feed that matches, whether or not it would get the message.
+size_t Router::free_space(const std::string& channel) const {
+  const Policy& policy = policies_.find(channel);
+  if (!authorize(policy, self_.membership, self_.record.tags, module::Action::publish, channel)) return 0;
+  std::vector<Feed*> matching;
+  feeds_.routes.match(channel, matching);
+  size_t bytes = SIZE_MAX;
+  for (const Feed* feed : matching) {
+    if (sheds(effective_overflow(policy, feed->terms, false))) continue;
+    if (feed->full() || feed->terms.messages_max > 0) return 0;
+    bytes = std::min(bytes, feed->credit - feed->bytes);
+  }
+  return bytes;
+}
+
+void Router::note_refusal(const Error& why) {
+  if (!feeds_.loss)
+    feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE, "messages were lost: " + why.message);
+}
+
 Result<bool> Router::flushed(uint64_t sequence, Flush level, TimeNs now) {
   const bool handled = level == Flush::handled;
   rebalance(now);

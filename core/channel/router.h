@@ -56,6 +56,10 @@ class Router {
   // Moves all messages to the matching feeds. False: it has to wait, and has moved none.
   // Errors: PERMISSION_DENIED; of a producer, CANCELLED and LIMIT_EXCEEDED.
   Result<bool> try_publish(Publication& publication, TimeNs now);
+  // The cost that can be published on a channel before a publish has to wait; 0 if it is not allowed.
+  size_t free_space(const std::string& channel) const;
+  // Messages were refused after their calls had completed. The next flush fails.
+  void note_refusal(const Error& why);
   // Whether no outbox holds a message up to `sequence`. Errors: UNAVAILABLE, once live nodes have theirs and
   // a reliable subscription has not.
   Result<bool> flushed(uint64_t sequence, Flush level, TimeNs now);

@@ -50,7 +50,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         inputs.insert(0, "in.handle_id()")
     yield f"capi::ModuleCall in({{{commas(*traits)}}}, {op.on}, queue, tag, op);"
     yield f"{'const auto given = ' if op.options.fields else ''}in.options(options);"
-    yield f"return in.submit({method}, std::tuple{{{commas(*inputs)}}}, {result});\n}}"
+    yield f"return in.{op.submit}({method}, std::tuple{{{commas(*inputs)}}}, {result});\n}}"
 
 
 def exporter(record: Record) -> Iterator[str]:

@@ -133,6 +133,7 @@ def parse_operation(module: model.Module, name: str, table: Table, errors: list[
         read_only=table.get("read_only", bool, shape in ("paged", "stream", "inbound")),
         blocks=table.get("blocks", bool, False),
         uncounted=table.get("uncounted", bool, False),
+        submit=table.get("submit", str, "submit"),
     )
     check_shape(op, table)
     for field in op.inputs:
@@ -173,7 +174,7 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
     for name, table in top.sections("options", "fields engine"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
         module.options.append(model.Options(name, fields, table.get("engine", str, "")))
-    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted"
+    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted submit"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors))
     for options in module.options:

@@ -139,6 +139,7 @@ class Operation:
     read_only: bool
     blocks: bool  # it waits for a condition, so it has no default timeout
     uncounted: bool  # its module bounds it, so the limit of operations in flight does not apply
+    submit: str  # the method of capi::ModuleCall that starts it
 
     @property
     def waits(self) -> bool:

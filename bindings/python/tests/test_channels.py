@@ -162,3 +162,44 @@ def test_an_ack_after_a_cancelled_read_leaves_the_unseen_message_to_the_group(tm
             assert (await staying.next(WAIT)).data == b"unseen"
 
     asyncio.run(main())
+
+
+def test_a_burst_keeps_its_order_across_channels_and_options(tmp_path):
+    async def main():
+        async with await aio.open(tmp_path / "node") as node, node.subscribe("*") as subscription:
+            for first in range(0, 3000, 100):
+                calls = (
+                    node.publish("ab"[n % 7 == 0], str(n), headers={"h": "1"} if n % 5 == 0 else None)
+                    for n in range(first, first + 100)
+                )
+                await asyncio.gather(*calls)
+            assert [int((await subscription.next(WAIT)).data) for _ in range(3000)] == list(range(3000))
+
+    asyncio.run(main())
+
+
+def test_closing_delivers_a_burst(tmp_path):
+    with aspen.found(tmp_path / "node", "127.0.0.1:0") as member, member.subscribe("a") as subscription:
+        with aspen.connect(member.ticket()) as publisher:
+            for number in range(5000):
+                publisher.publish("a", str(number))
+        assert [int(subscription.next(WAIT).data) for _ in range(5000)] == list(range(5000))
+
+
+def test_a_burst_stops_at_a_full_queue_a_policy_and_the_close(embedded):
+    message = bytes(1000 - 128 - len("a"))
+    with embedded.subscribe("a", overflow="block", queue_bytes=100_000):
+        for _ in range(100):
+            embedded.publish("a", message)
+        with pytest.raises(aspen.DeadlineExceeded):
+            embedded.publish("a", message, timeout=0.05)
+    for _ in range(20):
+        embedded.publish("a", message)
+        embedded.set_channel_policy("a", publish_tags=["absent"])
+        with pytest.raises(aspen.PermissionDenied):
+            embedded.publish("a", message)
+        embedded.remove_channel_policy("a")
+    embedded.publish("a", message)
+    embedded.close()
+    with pytest.raises(aspen.Shutdown):
+        embedded.publish("a", message)
