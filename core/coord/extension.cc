@@ -47,12 +47,32 @@ Result<StepReply> evaluate_step(Object& object, const Step& step) {
   return reply;
 }
 
+bool step_adds_data(const Step& step) {
+  if (step.action != Step::Action::apply) return false;
+  const Rules* rules = rules_of(step.kind);
+  return rules == nullptr || rules->adds_data == nullptr || rules->adds_data(step);
+}
+
+Result<> check_stored_bytes(Object::Stored stored, const Step& step) {
+  if (stored.own > kObjectBytesMax && step_adds_data(step)) {
+    return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it",
+                describe(step.kind, step.name), kObjectBytesMax >> 30U);
+  }
+  if (stored.all <= kAllObjectsBytesMax || step.action != Step::Action::apply) return {};
+  if (stored.all <= kAllObjectsBytesMax + kReserveBytes && !step_adds_data(step)) return {};
+  return fail(Code::LIMIT_EXCEEDED,
+              "{} cannot grow: all queues, collections and other coordination objects together store at most "
+              "{} GiB; drain, clear or delete some",
+              describe(step.kind, step.name), kAllObjectsBytesMax >> 30U);
+}
+
 Result<Bytes> run_client_step(kv::StepContext& context, const kv::Op& op) {
   ASPEN_TRY(const Step step, to_step(op));
   Object object(context, step.name);
   ASPEN_CHECK(object.load(step.kind));
   ASPEN_TRY(const StepReply reply, evaluate_step(object, step));
   ASPEN_CHECK(object.save());
+  ASPEN_CHECK(check_stored_bytes(object.grown_to(), step));
   return codec::encode(reply);
 }
 
@@ -114,9 +134,7 @@ class ObjectExtension final : public kv::Extension {
 
   bool adds_data(const kv::Op& op) const override {
     const Result<Step> step = to_step(op);
-    if (!step || step->action != Step::Action::apply) return false;
-    const Rules* rules = rules_of(step->kind);
-    return rules == nullptr || rules->adds_data == nullptr || rules->adds_data(*step);
+    return step && step_adds_data(*step);
   }
 
   Result<BytesView> awaited_name(BytesView key) const override {

@@ -15,6 +15,10 @@ Result<T> from_store(kv::StepContext& context, Result<T> result) {
   return result;
 }
 
+uint64_t row_bytes(BytesView key, size_t value_size) {
+  return key.size() + value_size + kRowOverheadBytes;
+}
+
 }  // namespace
 
 WallNs Object::now() const {
@@ -37,12 +41,18 @@ Result<> Object::put(BytesView key, BytesView value) {
     return fail(Code::LIMIT_EXCEEDED, "value is {} bytes; at most {}", value.size(), limits::kValueBytesMax);
   }
   ASPEN_TRY(kv::Found found, from_store(context_, context_.revision.find(key)));
-  return context_.revision.put(key, std::move(found), value, 0);
+  const uint64_t before = found.exists() ? row_bytes(key, found.value_size) : 0;
+  ASPEN_CHECK(context_.revision.put(key, std::move(found), value, 0));
+  header_.bytes = header_.bytes - before + row_bytes(key, value.size());
+  return {};
 }
 
 Result<> Object::erase(BytesView key) {
   ASPEN_TRY(kv::Found found, from_store(context_, context_.revision.find(key)));
-  return context_.revision.erase(key, std::move(found));
+  const uint64_t before = found.exists() ? row_bytes(key, found.value_size) : 0;
+  ASPEN_CHECK(context_.revision.erase(key, std::move(found)));
+  header_.bytes -= before;
+  return {};
 }
 
 Result<std::vector<kv::KeyRecord>> Object::scan(Bytes start, Bytes end, uint32_t limit, bool reverse) {
@@ -157,15 +167,31 @@ Result<> Object::load(Kind kind) {
   return {};
 }
 
+uint64_t Object::stored_bytes(const Header& header) const {
+  return header == Header{.kind = header.kind} ? 0 : header.bytes + row_bytes(name_, header.state.size());
+}
+
+Result<> Object::update_total() {
+  const uint64_t before = stored_bytes(stored_), after = stored_bytes(header_);
+  if (before == after) return {};
+  Object shared(context_, {});
+  ASPEN_TRY(const std::optional<Bytes> row, shared.get(stored_bytes_key()));
+  const uint64_t all = from_sortable(row.value_or("")) - before + after;
+  if (after > before) grown_to_ = {after, all};
+  return all == 0 ? shared.erase(stored_bytes_key()) : shared.put(stored_bytes_key(), sortable(all));
+}
+
 Result<> Object::save() {
   if (header_ == stored_) return {};
+  ASPEN_CHECK(update_total());
+  Object shared(context_, {});  // these rows are not part of Header::bytes
   if (header_.due != stored_.due) {
-    if (stored_.due != 0) ASPEN_CHECK(erase(timer_key(stored_.due, name_)));
-    if (header_.due != 0) ASPEN_CHECK(put(timer_key(header_.due, name_), {}));
+    if (stored_.due != 0) ASPEN_CHECK(shared.erase(timer_key(stored_.due, name_)));
+    if (header_.due != 0) ASPEN_CHECK(shared.put(timer_key(header_.due, name_), {}));
     context_.signals.emplace_back();
   }
-  if (header_ == Header{.kind = header_.kind}) return erase(header_key(name_));
-  return put(header_key(name_), codec::encode(header_));
+  if (header_ == Header{.kind = header_.kind}) return shared.erase(header_key(name_));
+  return shared.put(header_key(name_), codec::encode(header_));
 }
 
 }  // namespace aspen::coord

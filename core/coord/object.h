@@ -60,17 +60,27 @@ class Object {
 
   // For the extension. `kind` is that of a new object.
   Result<> load(Kind kind);
+  // Requires: called once.
   Result<> save();
+  // After save(): the stored bytes of this object and of all, or zeros if this one did not grow.
+  struct Stored {
+    uint64_t own = 0;
+    uint64_t all = 0;
+  };
+  Stored grown_to() const { return grown_to_; }
 
  private:
   Result<Claim> make_claim(ClaimId id);
   Result<> leave_line(const Claim& claim);
   Bytes line_key(uint64_t position, ClaimId id) const;
+  uint64_t stored_bytes(const Header& header) const;
+  Result<> update_total();
 
   kv::StepContext& context_;
   std::string name_;
   Header header_;
   Header stored_;
+  Stored grown_to_;
 };
 
 // Listed in kinds.cc. The hooks may be null, must not refuse, and change at most kHookRowsMax rows; for more
@@ -82,7 +92,7 @@ struct Rules {
   // few entries after the end; alive() is exact meanwhile.
   Result<> (*abandoned)(Object& object, const Claim& claim) = nullptr;
   Result<> (*due)(Object& object) = nullptr;
-  // Whether the step is refused on a full disk. Null: every step is.
+  // Whether the step is refused on a full disk, or at the limits of stored bytes. Null: every step is.
   bool (*adds_data)(const Step& step) = nullptr;
 };
 

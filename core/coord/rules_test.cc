@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "core/coord/barrier_rules.h"
+#include "core/coord/collections/protocol.h"
 #include "core/coord/lock_rules.h"
 #include "core/coord/number_rules.h"
 #include "core/coord/test_machine.h"
@@ -91,6 +92,44 @@ TEST_F(CoordRules, ARefusedStepChangesNothingInEitherKeyspace) {
   EXPECT_EQ(code_of(write({to_op(add(-1)), {.key = "k", .lease = 999}}, kv::Keyspace::user)),
             Code::NOT_FOUND);
   EXPECT_EQ(rows(), before);
+}
+
+TEST_F(CoordRules, OnlyGrowthIsRefusedAtTheLimitsOfStoredBytes) {
+  const auto put = [](const char* name, size_t size) {
+    const collections::Write write{.keys = {"k"}, .values = {Bytes(size, 'v')}};
+    return Step{Kind::map, name, codec::encode(write)};
+  };
+  const auto read = [&](const Bytes& key) { return machine->get({key}, kv::Keyspace::system)->record->value; };
+  const auto refusal = [&](const Step& step) {
+    const auto before = rows();
+    const Result<StepReply> reply = run(step);
+    EXPECT_EQ(code_of(reply), Code::LIMIT_EXCEEDED);
+    EXPECT_EQ(rows(), before);
+    return reply ? "" : reply.error().message;
+  };
+  ASSERT_TRUE(run(put("m", 1000)));
+  const uint64_t used = from_sortable(read(stored_bytes_key()));
+  ASSERT_TRUE(run(put("m", 3000)));
+  EXPECT_EQ(from_sortable(read(stored_bytes_key())), used + 2000);
+
+  Header full = codec::decode<Header>(read(header_key("m")), "header").value();
+  full.bytes = kObjectBytesMax;
+  ASSERT_TRUE(write({{.key = header_key("m"), .value = codec::encode(full)}}));
+  EXPECT_TRUE(refusal(put("m", 3001)).starts_with("map \"m\" is full: one object stores at most 4 GiB"));
+  EXPECT_TRUE(run(put("m", 2999)));
+  EXPECT_TRUE(run(put("other", 10)));
+
+  ASSERT_TRUE(write({{.key = stored_bytes_key(), .value = sortable(kAllObjectsBytesMax)}}));
+  for (const Step& step : {put("other", 11), put("new", 0), add(1)})
+    EXPECT_TRUE(refusal(step).contains("together store at most 16 GiB"));
+  drop(join());
+  EXPECT_TRUE(run(put("m", 0)));
+  EXPECT_TRUE(run(add(1)));
+
+  const ClaimId holder = join();
+  ASSERT_TRUE(write({{.key = stored_bytes_key(), .value = sortable(kAllObjectsBytesMax + kReserveBytes)}}));
+  refusal(lock({holder.lease, 2}));
+  drop(holder);
 }
 
 TEST_F(CoordRules, ARepeatedCommandIsAppliedOnce) {

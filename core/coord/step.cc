@@ -46,6 +46,10 @@ Bytes header_key(std::string_view name) {
   return module::system_key(module::Area::coord, name);
 }
 
+Bytes stored_bytes_key() {
+  return module::system_key(module::Area::coord_line, {}) + '\0';
+}
+
 Bytes claim_key(ClaimId id, std::string_view name) {
   return module::system_key(module::Area::coord_lease, sortable(id.lease)) + sortable(id.number).append(name);
 }

@@ -7,6 +7,7 @@
 //   Area::coord_lease  lease, number, name               Claim
 //   Area::coord_line   name, 0, "w", position, claim id  a waiting claim's place in line
 //   Area::coord_line   name, 0, "h", token               a lock holder's lease (lock_rules.cc)
+//   Area::coord_line   0                                 the stored bytes of all objects
 //   Area::coord_timer  time, name                        an object's due time
 //   Area::coord_timer  0, lease                          an ended lease that still has claims
 #pragma once
@@ -74,6 +75,7 @@ struct Header {
   uint64_t claims = 0;
   uint64_t waiters = 0;  // of those
   uint64_t front = 0;    // no waiter has a lower position, so scans start behind the tombstones
+  uint64_t bytes = 0;    // stored in its other rows
 
   bool operator==(const Header&) const = default;
   static void fields(auto& self, auto& field) {
@@ -83,6 +85,7 @@ struct Header {
     field("claims", self.claims);
     field("waiters", self.waiters);
     field("front", self.front);
+    field("bytes", self.bytes);
   }
 };
 
@@ -136,6 +139,7 @@ Bytes sortable(uint64_t number);
 // Reads the first eight bytes.
 uint64_t from_sortable(BytesView bytes);
 Bytes header_key(std::string_view name);
+Bytes stored_bytes_key();
 Bytes claim_key(ClaimId id, std::string_view name);
 Bytes timer_key(WallNs time, BytesView rest);
 // For messages: lock "report".

@@ -7,8 +7,9 @@ def coord() -> Row:
     claim: Row = {"lease": 2, "number": 1}
     lock: Row = {"message": 5, "permits": 2**32 - 1, "count": 1, "waits": True, "value": b""}
     step: Row = {"message": 3, "kind": 1, "action": 1, "claim": claim, "body": encode(lock)}
+    header: Row = {"message": 1, "kind": 5, "state": bytes(8), "due": 0}
     messages: dict[str, Row] = {
-        "header": {"message": 1, "kind": 5, "state": bytes(8), "due": 0, "claims": 2, "waiters": 1, "front": 300},
+        "header": header | {"claims": 2, "waiters": 1, "front": 300, "bytes": 400},
         "claim": {"message": 2, "id": claim, "position": 300, "waiting": True, "data": encode(lock)},
         "step": step,
         "step reply": {"message": 4, "waiting": True, "data": b""},

@@ -33,9 +33,6 @@ Result<> Backlog::check_space(const Put& put) const {
         "more; take items or raise items_max",
         object_.name(), items, items_max, state_.dead, put.items.size());
   }
-  if (state_.bytes >= kQueueBytesMax)
-    return fail(Code::LIMIT_EXCEEDED, "queue {} is full: it has {} GiB; take items", object_.name(),
-                kQueueBytesMax >> 30U);
   if (!put.dedup_id.empty() && state_.seen >= kDedupIdsMax) {
     return fail(Code::LIMIT_EXCEEDED, "queue {} is full: it has {} deduplication ids; shorten dedup_window",
                 object_.name(), kDedupIdsMax);

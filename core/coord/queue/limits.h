@@ -19,7 +19,6 @@ inline constexpr size_t kItemBytesMax = 1U << 20;  // also of a batch
 inline constexpr size_t kBatchItemsMax = 1000;     // an item changes up to 8 rows
 inline constexpr size_t kLabelBytesMax = 255;      // a key or a deduplication id
 inline constexpr DurationNs kDelayMax = kSecond * 3600 * 24 * 3650;
-inline constexpr uint64_t kQueueBytesMax = uint64_t{16} << 30;
 inline constexpr uint64_t kDedupIdsMax = 10'000'000;
 inline constexpr uint64_t kHeldItemsMax = 100'000;  // per node, queue and visibility timeout
 inline constexpr uint64_t kHeldBytesMax = 64U << 20;
