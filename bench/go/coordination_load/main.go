@@ -14,12 +14,13 @@ import (
 )
 
 var (
-	work    = flag.String("work", "", "aspen-lock, etcd-lock, aspen-queue or jetstream-queue")
-	target  = flag.String("target", "", "a file with aspen's ticket, or the peer's address")
-	name    = flag.String("name", "bench", "of the lock or queue")
-	clients = flag.Int("clients", 1, "concurrent loops")
-	backlog = flag.Int("backlog", 0, "items that wait in the queue throughout")
-	seconds = flag.Float64("seconds", 1, "to measure, after a fifth as long of warm-up")
+	work     = flag.String("work", "", "aspen-lock, etcd-lock, aspen-queue or jetstream-queue")
+	target   = flag.String("target", "", "a file with aspen's ticket, or the peer's address")
+	name     = flag.String("name", "bench", "of the lock or queue")
+	clients  = flag.Int("clients", 1, "concurrent loops")
+	backlog  = flag.Int("backlog", 0, "items that wait in the queue throughout")
+	prefetch = flag.Int("prefetch", 0, "the most items that are taken ahead; 0: each client takes its own")
+	seconds  = flag.Float64("seconds", 1, "to measure, after a fifth as long of warm-up")
 )
 
 // A step is one iteration of a client's loop. It reports whether the iteration counts.

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"log"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"aspen"
@@ -22,6 +24,28 @@ func payload() []byte {
 	return data
 }
 
+// takeAhead refills a buffer by halves, as JetStream's client does. stop releases what is left in it.
+func takeAhead(ctx context.Context, queue *aspen.Queue) (take func() *aspen.QueueItem, stop func()) {
+	buffer := make(chan *aspen.QueueItem, *prefetch/2)
+	var stopped atomic.Bool
+	go func() {
+		defer close(buffer)
+		for !stopped.Load() {
+			for _, item := range must(queue.TakeMany(ctx, cap(buffer))) {
+				buffer <- item
+			}
+		}
+	}()
+	return func() *aspen.QueueItem { return <-buffer }, func() {
+		stopped.Store(true)
+		var releases sync.WaitGroup
+		for item := range buffer {
+			releases.Go(func() { check(item.Release(ctx)) })
+		}
+		releases.Wait()
+	}
+}
+
 func aspenQueue(ctx context.Context) (step, func()) {
 	node := connect(ctx)
 	queue := node.Queue(*name, aspen.QueueOptions{})
@@ -32,12 +56,17 @@ func aspenQueue(ctx context.Context) (step, func()) {
 		}
 		must(queue.PutMany(ctx, batch))
 	}
+	take, stop := func() *aspen.QueueItem { return must(queue.Take(ctx)) }, func() {}
+	if *prefetch > 0 {
+		take, stop = takeAhead(ctx, queue)
+	}
 	run := func(int) bool {
 		must(queue.Put(ctx, payload()))
-		check(must(queue.Take(ctx)).Ack(ctx))
+		check(take().Ack(ctx))
 		return true
 	}
 	return run, func() {
+		stop()
 		if info := must(queue.Info(ctx)); int(info.Ready) != *backlog || info.InFlight != 0 {
 			log.Fatalf("the queue should have %d ready items: %+v", *backlog, info)
 		}
@@ -66,7 +95,6 @@ func createStream(ctx context.Context) jetstream.JetStream {
 	}
 }
 
-// jetStreamQueue lets the consumer prefetch, as NATS recommends, so its take needs no round trip.
 func jetStreamQueue(ctx context.Context) (step, func()) {
 	js := createStream(ctx)
 	for range *backlog {
@@ -74,14 +102,19 @@ func jetStreamQueue(ctx context.Context) (step, func()) {
 	}
 	<-js.PublishAsyncComplete()
 	config := jetstream.ConsumerConfig{Durable: "workers", AckWait: time.Hour}
-	messages := must(must(js.CreateConsumer(ctx, *name, config)).Messages())
+	consumer := must(js.CreateConsumer(ctx, *name, config))
+	take, stop := func() jetstream.Msg { return must(consumer.Next()) }, func() {}
+	if *prefetch > 0 {
+		messages := must(consumer.Messages(jetstream.PullMaxMessages(*prefetch)))
+		take, stop = func() jetstream.Msg { return must(messages.Next()) }, messages.Stop
+	}
 	run := func(int) bool {
 		must(js.Publish(ctx, *name, payload()))
-		check(must(messages.Next()).DoubleAck(ctx))
+		check(take().DoubleAck(ctx))
 		return true
 	}
 	return run, func() {
-		messages.Stop()
+		stop()
 		check(js.DeleteStream(ctx, *name))
 	}
 }
