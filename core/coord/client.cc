@@ -97,6 +97,17 @@ class StepClient final : public Client {
         std::make_unique<StakeHold>(*this, std::make_shared<Stake>(std::move(lease), ++last_number_)));
   }
 
+  uint64_t new_claim_number() override { return ++last_number_; }
+
+  rt::Task<Result<std::optional<Bytes>>> outcome(rt::Cx& cx, std::string name, ClaimId id,
+                                                 uint64_t position) override {
+    ASPEN_CO_CHECK(check_waiting());
+    ++acquiring_;
+    Result<std::optional<Bytes>> result = co_await wait_for_grant(cx, claim_key(id, name), position);
+    --acquiring_;
+    co_return result;
+  }
+
  private:
   using StakePtr = std::shared_ptr<Stake>;
 
@@ -128,11 +139,25 @@ class StepClient final : public Client {
     return context_.store->write(cx, std::move(transaction));
   }
 
-  Result<> begin_acquire(const StakePtr& stake, std::vector<Step> steps) {
-    if (acquiring_ >= kAcquiresMax) {
-      return fail(Code::OVERLOADED, "{} calls of this node are waiting in line, which is the limit",
-                  kAcquiresMax);
+  Result<> check_waiting() const {
+    if (acquiring_ < kAcquiresMax) return {};
+    return fail(Code::OVERLOADED, "{} calls of this node are waiting in line, which is the limit",
+                kAcquiresMax);
+  }
+
+  rt::Task<Result<std::optional<Bytes>>> wait_for_grant(rt::Cx& cx, Bytes key, uint64_t position) {
+    for (bool confirming = false;;) {
+      ASPEN_CO_TRY(const kv::GetReply got, co_await context_.store->wait(cx, key, position));
+      if (!got.record) co_return std::optional<Bytes>();
+      ASPEN_CO_TRY(Claim claim, codec::decode<Claim>(got.record->value, "claim"));
+      if (claim.waiting) continue;
+      if (!claim.provisional || std::exchange(confirming, true))
+        co_return std::optional(std::move(claim.data));
     }
+  }
+
+  Result<> begin_acquire(const StakePtr& stake, std::vector<Step> steps) {
+    ASPEN_CHECK(check_waiting());
     for (const Step& step : steps) ASPEN_CHECK(check(step.kind, step.name));
     stake->description = describe(steps.at(0).kind, steps.at(0).name);
     if (stake->given_up || leases_.is_lost(*stake->lease)) return stake->lost_error();

@@ -6,7 +6,7 @@
 //
 // A node has one lease per distinct ttl, so an acquire and a release are one log entry each.
 //
-// Invariant: every claim has a Hold, or is being dropped, or its lease is no longer renewed.
+// Invariant: every claim has an owner, or is being dropped, or its lease is no longer renewed.
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -51,6 +51,13 @@ class Client : public module::Module {
   virtual rt::Task<Result<Header>> read(rt::Cx& cx, Kind kind, std::string name) = 0;
   // A new claim id under a lease that is renewed while it has holds. `ttl` 0: kTtlDefault.
   virtual rt::Task<Result<std::unique_ptr<Hold>>> hold(rt::Cx& cx, DurationNs ttl) = 0;
+
+  // For a claim without a Hold, whose maker must also remove it.
+  virtual uint64_t new_claim_number() = 0;
+  // Waits for the outcome of such a claim, which follows the log index `position`, and confirms a provisional
+  // one. Empty if the claim was removed.
+  virtual rt::Task<Result<std::optional<Bytes>>> outcome(rt::Cx& cx, std::string name, ClaimId id,
+                                                         uint64_t position) = 0;
 };
 
 }  // namespace aspen::coord

@@ -145,6 +145,13 @@ class ObjectExtension final : public kv::Extension {
     return fail(Code::PERMISSION_DENIED, "only a claim can be waited for");
   }
 
+  std::optional<kv::Op> recall(BytesView key, BytesView value) const override {
+    const Result<Claim> claim = codec::decode<Claim>(value, "claim");
+    if (!claim || !claim->provisional) return std::nullopt;
+    return to_op(
+        {.name = Bytes(key.substr(kClaimPrefixBytes)), .claim = claim->id, .action = Step::Action::drop});
+  }
+
   Result<Bytes> run(kv::StepContext& context, const kv::Op& op) const override {
     Result<Bytes> reply = op.key == kTickName ? run_tick(context) : run_client_step(context, op);
     if (context.store_failure) return std::unexpected(*context.store_failure);

@@ -55,6 +55,10 @@ Result<> Object::erase(BytesView key) {
   return {};
 }
 
+size_t Object::changed_rows() const {
+  return context_.revision.count_changes();
+}
+
 Result<std::vector<kv::KeyRecord>> Object::scan(Bytes start, Bytes end, uint32_t limit, bool reverse) {
   // Not kv::read_range, which looks for one more row and may pass many tombstones for it.
   kv::RecordsAt records(context_.revision.rows(), context_.revision.generation(),
@@ -120,13 +124,14 @@ Result<> Object::leave_line(const Claim& claim) {
   return erase(line_key(claim.position, claim.id));
 }
 
-Result<> Object::grant(ClaimId id, Bytes outcome) {
+Result<> Object::grant(ClaimId id, Bytes outcome, bool provisional) {
   ASPEN_TRY(std::optional<Claim> claim, find(id));
   if (!claim) {
     ASPEN_TRY(claim, make_claim(id));
   }
   ASPEN_CHECK(leave_line(*claim));
-  return put(claim_key(id, name_), codec::encode(Claim{id, claim->position, false, std::move(outcome)}));
+  return put(claim_key(id, name_),
+             codec::encode(Claim{id, claim->position, false, std::move(outcome), provisional}));
 }
 
 Result<> Object::remove(ClaimId id) {

@@ -35,6 +35,8 @@ class Object {
   Result<std::optional<Bytes>> get(BytesView key);
   Result<> put(BytesView key, BytesView value);
   Result<> erase(BytesView key);
+  // By the whole command so far.
+  size_t changed_rows() const;
   // The first `limit` rows of [start, end), or the last ones in reverse; fewer if they exceed a page.
   Result<std::vector<kv::KeyRecord>> scan(Bytes start, Bytes end, uint32_t limit, bool reverse = false);
 
@@ -48,7 +50,7 @@ class Object {
   Result<> wait(ClaimId id, Bytes request);
   // Makes or updates a claim that does not wait. A waiting one leaves the line, and `outcome` is pushed to
   // its client. Errors: as wait(), for a new claim.
-  Result<> grant(ClaimId id, Bytes outcome);
+  Result<> grant(ClaimId id, Bytes outcome, bool provisional = false);
   // Does not call Rules::abandoned. An absent claim is ignored.
   Result<> remove(ClaimId id);
   // Also empty if the first waiter's lease has ended; Rules::abandoned follows for it.

@@ -99,7 +99,9 @@ TEST_F(CoordRules, OnlyGrowthIsRefusedAtTheLimitsOfStoredBytes) {
     const collections::Write write{.keys = {"k"}, .values = {Bytes(size, 'v')}};
     return Step{Kind::map, name, codec::encode(write)};
   };
-  const auto read = [&](const Bytes& key) { return machine->get({key}, kv::Keyspace::system)->record->value; };
+  const auto read = [&](const Bytes& key) {
+    return machine->get({key}, kv::Keyspace::system)->record->value;
+  };
   const auto refusal = [&](const Step& step) {
     const auto before = rows();
     const Result<StepReply> reply = run(step);

@@ -58,12 +58,15 @@ struct Claim {
   uint64_t position = 0;  // the log index at which it was made
   bool waiting = false;
   Bytes data;  // defined by the kind: while waiting the request, then the outcome
+  // The leader drops the claim unless its client asks for it soon after the grant (step_service.h).
+  bool provisional = false;
 
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("position", self.position);
     field("waiting", self.waiting);
     field("data", self.data);
+    field("provisional", self.provisional);
   }
 };
 

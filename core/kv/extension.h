@@ -28,6 +28,8 @@ class Extension {
   virtual bool adds_data(const Op& step) const = 0;
   // The name that a client needs permission for to wait for this key. Errors: PERMISSION_DENIED.
   virtual Result<BytesView> awaited_name(BytesView key) const = 0;
+  // If the signalled row is a provisional grant, the step that takes it back.
+  virtual std::optional<Op> recall(BytesView key, BytesView value) const = 0;
 
   // Returns the reply. Errors: as Revision's.
   virtual Result<Bytes> run(StepContext& context, const Op& step) const = 0;

@@ -42,6 +42,10 @@ void StepService::wait(const Caller& caller, BytesView body, Answer answer) {
     if (now.revision < request.revision) {
       return fail(Code::UNAVAILABLE, "this member has not applied revision {} yet", request.revision);
     }
+    if (const auto grant = unconfirmed_.find(request.key); grant != unconfirmed_.end()) {
+      if (grant->second.until == kNever) return fail(Code::OVERLOADED, "the grant is being recalled");
+      unconfirmed_.erase(grant);
+    }
     if (now.record && now.record->mod_revision <= request.revision) {
       waits_.emplace(std::move(request.key), Wait{executor_.now() + kWaitTimeMax, std::move(answer)});
     } else {
@@ -59,6 +63,49 @@ void StepService::answer(const Bytes& key) {
   }
 }
 
+std::optional<kv::Op> StepService::recall_step(const Bytes& key) const {
+  const Result<kv::GetReply> now = read(key);
+  if (!now || !now->record) return std::nullopt;
+  return replica_.machine().extension()->recall(key, now->record->value);
+}
+
+// Runs before the core counts the entries as applied, so leads() implies that they are of this term.
+void StepService::on_signal(const Bytes& key) {
+  if (key.empty()) {
+    if (leads()) due_.arm(executor_.now());
+    return;
+  }
+  if (recall_step(key))
+    unconfirmed_.try_emplace(key, replica_.driver().core().term(), executor_.now() + kConfirmTime);
+  answer(key);
+}
+
+void StepService::recall_unconfirmed() {
+  std::vector<Bytes> late;
+  for (const auto& [key, grant] : unconfirmed_) {
+    if (grant.until <= executor_.now()) late.push_back(key);
+  }
+  for (const Bytes& key : late) {
+    Unconfirmed& grant = unconfirmed_.at(key);
+    std::optional<kv::Op> step = recall_step(key);
+    if (step && grant.term == replica_.driver().core().term()) {
+      grant.until = kNever;
+      propose(*std::move(step), [this, key](bool /*applied*/) { unconfirmed_.erase(key); });
+    } else {
+      unconfirmed_.erase(key);
+    }
+  }
+}
+
+void StepService::propose(kv::Op step, std::move_only_function<void(bool)> done) {
+  const kv::Command command{.transaction = {.then = {std::move(step)}}, .keyspace = kv::Keyspace::system};
+  auto on_reply = [alive = std::weak_ptr(alive_),
+                   done = std::move(done)](const Result<Bytes>& reply) mutable {
+    if (!alive.expired()) done(reply && kv::decode_write_reply(*reply));
+  };
+  replica_.driver().propose(kv::encode(command), std::move(on_reply), raft::Driver::Adds::nothing);
+}
+
 void StepService::tick_when_due() {
   due_.disarm();
   const kv::StateMachine& machine = replica_.machine();
@@ -71,21 +118,16 @@ void StepService::tick_when_due() {
     return;
   }
   ticking_ = true;
-  const kv::Command tick{.transaction = {.then = {machine.extension()->tick()}},
-                         .keyspace = kv::Keyspace::system};
-  auto done = [this, alive = std::weak_ptr(alive_)](const Result<Bytes>& reply) {
-    if (alive.expired()) return;
+  propose(machine.extension()->tick(), [this](bool applied) {
     ticking_ = false;
-    if (reply && kv::decode_write_reply(*reply)) due_.arm(executor_.now());
-  };
-  replica_.driver().propose(kv::encode(tick), std::move(done), raft::Driver::Adds::nothing);
+    if (applied) due_.arm(executor_.now());
+  });
 }
 
 rt::Task<Result<>> StepService::run(rt::Cx& cx) {
   replica_.driver().use_log_clock();
   replica_.machine().on_signals([this](const std::vector<Bytes>& keys) {
-    for (const Bytes& key : keys) answer(key);
-    if (leads() && std::ranges::any_of(keys, &Bytes::empty)) due_.arm(executor_.now());
+    for (const Bytes& key : keys) on_signal(key);
   });
   while (co_await cx.sleep_until(next_multiple(cx.now(), LeaseKeeper::kTickPeriod))) {
     std::vector<Bytes> over;
@@ -94,6 +136,7 @@ rt::Task<Result<>> StepService::run(rt::Cx& cx) {
       if (wait.until <= until) over.push_back(key);
     }
     for (const Bytes& key : over) answer(key);
+    recall_unconfirmed();
     tick_when_due();
   }
   replica_.machine().on_signals(nullptr);

@@ -3,6 +3,10 @@
 // A wait request names a system key and a revision, and is answered like a get once the key has changed
 // since. The order of waiters is in the replicated state, so a wait can be repeated at the next leader.
 //
+// A provisional grant, such as a queue's items, may go to a client that has died. The client confirms it
+// without a log entry, by repeating its wait; otherwise the leader recalls it after kConfirmTime. A leader
+// recalls only grants of its own term, and answers no wait meanwhile, so a confirmed grant is never recalled.
+//
 // Limits: a wait counts against limits::kRequestsPerPeerMax, and is answered after kWaitTimeMax at the
 // latest. Thread safety: none; the engine thread.
 #pragma once
@@ -16,6 +20,7 @@ class StepService {
  public:
   using Answer = std::move_only_function<void(Result<Bytes>)>;
   static constexpr DurationNs kWaitTimeMax = 30 * kSecond;
+  static constexpr DurationNs kConfirmTime = kSecond;
 
   StepService(rt::Executor& executor, Replica& replica);
   ~StepService();
@@ -36,14 +41,24 @@ class StepService {
     Answer answer;
   };
 
+  struct Unconfirmed {
+    raft::Term term;
+    TimeNs until;  // kNever: it is being recalled
+  };
+
   bool leads() const;
   Result<kv::GetReply> read(const Bytes& key) const;
   void answer(const Bytes& key);
+  void on_signal(const Bytes& key);
+  std::optional<kv::Op> recall_step(const Bytes& key) const;
+  void recall_unconfirmed();
+  void propose(kv::Op step, std::move_only_function<void(bool applied)> done);
   void tick_when_due();
 
   rt::Executor& executor_;
   Replica& replica_;
   std::multimap<Bytes, Wait> waits_;
+  std::map<Bytes, Unconfirmed> unconfirmed_;
   rt::Timer due_{executor_, [this] { tick_when_due(); }};
   bool ticking_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

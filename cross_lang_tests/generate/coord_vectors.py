@@ -8,9 +8,10 @@ def coord() -> Row:
     lock: Row = {"message": 5, "permits": 2**32 - 1, "count": 1, "waits": True, "value": b""}
     step: Row = {"message": 3, "kind": 1, "action": 1, "claim": claim, "body": encode(lock)}
     header: Row = {"message": 1, "kind": 5, "state": bytes(8), "due": 0}
+    waiter: Row = {"message": 2, "id": claim, "position": 300, "waiting": True}
     messages: dict[str, Row] = {
         "header": header | {"claims": 2, "waiters": 1, "front": 300, "bytes": 400},
-        "claim": {"message": 2, "id": claim, "position": 300, "waiting": True, "data": encode(lock)},
+        "claim": waiter | {"data": encode(lock), "provisional": False},
         "step": step,
         "step reply": {"message": 4, "waiting": True, "data": b""},
         "lock request": lock,

@@ -57,6 +57,17 @@ def test_an_item_that_kills_its_workers_becomes_a_dead_letter(node, programs):
     assert [(letter.data, letter.attempt) for letter in queue.dead_letters()] == [(b"bomb", 2)]
 
 
+def test_a_waiter_that_has_died_costs_an_item_no_attempt(node, programs):
+    queue = node.queue("idle", attempts_max=1)
+    waiter = subprocess.Popen([ASPEN, "queue", "take", "idle", "--visibility", "1h"], env=programs.environment)
+    programs.started.append(waiter)
+    until(lambda: queue.info().takers == 1)
+    waiter.kill()
+    waiter.wait()
+    queue.put("job")
+    assert queue.take(timeout=60).attempt == 1
+
+
 @pytest.mark.long
 def test_a_living_taker_keeps_its_item_for_ten_visibility_timeouts(node):
     queue = node.queue("slow")

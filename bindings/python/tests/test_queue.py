@@ -109,6 +109,19 @@ def test_waiters_are_served_in_order_and_close_cancels_them(embedded):
     assert isinstance(takes[3].exception(), aspen.Cancelled)
 
 
+def test_a_waiting_take_a_put_and_an_ack_are_one_log_entry_each(embedded):
+    queue = embedded.queue("q")
+    assert queue.try_take() is None  # grants the lease and opens the taker
+    before = embedded.kv.put("k", "")
+    with ThreadPoolExecutor(1) as pool:
+        for _ in range(5):
+            take = pool.submit(queue.take)
+            until(lambda: queue.info().takers == 1)
+            queue.put("a")
+            take.result(30).ack()
+    assert embedded.kv.put("k", "") == before + 5 * 3 + 1
+
+
 def test_a_worker_is_bounded_and_finishes_after_close(embedded):
     queue, gate = embedded.queue("q"), threading.Event()
     queue.put_many(["a"] * 10)

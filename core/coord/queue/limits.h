@@ -29,8 +29,4 @@ inline constexpr size_t kPipelinesMax = 8192;    // up to two per queue that a n
 inline constexpr size_t kReasonBytesMax = 1024;  // a longer one is cut
 inline constexpr size_t kDeadLetterPage = 50;
 
-// A waiter has this long to collect the items that were reserved for it.
-inline constexpr DurationNs kOfferTime = kSecond;
-inline constexpr size_t kOffersMax = 64;  // further waiters are woken as offers are collected
-
 }  // namespace aspen::coord::queue

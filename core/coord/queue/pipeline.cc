@@ -17,6 +17,10 @@ auto guard(T& value, Function function) {
   return std::unique_ptr<T, Function>(&value, std::move(function));
 }
 
+bool cancel_releases() {
+  return !ASPEN_MUTANT("queue-cancelled-take-keeps-items");
+}
+
 }  // namespace
 
 Pipeline::CallPtr Pipeline::enqueue(Operation operation, DurationNs visibility) {
@@ -27,10 +31,14 @@ Pipeline::CallPtr Pipeline::enqueue(Operation operation, DurationNs visibility) 
   return call;
 }
 
+Result<> Pipeline::check_unsent() const {
+  if (unsent_.size() < kUnsentMax) return {};
+  return fail(Code::OVERLOADED, "{} operations on queue {} wait for the cluster", kUnsentMax, name_);
+}
+
 module::Ordered<Outcome> Pipeline::submit(Operation operation, DurationNs visibility) {
-  if (unsent_.size() >= kUnsentMax && !std::holds_alternative<Settle>(operation))
-    return module::ready<Outcome>(
-        fail(Code::OVERLOADED, "{} operations on queue {} wait for the cluster", kUnsentMax, name_));
+  if (Result<> space = check_unsent(); !space && !std::holds_alternative<Settle>(operation))
+    return module::ready<Outcome>(forward_error(std::move(space)));
   const CallPtr call = enqueue(std::move(operation), visibility);
   auto place = guard(*call, [self = shared_from_this(), call](Call*) { self->abandon(*call); });
   return [this, call, place = std::move(place)](rt::Cx& cx) { return await(cx, call); };
@@ -72,22 +80,39 @@ void Pipeline::abandon(Call& call) {
 
 rt::Task<Result<Outcome>> Pipeline::wait_and_take(rt::Cx& cx, Take take, DurationNs visibility) {
   const auto counted = guard(++takes_, [](size_t* takes) { --*takes; });
-  for (bool empty = waiting_ > 0 && available_ == 0;; empty = true) {
-    std::unique_ptr<Hold> waiter;
-    if (empty) {
-      const auto in_line = guard(++waiting_, [](size_t* waiting) { --*waiting; });
-      ASPEN_CO_TRY(waiter, co_await client_.hold(cx, visibility));
-      const Result<Bytes> offered = co_await waiter->acquire(cx, {make_step(name_, Wait{take.count})});
-      if (!offered && offered.error().code == code::FENCED) continue;
-      if (!offered && offered.error().code == Code::DEADLINE_EXCEEDED)
-        co_return fail(Code::DEADLINE_EXCEEDED, "queue {} delivered no item before the deadline", name_);
-      ASPEN_CO_CHECK(offered);
-      take.offer = waiter->id();
+  take.waiter = UINT64_MAX;  // exchange() gives each attempt its own number
+  for (;;) {
+    ASPEN_CO_CHECK(check_unsent());
+    const CallPtr call = enqueue(take, visibility);
+    ASPEN_CO_TRY(Outcome outcome, co_await await(cx, call));
+    if (outcome.position != 0) {
+      ASPEN_CO_TRY(outcome, co_await wait_in_line(cx, call, outcome.position));
     }
-    ASPEN_CO_TRY(Outcome outcome, co_await submit(take, visibility)(cx));
-    if (waiter) waiter->forget();
     if (!outcome.items.empty()) co_return outcome;
   }
+}
+
+rt::Task<Result<Outcome>> Pipeline::wait_in_line(rt::Cx& cx, CallPtr call, uint64_t position) {
+  const Take& take = std::get<Take>(call->operation);
+  const ClaimId waiter{take.taker.lease, take.waiter};
+  auto withdrawal = guard(take, [this](const Take* unserved) { withdraw(*unserved); });
+  const Result<std::optional<Bytes>> grant = co_await client_.outcome(cx, name_, waiter, position);
+  if (!grant && grant.error().code == Code::DEADLINE_EXCEEDED)
+    co_return fail(Code::DEADLINE_EXCEEDED, "queue {} delivered no item before the deadline", name_);
+  ASPEN_CO_CHECK(grant);
+  const auto taker = takers_.find(call->visibility);
+  if (!*grant || taker == takers_.end() || taker->second->id() != take.taker || taker->second->lost())
+    co_return Outcome();
+  ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(**grant, "queue grant"));
+  if (reply.outcomes.size() != 1) co_return fail(Code::PROTOCOL, "the queue's grant has no items");
+  std::ignore = withdrawal.release();
+  served_.push_back(waiter);
+  for (Item& item : reply.outcomes[0].items) item.receipt = receipt_of(item);
+  co_return std::move(reply.outcomes[0]);
+}
+
+void Pipeline::withdraw(const Take& take) {
+  enqueue(Leave{{take.taker.lease, take.waiter}, cancel_releases() ? take.count : 0}, 0);
 }
 
 void Pipeline::release(const std::vector<Item>& items) {
@@ -96,12 +121,18 @@ void Pipeline::release(const std::vector<Item>& items) {
   if (!items.empty()) enqueue(std::move(settle), 0);
 }
 
+void Pipeline::remove_served() {
+  for (const ClaimId waiter : std::exchange(served_, {})) enqueue(Leave{waiter}, 0);
+}
+
 void Pipeline::close_takers() {
+  remove_served();
   std::erase_if(takers_, [](const auto& taker) { return taker.second->lost(); });
   for (const auto& [visibility, taker] : takers_) enqueue(Close{taker->id()}, visibility);
 }
 
 std::vector<Pipeline::CallPtr> Pipeline::next_calls() {
+  if (!unsent_.empty()) remove_served();
   std::vector<CallPtr> calls;
   for (Weight weight; !unsent_.empty(); unsent_.pop_front()) {
     Call& call = *unsent_.front();
@@ -131,6 +162,7 @@ rt::Task<Result<Reply>> Pipeline::exchange(rt::Cx& cx, const std::vector<CallPtr
       const Result<ClaimId> taker = co_await open_taker(cx, call->visibility);
       if (!taker && taker.error().code != code::FENCED) on_outcome(*call, {.refusal = taker.error()});
       take->taker = taker.value_or(ClaimId{});  // without one it is refused, and the other operations go on
+      if (take->waiter != 0) take->waiter = client_.new_claim_number();
     }
     batch.operations.push_back(is_put ? std::move(call->operation) : Operation(call->operation));
   }
@@ -142,7 +174,6 @@ rt::Task<Result<Reply>> Pipeline::exchange(rt::Cx& cx, const std::vector<CallPtr
   ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(bytes, "queue reply"));
   if (reply.outcomes.size() != calls.size())
     co_return fail(Code::PROTOCOL, "the queue's reply does not match the request");
-  available_ = reply.available;
   co_return reply;
 }
 
@@ -159,7 +190,8 @@ bool Pipeline::on_outcome(Call& call, Outcome outcome) {
     const bool lost = outcome.refusal && outcome.refusal->code == code::FENCED;
     if (lost) forget_taker(take->taker);
     if (lost || outcome.deferred) return true;
-    if (call.abandoned && !ASPEN_MUTANT("queue-cancelled-take-keeps-items")) release(outcome.items);
+    if (call.abandoned && cancel_releases()) release(outcome.items);
+    if (call.abandoned && outcome.position != 0) withdraw(*take);
     for (Item& item : outcome.items) item.receipt = receipt_of(item);
   }
   call.outcome = std::move(outcome);
@@ -178,7 +210,8 @@ bool Pipeline::on_failure(Call& call, const Error& error) {
                  error.code,
                  std::holds_alternative<Settle>(call.operation) && transient ? Applied::MAYBE : error.applied,
                  error.message)});
-  return transient && std::holds_alternative<Settle>(call.operation);
+  return transient &&
+         (std::holds_alternative<Settle>(call.operation) || std::holds_alternative<Leave>(call.operation));
 }
 
 rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
@@ -191,6 +224,7 @@ rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
       drained_.notify_all();
       idle.arm(cx.after(kIdleTime));
       ASPEN_CO_CHECK(co_await work_.wait(cx));
+      if (!idle.armed()) remove_served();
       if (idle.armed() || !unsent_.empty() || takes_ > 0) continue;
       if (takers_.empty()) co_return Result<>();
       close_takers();

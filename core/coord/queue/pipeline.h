@@ -25,7 +25,6 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   module::Ordered<Outcome> submit(Operation operation, DurationNs visibility = 0);
   // Takes items, waiting in line while there are none.
   rt::Task<Result<Outcome>> wait_and_take(rt::Cx& cx, Take take, DurationNs visibility);
-  void release(const std::vector<Item>& items);
   // Closes the takers that hold nothing.
   void close_takers();
 
@@ -47,6 +46,12 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   using CallPtr = std::shared_ptr<Call>;
 
   CallPtr enqueue(Operation operation, DurationNs visibility);
+  Result<> check_unsent() const;
+  // The items for a Take that was put in line; none if it has to take again.
+  rt::Task<Result<Outcome>> wait_in_line(rt::Cx& cx, CallPtr call, uint64_t position);
+  void withdraw(const Take& take);
+  void remove_served();
+  void release(const std::vector<Item>& items);
   rt::Task<Result<Outcome>> await(rt::Cx& cx, CallPtr call);
   void abandon(Call& call);
   std::vector<CallPtr> next_calls();
@@ -60,12 +65,11 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   const std::string name_;
   std::deque<CallPtr> unsent_;
   std::map<DurationNs, std::unique_ptr<Hold>> takers_;  // by visibility timeout
+  std::vector<ClaimId> served_;                         // waiters' claims, which the next step removes
   rt::Notify work_;
   rt::Notify drained_;
   bool sending_ = false;
-  size_t takes_ = 0;        // in wait_and_take
-  size_t waiting_ = 0;      // of those, in line
-  uint64_t available_ = 0;  // as of the last reply
+  size_t takes_ = 0;  // in wait_and_take
 };
 
 }  // namespace aspen::coord::queue

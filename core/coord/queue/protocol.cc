@@ -55,6 +55,7 @@ bool Weight::add(const Operation& operation) {
   size_t count = std::holds_alternative<Redrive>(operation) ? kBatchItemsMax : 0;
   if (const auto* take = std::get_if<Take>(&operation)) count = take->count;
   if (const auto* settle = std::get_if<Settle>(&operation)) count = settle->receipts.size();
+  if (const auto* leave = std::get_if<Leave>(&operation)) count = leave->releases;
   if (const auto* put = std::get_if<Put>(&operation)) {
     count = put->items.size();
     bytes += data_bytes(*put);

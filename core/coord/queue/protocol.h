@@ -60,13 +60,13 @@ struct Take {
   uint32_t count = 0;
   Settings settings = {};
   ClaimId taker = {};
-  ClaimId offer = {};  // the claim of a Wait, which this removes; or zero
+  uint64_t waiter = 0;  // if no item is ready, a claim with the taker's lease and this number waits; 0: none
 
   static void fields(auto& self, auto& field) {
     field("count", self.count, {.max = kBatchItemsMax});
     field("settings", self.settings);
     field("taker", self.taker);
-    field("offer", self.offer);
+    field("waiter", self.waiter);
   }
 };
 
@@ -106,7 +106,19 @@ struct Close {
   static void fields(auto& self, auto& field) { field("taker", self.taker); }
 };
 
-using Operation = std::variant<Put, Take, Settle, Redrive, Close>;
+// Removes the claim of a Take that waited.
+struct Leave {
+  static constexpr uint64_t kKind = 8;
+  ClaimId waiter = {};
+  uint32_t releases = 0;  // at most so many of the items that were handed to it
+
+  static void fields(auto& self, auto& field) {
+    field("waiter", self.waiter);
+    field("releases", self.releases, {.max = kBatchItemsMax});
+  }
+};
+
+using Operation = std::variant<Put, Take, Settle, Redrive, Close, Leave>;
 
 struct Batch {
   static constexpr uint64_t kKind = 6;
@@ -125,22 +137,12 @@ struct Open {
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-// Puts the step's claim in line. It is granted when up to `count` items are reserved for it.
-struct Wait {
-  static constexpr uint64_t kKind = 8;
-  uint32_t count = 1;
-
-  static void fields(auto& self, auto& field) {
-    field("count", self.count, {.min = 1, .max = kBatchItemsMax});
-  }
-};
-
 struct Delete {
   static constexpr uint64_t kKind = 9;
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-using Request = std::variant<Batch, Open, Wait, Delete>;
+using Request = std::variant<Batch, Open, Delete>;
 
 struct Item {
   uint64_t id = 0;
@@ -167,6 +169,7 @@ struct Outcome {
   uint64_t count = 0;                 // of items put or redriven, or of takers closed
   std::vector<Item> items = {};       // of a Take
   bool deferred = false;              // the reply was full; send the Take again
+  uint64_t position = 0;              // of a Take that waits: its grant follows this log index
 
   static void fields(auto& self, auto& field) {
     field("refusal", self.refusal);
@@ -174,19 +177,16 @@ struct Outcome {
     field("count", self.count);
     field("items", self.items, {.count = kBatchItemsMax});
     field("deferred", self.deferred);
+    field("position", self.position);
   }
 };
 
-// The reply to a Batch.
+// The reply to a Batch. With one outcome, also the grant of a waiter's claim.
 struct Reply {
   static constexpr uint64_t kKind = 10;
   std::vector<Outcome> outcomes = {};
-  uint64_t available = 0;  // ready items that are not reserved
 
-  static void fields(auto& self, auto& field) {
-    field("outcomes", self.outcomes, {.count = kBatchItemsMax});
-    field("available", self.available);
-  }
+  static void fields(auto& self, auto& field) { field("outcomes", self.outcomes, {.count = kBatchItemsMax}); }
 };
 
 // The size of a batch.

@@ -89,18 +89,6 @@ struct TakerRow {
   }
 };
 
-struct Offer {
-  ClaimId claim = {};
-  uint64_t count = 0;
-  WallNs expires = 0;
-
-  static void fields(auto& self, auto& field) {
-    field("claim", self.claim);
-    field("count", self.count);
-    field("expires", self.expires);
-  }
-};
-
 // The object's state.
 struct State {
   static constexpr uint64_t kKind = 15;
@@ -120,7 +108,6 @@ struct State {
   uint64_t last_token = 0;
   uint64_t acked = 0;
   Bytes first_timer = {};  // its key within Table::timer; empty: none
-  std::vector<Offer> offers = {};
 
   static void fields(auto& self, auto& field) {
     field("exists", self.exists);
@@ -139,7 +126,6 @@ struct State {
     field("last_token", self.last_token);
     field("acked", self.acked);
     field("first_timer", self.first_timer);
-    field("offers", self.offers, {.count = kOffersMax});
   }
 };
 
@@ -183,6 +169,8 @@ class Rows {
   void unlink(List& list, uint64_t id);
   void append(List& list, const List& other);
 
+  bool ok() const { return status_.has_value(); }
+  size_t cached() const { return items_.size(); }
   Result<> flush();
 
  private:

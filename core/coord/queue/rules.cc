@@ -10,6 +10,8 @@ namespace {
 
 constexpr uint32_t kMaintenancePerStep = 100;
 constexpr uint32_t kMaintenancePerHook = 500;
+// Once an entry has changed so many rows, ticks serve the remaining waiters.
+constexpr size_t kHandOverRowsMax = 2500;
 
 // One step or hook, from loading the state to saving it.
 class Update {
@@ -27,21 +29,20 @@ class Update {
       if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
       reply.outcomes.push_back(std::move(outcome));
     }
-    make_offers();
-    reply.available = available();
+    serve_waiters();
+    for (size_t i = 0; i < reply.outcomes.size(); ++i) {
+      if (reply.outcomes[i].position == 0) continue;
+      // If this very entry has served it, the client must not wait for a later change.
+      const Take& take = std::get<Take>(batch.operations[i]);
+      const std::optional<Claim> claim = rows_.check(object_.find({take.taker.lease, take.waiter}));
+      if (claim && !claim->waiting) --reply.outcomes[i].position;
+    }
     return codec::encode(reply);
   }
 
   Result<Bytes> apply(const Open& /*open*/, ClaimId claim) {
     ASPEN_CHECK(check_unused(claim));
     ASPEN_CHECK(object_.grant(claim, codec::encode(TakerRow{})));
-    return Bytes();
-  }
-
-  Result<Bytes> apply(const Wait& wait, ClaimId claim) {
-    ASPEN_CHECK(check_unused(claim));
-    const bool first = object_.waiters() == 0 && can_offer();
-    ASPEN_CHECK(first ? offer(claim, wait) : object_.wait(claim, codec::encode(wait)));
     return Bytes();
   }
 
@@ -53,22 +54,18 @@ class Update {
   }
 
   void abandon(const Claim& claim) {
-    withdraw_offer(claim.id);
+    release_handed(claim, kBatchItemsMax);
     if (const std::optional<TakerRow> taker = as_taker(claim)) rows_.append(state_.orphans, taker->held);
   }
 
   void maintain(uint32_t count) {
-    std::erase_if(state_.offers, [this](const Offer& one) { return one.expires <= object_.now(); });
     backlog_.maintain(count);
-    make_offers();
+    serve_waiters();
   }
 
   Result<> save() {
     for (const auto& [id, taker] : takers_) ASPEN_CHECK(object_.grant(id, codec::encode(taker)));
-    WallNs due = backlog_.next_due();
-    if (!state_.offers.empty() && (due == 0 || state_.offers[0].expires < due))
-      due = state_.offers[0].expires;
-    object_.set_due(due);
+    object_.set_due(can_serve() ? object_.now() : backlog_.next_due());
     // The generation must outlive the takers that refer to an earlier one.
     const bool needed = state_.exists || !state_.sweep.empty() || object_.claims() > 0;
     object_.state() = needed ? codec::encode(state_) : Bytes();
@@ -80,28 +77,16 @@ class Update {
 
   Outcome run(const Take& take) {
     if (reply_bytes_ >= kItemBytesMax) return {.deferred = true};
-    TakerRow* taker = find_taker(take.taker);
-    if (taker == nullptr) return {.refusal = Error(code::FENCED, "the taker's lease has ended")};
-    if (taker->held.size + take.count > kHeldItemsMax || taker->bytes >= kHeldBytesMax) {
-      return {.refusal = fail(Code::LIMIT_EXCEEDED,
-                              "this node holds {} items ({} bytes) of queue {}; ack or nack some first",
-                              taker->held.size, taker->bytes, object_.name())
-                             .error()};
+    if (const Result<> valid = check_taker(take); !valid) return {.refusal = valid.error()};
+    serve_waiters();  // earlier operations of the batch may have made items ready
+    const bool waits = take.waiter != 0 && (state_.ready.size == 0 || object_.waiters() > 0);
+    if (waits) {
+      const Result<> in_line = object_.wait({take.taker.lease, take.waiter}, codec::encode(take));
+      if (!in_line) return {.refusal = in_line.error()};
     }
     backlog_.configure(take.settings);
-    taker->generation = state_.generation;
-    make_offers();  // earlier operations of the batch may have made items ready
-    const uint64_t reserved = collect_offer(take.offer);
-    const uint64_t allowed =
-        object_.waiters() > 0 && state_.offers.size() + 1 >= kOffersMax ? reserved : available();
-    Outcome outcome;
-    while (outcome.items.size() < std::min<uint64_t>(take.count, allowed) && reply_bytes_ < kItemBytesMax) {
-      const Item& item = outcome.items.emplace_back(backlog_.deliver(take.taker));
-      rows_.link(taker->held, item.id);
-      taker->bytes += item.data.size();
-      reply_bytes_ += item.data.size() + item.key.size() + item.reason.size();
-    }
-    return outcome;
+    if (object_.waiters() > 0) return {.position = waits ? object_.index() : 0};
+    return deliver(take, reply_bytes_);
   }
 
   Outcome run(const Settle& settle) {
@@ -139,6 +124,14 @@ class Update {
     return {.count = 1};
   }
 
+  Outcome run(const Leave& leave) {
+    const std::optional<Claim> claim = rows_.check(object_.find(leave.waiter));
+    if (!claim || as_taker(*claim)) return {};
+    rows_.check(object_.remove(claim->id));
+    release_handed(*claim, leave.releases);
+    return {};
+  }
+
   Result<> check_unused(ClaimId id) {
     ASPEN_TRY(const auto claim, object_.find(id));
     if (claim) return fail(Code::ALREADY_EXISTS, "the claim on queue {} exists already", object_.name());
@@ -146,7 +139,7 @@ class Update {
   }
 
   std::optional<TakerRow> as_taker(const Claim& claim) const {
-    if (claim.waiting || claim.data.empty()) return std::nullopt;
+    if (claim.waiting || claim.provisional) return std::nullopt;
     const TakerRow taker = codec::decode<TakerRow>(claim.data, "taker").value_or(TakerRow{});
     return taker.generation == state_.generation ? taker : TakerRow{};
   }
@@ -159,38 +152,53 @@ class Update {
     return taker ? &(takers_[id] = *taker) : nullptr;
   }
 
-  uint64_t available() const {
-    uint64_t count = state_.ready.size;
-    for (const Offer& one : state_.offers) count -= one.count;
-    return count;
+  Result<> check_taker(const Take& take) {
+    const TakerRow* taker = find_taker(take.taker);
+    if (taker == nullptr) return fail(code::FENCED, "the taker's lease has ended");
+    if (taker->held.size + take.count <= kHeldItemsMax && taker->bytes < kHeldBytesMax) return {};
+    return fail(Code::LIMIT_EXCEEDED,
+                "this node holds {} items ({} bytes) of queue {}; ack or nack some first", taker->held.size,
+                taker->bytes, object_.name());
   }
 
-  bool can_offer() const { return state_.offers.size() < kOffersMax && available() > 0; }
-
-  Result<> offer(ClaimId claim, const Wait& wait) {
-    state_.offers.push_back({claim, std::min<uint64_t>(wait.count, available()), object_.now() + kOfferTime});
-    return object_.grant(claim, {});
+  // Requires: check_taker().
+  Outcome deliver(const Take& take, size_t& bytes) {
+    TakerRow& taker = takers_.at(take.taker);
+    taker.generation = state_.generation;
+    Outcome outcome;
+    while (outcome.items.size() < take.count && state_.ready.size > 0 && bytes < kItemBytesMax) {
+      const Item& item = outcome.items.emplace_back(backlog_.deliver(take.taker));
+      rows_.link(taker.held, item.id);
+      taker.bytes += item.data.size();
+      bytes += item.data.size() + item.key.size() + item.reason.size();
+    }
+    return outcome;
   }
 
-  void make_offers() {
-    while (object_.waiters() > 0 && can_offer()) {
-      const std::optional<Claim> waiter = rows_.check(object_.first_waiter());
-      if (!waiter) return;
-      rows_.check(offer(waiter->id, rows_.check(codec::decode<Wait>(waiter->data, "waiter"))));
+  bool can_serve() const { return object_.waiters() > 0 && state_.ready.size > 0; }
+
+  void serve_waiters() {
+    while (can_serve() && handed_bytes_ < kItemBytesMax && rows_.ok() &&
+           object_.changed_rows() + rows_.cached() < kHandOverRowsMax) {
+      const std::vector<Claim> first = rows_.check(object_.line(1));
+      if (first.empty()) return;
+      const Take take = rows_.check(codec::decode<Take>(first[0].data, "waiter"));
+      // Without its claim, the client takes again and learns what is wrong.
+      rows_.check(check_taker(take)
+                      ? object_.grant(first[0].id, codec::encode(Reply{{deliver(take, handed_bytes_)}}), true)
+                      : object_.remove(first[0].id));
     }
   }
 
-  // Both return how many items were reserved.
-  uint64_t withdraw_offer(ClaimId claim) {
-    const uint64_t before = available();
-    std::erase_if(state_.offers, [claim](const Offer& one) { return one.claim == claim; });
-    return available() - before;
-  }
-  uint64_t collect_offer(ClaimId id) {
-    const auto claim = id.lease != 0 ? rows_.check(object_.find(id)) : std::nullopt;
-    if (!claim || as_taker(*claim)) return 0;
-    rows_.check(object_.remove(id));
-    return withdraw_offer(id);
+  // Items of a taker whose lease has ended are refused, and become orphans with it.
+  void release_handed(const Claim& claim, size_t count) {
+    if (!claim.provisional || count == 0) return;
+    Settle settle{.action = Action::release};
+    for (const Outcome& outcome : rows_.check(codec::decode<Reply>(claim.data, "grant")).outcomes) {
+      for (const Item& item : outcome.items) settle.receipts.push_back({item.id, item.token});
+    }
+    settle.receipts.resize(std::min(settle.receipts.size(), count));
+    run(settle);
   }
 
   Object& object_;
@@ -199,6 +207,7 @@ class Update {
   Backlog backlog_{object_, state_, rows_};
   std::map<ClaimId, TakerRow> takers_;
   size_t reply_bytes_ = 0;
+  size_t handed_bytes_ = 0;
 };
 
 Result<Bytes> apply_request(Object& object, const Step& step) {

@@ -1,9 +1,8 @@
 // A queue in the state machine.
 //
 // A taker is a claim that holds items in flight, so they stay invisible for as long as its lease is renewed.
-// A waiter is a claim in line. It is not handed items, because a dead waiter would keep them for a whole
-// lease and use up their attempts. It gets an offer instead: a number of items is reserved for it for
-// kOfferTime.
+// A waiter is a claim in line. The entry that makes items ready hands them to the first waiter's taker. That
+// grant is provisional, so a waiter that has died keeps the items only briefly and costs them no attempt.
 #pragma once
 
 #include "core/coord/object.h"

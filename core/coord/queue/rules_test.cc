@@ -25,10 +25,10 @@ class QueueRules : public testing::Test, public TestMachine {
         .outcomes.at(0);
   }
   // The data of the items, concatenated.
-  Bytes take(uint32_t count = 100, ClaimId offer = {}) {
+  Bytes take(uint32_t count = 100) {
     Bytes all;
     taken.clear();
-    for (const Item& item : one(Take{.count = count, .taker = taker, .offer = offer}).items) {
+    for (const Item& item : one(Take{.count = count, .taker = taker}).items) {
       all += item.data;
       taken.push_back({item.id, item.token});
     }
@@ -43,7 +43,22 @@ class QueueRules : public testing::Test, public TestMachine {
     advance();
     taker = enter(Open{});
   }
-  bool offered(ClaimId id) const { return !claim(id, "q").value_or(Claim{.waiting = true}).waiting; }
+  // A waiter with a taker of its own.
+  ClaimId wait(uint32_t count = 1) {
+    const ClaimId own = enter(Open{});
+    const Outcome outcome = one(Take{.count = count, .taker = own, .waiter = 2});
+    EXPECT_EQ(outcome.position, machine->applied());
+    return {own.lease, 2};
+  }
+  // The data of the items that were handed to it, each followed by its attempt.
+  Bytes handed(ClaimId waiter) const {
+    const std::optional<Claim> found = claim(waiter, "q");
+    if (!found || found->waiting) return {};
+    const Reply grant = codec::decode<Reply>(found->data, "grant").value();
+    Bytes all;
+    for (const Item& item : grant.outcomes.at(0).items) all += item.data + std::to_string(item.attempt);
+    return all;
+  }
   State state() const {
     const auto row =
         machine->get({header_key("q")}, kv::Keyspace::system).value().record.value_or(kv::Record{});
@@ -124,16 +139,46 @@ TEST_F(QueueRules, DeduplicatesWithinTheWindowAndRefusesWhenFull) {
   EXPECT_TRUE(rows() == before);
 }
 
-TEST_F(QueueRules, APutWakesTheFirstWaiterAndADeadOneIsSkipped) {
-  const std::array line{enter(Wait{}), enter(Wait{}), enter(Wait{})};
-  one(Put{{"a"}});
-  EXPECT_TRUE(offered(line[0]));
-  EXPECT_FALSE(offered(line[1]));
+TEST_F(QueueRules, APutHandsItsItemsToTheFirstLivingWaiterInTheSameEntry) {
+  const std::array line{wait(), wait(2), wait()};
+  expire(line[0].lease);
+  one(Put{{"a", "b"}});
+  EXPECT_EQ(handed(line[0]), "");
+  EXPECT_EQ(handed(line[1]), "a1b1");
+  EXPECT_EQ(handed(line[2]), "");
   EXPECT_EQ(take(), "");
-  advance(kOfferTime);
-  EXPECT_FALSE(offered(line[2]));
-  EXPECT_EQ(take(1, line[0]), "");
-  EXPECT_EQ(take(1, line[1]), "a");
+  one(Leave{line[1]});
+  EXPECT_EQ(state().in_flight, 2);
+}
+
+TEST_F(QueueRules, AWaiterThatLeavesOrIsRecalledCostsNoAttemptButOneThatDiesDoes) {
+  const std::array line{wait(), wait(), wait(), wait()};
+  one(Put{{"a"}});
+  one(Leave{line[0], 1});
+  EXPECT_EQ(handed(line[1]), "a1");
+  const Bytes key = claim_key(line[1], "q");
+  ASSERT_TRUE(write({extension().recall(key, codec::encode(claim(line[1], "q").value())).value()}));
+  EXPECT_EQ(handed(line[2]), "a1");
+  expire(line[2].lease);
+  advance();
+  EXPECT_EQ(handed(line[3]), "a2");
+}
+
+TEST_F(QueueRules, AWaiterThatItsOwnEntryServesWaitsFromTheEntryBefore) {
+  const Batch batch{{Take{.count = 1, .taker = taker, .waiter = 2}, Put{{"a"}}}};
+  const Reply reply = codec::decode<Reply>(send(batch).value().data, "reply").value();
+  EXPECT_EQ(reply.outcomes.at(0).position, machine->applied() - 1);
+  EXPECT_EQ(handed({taker.lease, 2}), "a1");
+}
+
+TEST_F(QueueRules, TicksServeTheWaitersThatOneEntryCannot) {
+  std::vector<ClaimId> line(kBatchItemsMax);
+  for (ClaimId& waiter : line) waiter = wait();
+  one(Put{std::vector<Bytes>(line.size(), "a")});
+  EXPECT_EQ(handed(line.back()), "");
+  EXPECT_EQ(take(), "");
+  advance();
+  for (const ClaimId waiter : line) ASSERT_EQ(handed(waiter), "a1");
 }
 
 TEST_F(QueueRules, LargeBatchesSurviveTheirTakerAndDeleteLeavesNoRow) {
