@@ -4,6 +4,7 @@
 #include "core/coord/lock_rules.h"
 #include "core/coord/object.h"
 #include "core/kv/range_read.h"
+#include "core/kv/state_machine.h"
 #include "core/module/system_store.h"
 
 namespace aspen::coord {
@@ -13,6 +14,8 @@ namespace {
 constexpr BytesView kTickName = " ";
 constexpr uint32_t kTickScanRows = 256;
 constexpr size_t kTickRowsMax = (limits::kRevisionKeysMax - kHookRowsMax) / 2;
+constexpr uint64_t kLingerWaitersMin = 2;  // the first one's grant may be on its way
+constexpr size_t kLingerBytesMax = 128;
 constexpr size_t kTimerPrefixBytes = 1 + sizeof(uint64_t);
 constexpr size_t kClaimPrefixBytes = 1 + (2 * sizeof(uint64_t));
 
@@ -135,6 +138,17 @@ class ObjectExtension final : public kv::Extension {
   bool adds_data(const kv::Op& op) const override {
     const Result<Step> step = to_step(op);
     return step && step_adds_data(*step);
+  }
+
+  bool can_linger(const kv::StateMachine& machine, const kv::Op& op) const override {
+    if (op.value.size() > kLingerBytesMax) return false;
+    const Result<Step> step = to_step(op);
+    if (!step || step->action != Step::Action::apply || rules_of(step->kind) != &kLockRules) return false;
+    const Result<LockRequest> request = codec::decode<LockRequest>(step->body, "lock request");
+    const Result<kv::GetReply> row = machine.get({.key = header_key(step->name)}, kv::Keyspace::system);
+    if (!request || !request->waits || !row || !row->record) return false;
+    return codec::decode<Header>(row->record->value, "object").value_or(Header{}).waiters >=
+           kLingerWaitersMin;
   }
 
   Result<BytesView> awaited_name(BytesView key) const override {

@@ -11,6 +11,8 @@
 
 namespace aspen::kv {
 
+class StateMachine;
+
 struct StepContext {
   Revision& revision;  // of the system keyspace
   WallNs now;          // log time
@@ -26,6 +28,8 @@ class Extension {
   // Whether a client may propose the step. The permission for its name, op.key, is checked elsewhere.
   virtual Result<> check(const Op& step) const = 0;
   virtual bool adds_data(const Op& step) const = 0;
+  // Whether the step would only join a line that later commands have to advance first.
+  virtual bool can_linger(const StateMachine& machine, const Op& step) const = 0;
   // The name that a client needs permission for to wait for this key. Errors: PERMISSION_DENIED.
   virtual Result<BytesView> awaited_name(BytesView key) const = 0;
   // If the signalled row is a provisional grant, the step that takes it back.

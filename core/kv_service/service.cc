@@ -238,7 +238,7 @@ void Service::propose(const kv::Command& decoded, Bytes command, Respond respond
   using Adds = raft::Driver::Adds;
   const Adds adds =
       kv::adds_data(decoded) || steps_.adds_data(decoded.transaction) ? Adds::data : Adds::nothing;
-  replica_.driver().propose(std::move(command), std::move(answer), adds);
+  steps_.propose(decoded.transaction, std::move(command), std::move(answer), adds);
 }
 
 bool Service::fresh_enough(const Freshness& wanted) const {

@@ -90,14 +90,33 @@ void StepService::recall_unconfirmed() {
     std::optional<kv::Op> step = recall_step(key);
     if (step && grant.term == replica_.driver().core().term()) {
       grant.until = kNever;
-      propose(*std::move(step), [this, key](bool /*applied*/) { unconfirmed_.erase(key); });
+      propose_own(*std::move(step), [this, key](bool /*applied*/) { unconfirmed_.erase(key); });
     } else {
       unconfirmed_.erase(key);
     }
   }
 }
 
-void StepService::propose(kv::Op step, std::move_only_function<void(bool)> done) {
+void StepService::propose(const kv::Transaction& transaction, Bytes command, Answer answer,
+                          raft::Driver::Adds adds) {
+  const std::vector<kv::Op>& ops = transaction.then;
+  if (alive_ && adds == raft::Driver::Adds::nothing && ops.size() == 1 && ops[0].kind == kv::Op::Kind::step &&
+      leads() && replica_.machine().extension()->can_linger(replica_.machine(), ops[0])) {
+    if (lingering_.empty()) linger_.arm(executor_.now() + kLingerTime);
+    lingering_.emplace_back(std::move(command), std::move(answer));
+    return;
+  }
+  if (!lingering_.empty()) propose_lingering();
+  replica_.driver().propose(std::move(command), std::move(answer), adds);
+}
+
+void StepService::propose_lingering() {
+  linger_.disarm();
+  for (auto& [command, answer] : std::exchange(lingering_, {}))
+    replica_.driver().propose(std::move(command), std::move(answer), raft::Driver::Adds::nothing);
+}
+
+void StepService::propose_own(kv::Op step, std::move_only_function<void(bool)> done) {
   const kv::Command command{.transaction = {.then = {std::move(step)}}, .keyspace = kv::Keyspace::system};
   auto on_reply = [alive = std::weak_ptr(alive_),
                    done = std::move(done)](const Result<Bytes>& reply) mutable {
@@ -118,7 +137,7 @@ void StepService::tick_when_due() {
     return;
   }
   ticking_ = true;
-  propose(machine.extension()->tick(), [this](bool applied) {
+  propose_own(machine.extension()->tick(), [this](bool applied) {
     ticking_ = false;
     if (applied) due_.arm(executor_.now());
   });
@@ -141,6 +160,7 @@ rt::Task<Result<>> StepService::run(rt::Cx& cx) {
   }
   replica_.machine().on_signals(nullptr);
   alive_.reset();
+  propose_lingering();
   due_.disarm();
   co_return cx.checkpoint();
 }

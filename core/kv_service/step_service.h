@@ -21,6 +21,7 @@ class StepService {
   using Answer = std::move_only_function<void(Result<Bytes>)>;
   static constexpr DurationNs kWaitTimeMax = 30 * kSecond;
   static constexpr DurationNs kConfirmTime = kSecond;
+  static constexpr DurationNs kLingerTime = 2 * kMillisecond;
 
   StepService(rt::Executor& executor, Replica& replica);
   ~StepService();
@@ -31,6 +32,9 @@ class StepService {
   Result<> check(const kv::Transaction& transaction) const;
   bool adds_data(const kv::Transaction& transaction) const;
 
+  // As Driver::propose. A command that only joins a long line waits up to kLingerTime for the next command,
+  // and shares its commit. Otherwise the release that follows it would have to wait for two syncs.
+  void propose(const kv::Transaction& transaction, Bytes command, Answer answer, raft::Driver::Adds adds);
   void wait(const Caller& caller, BytesView body, Answer answer);
   // Follows changes of leadership; runs until cancelled.
   rt::Task<Result<>> run(rt::Cx& cx);
@@ -52,7 +56,8 @@ class StepService {
   void on_signal(const Bytes& key);
   std::optional<kv::Op> recall_step(const Bytes& key) const;
   void recall_unconfirmed();
-  void propose(kv::Op step, std::move_only_function<void(bool applied)> done);
+  void propose_lingering();
+  void propose_own(kv::Op step, std::move_only_function<void(bool applied)> done);
   void tick_when_due();
 
   rt::Executor& executor_;
@@ -60,6 +65,8 @@ class StepService {
   std::multimap<Bytes, Wait> waits_;
   std::map<Bytes, Unconfirmed> unconfirmed_;
   rt::Timer due_{executor_, [this] { tick_when_due(); }};
+  std::vector<std::pair<Bytes, Answer>> lingering_;
+  rt::Timer linger_{executor_, [this] { propose_lingering(); }};
   bool ticking_ = false;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
