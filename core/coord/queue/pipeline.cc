@@ -46,6 +46,7 @@ module::Ordered<Outcome> Pipeline::submit(Operation operation, DurationNs visibi
 
 rt::Task<Result<Outcome>> Pipeline::await(rt::Cx& cx, CallPtr call) {
   call->deadline = cx.deadline();
+  pacer_->on_call();
   work_.notify_all();
   Result<> waited;
   while (!call->outcome && waited) waited = co_await call->answered.wait(cx);
@@ -131,14 +132,20 @@ void Pipeline::close_takers() {
   for (const auto& [visibility, taker] : takers_) enqueue(Close{taker->id()}, visibility);
 }
 
+bool Pipeline::has_calls() {
+  for (; !unsent_.empty(); unsent_.pop_front()) {
+    const Call& call = *unsent_.front();
+    if (!call.abandoned || std::holds_alternative<Settle>(call.operation))
+      return call.deadline || !std::holds_alternative<Put>(call.operation);
+  }
+  return false;
+}
+
 std::vector<Pipeline::CallPtr> Pipeline::next_calls() {
-  if (!unsent_.empty()) remove_served();
+  remove_served();
   std::vector<CallPtr> calls;
-  for (Weight weight; !unsent_.empty(); unsent_.pop_front()) {
-    Call& call = *unsent_.front();
-    if (call.abandoned && !std::holds_alternative<Settle>(call.operation)) continue;
-    if ((std::holds_alternative<Put>(call.operation) && !call.deadline) || !weight.add(call.operation)) break;
-    call.sent = true;
+  for (Weight weight; has_calls() && weight.add(unsent_.front()->operation); unsent_.pop_front()) {
+    unsent_.front()->sent = true;
     calls.push_back(unsent_.front());
   }
   return calls;
@@ -166,10 +173,10 @@ rt::Task<Result<Reply>> Pipeline::exchange(rt::Cx& cx, const std::vector<CallPtr
     }
     batch.operations.push_back(is_put ? std::move(call->operation) : Operation(call->operation));
   }
-  const auto send = [&](rt::Cx& task) { return client_.run(task, make_step(name_, std::move(batch))); };
+  const auto write = [&](rt::Cx& task) { return client_.run(task, make_step(name_, std::move(batch))); };
   const DurationNs left = std::max<DurationNs>(deadline - cx.now(), 1);
   auto sending =
-      deadline == kNever ? send(cx) : rt::timeout(cx, left - std::min(kDiagnosisTime, left / 10), send);
+      deadline == kNever ? write(cx) : rt::timeout(cx, left - std::min(kDiagnosisTime, left / 10), write);
   ASPEN_CO_TRY(const Bytes bytes, co_await std::move(sending));
   ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(bytes, "queue reply"));
   if (reply.outcomes.size() != calls.size())
@@ -214,12 +221,32 @@ bool Pipeline::on_failure(Call& call, const Error& error) {
          (std::holds_alternative<Settle>(call.operation) || std::holds_alternative<Leave>(call.operation));
 }
 
+rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await pacer_->wait(cx));
+  const std::vector<CallPtr> calls = next_calls();
+  Result<Reply> reply;
+  if (!calls.empty()) reply = co_await exchange(cx, calls);  // their callers may have given up meanwhile
+  std::vector<CallPtr> again;
+  size_t answered = 0;
+  for (size_t i = 0; i < calls.size(); ++i) {
+    Call& call = *calls[i];
+    if (reply ? on_outcome(call, std::move(reply->outcomes[i])) : on_failure(call, reply.error())) {
+      again.push_back(calls[i]);
+    } else if (call.deadline && !call.abandoned && call.outcome && call.outcome->position == 0) {
+      ++answered;
+    }
+  }
+  pacer_->on_reply(cx.now(), answered);
+  unsent_.insert(unsent_.begin(), again.begin(), again.end());
+  if (!reply && !again.empty()) ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
   const auto ending = guard(takers_, [](auto* takers) { takers->clear(); });
   rt::Timer idle(cx.executor(), [this] { work_.notify_all(); });
   for (;;) {
-    const std::vector<CallPtr> calls = next_calls();
-    sending_ = !calls.empty();
+    sending_ = has_calls();
     if (!sending_) {
       drained_.notify_all();
       idle.arm(cx.after(kIdleTime));
@@ -230,14 +257,7 @@ rt::Task<Result<>> Pipeline::run(rt::Cx& cx) {
       close_takers();
       continue;
     }
-    Result<Reply> reply = co_await exchange(cx, calls);
-    std::vector<CallPtr> again;
-    for (size_t i = 0; i < calls.size(); ++i) {
-      if (reply ? on_outcome(*calls[i], std::move(reply->outcomes[i])) : on_failure(*calls[i], reply.error()))
-        again.push_back(calls[i]);
-    }
-    unsent_.insert(unsent_.begin(), again.begin(), again.end());
-    if (!reply && !again.empty()) ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+    ASPEN_CO_CHECK(co_await send(cx));
   }
 }
 

@@ -10,6 +10,7 @@
 #include <deque>
 
 #include "core/coord/client.h"
+#include "core/coord/queue/pacer.h"
 #include "core/coord/queue/protocol.h"
 #include "core/rt/notify.h"
 
@@ -19,7 +20,11 @@ inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
 
 class Pipeline : public std::enable_shared_from_this<Pipeline> {
  public:
-  Pipeline(Client& client, std::string name) : client_(client), name_(std::move(name)) {}
+  // `sibling` is the queue's other pipeline, or null.
+  Pipeline(Client& client, std::string name, const Pipeline* sibling)
+      : client_(client),
+        name_(std::move(name)),
+        pacer_(sibling != nullptr ? sibling->pacer_ : std::make_shared<Pacer>()) {}
 
   // A Take needs `visibility`, which selects its taker. A refusal becomes an error.
   module::Ordered<Outcome> submit(Operation operation, DurationNs visibility = 0);
@@ -54,7 +59,9 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   void release(const std::vector<Item>& items);
   rt::Task<Result<Outcome>> await(rt::Cx& cx, CallPtr call);
   void abandon(Call& call);
+  bool has_calls();
   std::vector<CallPtr> next_calls();
+  rt::Task<Result<>> send(rt::Cx& cx);
   rt::Task<Result<ClaimId>> open_taker(rt::Cx& cx, DurationNs visibility);
   rt::Task<Result<Reply>> exchange(rt::Cx& cx, const std::vector<CallPtr>& calls);
   // Both return whether the call is to be sent again.
@@ -63,6 +70,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
 
   Client& client_;
   const std::string name_;
+  const std::shared_ptr<Pacer> pacer_;
   std::deque<CallPtr> unsent_;
   std::map<DurationNs, std::unique_ptr<Hold>> takers_;  // by visibility timeout
   std::vector<ClaimId> served_;                         // waiters' claims, which the next step removes

@@ -71,7 +71,9 @@ Result<Queues::PipelinePtr> Queues::pipeline(const std::string& name, Side side)
   if (pipelines_.size() >= queue::kPipelinesMax)
     return aspen::fail(Code::OVERLOADED, "this node uses {} queues at once; try again later",
                        queue::kPipelinesMax);
-  auto made = std::make_shared<queue::Pipeline>(client_, name);
+  const auto sibling = pipelines_.find({name, side == Side::producer ? Side::consumer : Side::producer});
+  auto made = std::make_shared<queue::Pipeline>(
+      client_, name, sibling != pipelines_.end() ? sibling->second.first.get() : nullptr);
   auto task = context_.background.spawn("queue", [this, key, made](rt::Cx& cx) -> rt::Task<Result<>> {
     const Result<> ended = co_await made->run(cx);
     pipelines_.erase(key);
