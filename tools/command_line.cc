@@ -149,7 +149,9 @@ std::string did_you_mean(const CLI::App& app, const std::string& word) {
   }
   auto groups = commands_in(app);
   // Several groups have `put` and `get`. Typed alone, they most likely mean the store's.
-  std::ranges::stable_partition(groups, [](const CLI::App* group) { return group->get_name() == "kv"; });
+  const auto store =
+      std::ranges::find_if(groups, [](const CLI::App* one) { return one->get_name() == "kv"; });
+  if (store != groups.end()) std::rotate(groups.begin(), store, store + 1);
   for (const CLI::App* group : groups) {
     if (command_named(*group, typed) != nullptr) offer(group->get_name() + " " + typed, 0);
   }
