@@ -73,7 +73,8 @@ func pollable(fd int) (syscall.RawConn, error) {
 // drain takes completions for ever. The poller tells edges, not levels, so it waits only when a drain has found
 // the queue empty: a completion after that makes a new edge.
 func (q *queue) drain(conn syscall.RawConn) {
-	results := make([]C.aspen_go_result_t, resultsPerDrain)
+	// In C memory, and never freed: cgo would check every pointer of a Go slice on each call.
+	results := apiArray[C.aspen_go_result_t](new(apiInputs), resultsPerDrain)
 	err := conn.Read(func(uintptr) bool {
 		for {
 			count := C.aspen_go_drain(q.cq, &results[0], C.size_t(len(results)))
