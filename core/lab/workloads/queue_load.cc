@@ -12,6 +12,7 @@ using coord::Queues;
 constexpr const char* kQueueName = "work";
 constexpr DurationNs kQueueQuietTime = 6 * kSecond;  // longer than any visit
 constexpr DurationNs kQueueDrainTime = 60 * kSecond;
+constexpr DurationNs kQueueDedupWindow = kSecond * 3600 * 24 * 365;  // longer than all jumps of the clocks
 
 coord::queue::TakeOptions random_take(Random& random) {
   return {.count_max = static_cast<uint32_t>(1 + random.below(4)),
@@ -36,7 +37,8 @@ void QueueLoad::visit(Random& random) {
 
 rt::Task<Result<>> QueueLoad::produce(rt::Cx& cx, Visit at) {
   const size_t first = sent_.size();
-  coord::queue::PutOptions options{.attempts_max = UINT32_MAX, .backoff = kMillisecond};
+  coord::queue::PutOptions options{
+      .attempts_max = UINT32_MAX, .backoff = kMillisecond, .dedup_window = kQueueDedupWindow};
   if (at.random.chance(0.6)) options.key = std::to_string(at.random.below(4));
   if (at.random.chance(0.2)) options.delay = at.random.exponential(300 * kMillisecond);
   if (at.random.chance(0.3)) options.dedup_id = std::to_string(first);
