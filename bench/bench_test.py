@@ -72,6 +72,13 @@ class BenchTest(unittest.TestCase):
                 self.assertGreater(one["ops_per_s"], 0, name)
                 self.assertGreaterEqual(one["p99_us"], one["p50_us"], name)
 
+    @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "etcd_load")), "no etcd here (scripts/setup --bench)")
+    def test_vs_etcd_headline(self):
+        document = run("vs_etcd", [0, 1], "--headline", "--only", "cache")
+        self.assertEqual([name.endswith("with TLS") for name in document["systems"]], [False, False, True])
+        self.assertEqual([float(measured) > 0 for _, measured, _, _ in document["goals"]], [True] * 3)
+        self.assertGreater(document["cold_store"]["put"]["large"]["member_peak_bytes"], 0)
+
     def test_leader_reads(self):
         with tempfile.TemporaryDirectory(dir=BUILD) as directory:
             command = [os.path.join(BUILD, "bin", "leader_reads"), directory, "--seconds", "0.05"]

@@ -18,6 +18,7 @@ import resource
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import time
 import urllib.error
@@ -28,9 +29,12 @@ from report import run_json
 MEMBERS = 3
 START_SECONDS_MAX = 300
 POLL_SECONDS = 0.02
+SETTLE_PERIOD_SECONDS = 0.2
+SETTLE_SECONDS_MAX = 15
 ETCD_CLIENTS_PER_CONNECTION = 64  # of 1, 4, 10 and 64 what served etcd best, at 64 clients and at 1,024
 ETCD_QUOTA_BYTES = 32 << 30  # its default, 2 GiB, is too little for a long run; it keeps all versions
 PR_SET_PDEATHSIG = 1
+RESET_PEAK = "5"  # proc_pid_clear_refs(5)
 
 
 def die_with_parent():
@@ -127,14 +131,35 @@ class Cluster:
                         kib[name] += int(value.split()[0])
         return {"anonymous": kib["RssAnon"] << 10, "file": kib["RssFile"] << 10}
 
+    def take_peak_bytes(self):
+        """The highest resident memory of any member since the last call."""
+        kib = 0
+        for process in filter(None, self.processes):
+            with open(f"/proc/{process.pid}/status") as file:
+                kib = max([kib, *(int(line.split()[1]) for line in file if line.startswith("VmHWM:"))])
+            with open(f"/proc/{process.pid}/clear_refs", "w") as file:
+                file.write(RESET_PEAK)
+        return kib << 10
+
+    def settle(self):
+        """Waits for background work, so that it counts for the load that caused it and does not slow the next."""
+        for _ in range(round(SETTLE_SECONDS_MAX / SETTLE_PERIOD_SECONDS)):
+            before = self.cpu_seconds()
+            time.sleep(SETTLE_PERIOD_SECONDS)
+            if self.cpu_seconds() - before < SETTLE_PERIOD_SECONDS / 4:
+                return
+
     def load(self, **options):
         """What the load generator says of a run, with what it cost the processors; options are its own."""
         command = self.load_command(**options)
+        self.take_peak_bytes()
         before, clients_before = self.cpu_seconds(), self.client_seconds()
         document = run_json(command)
+        self.settle()
         operations = max(document["ops_all"], 1)
         document["members_cpu_us_per_op"] = round((self.cpu_seconds() - before) * 1e6 / operations, 1)
         document["client_cpu_us_per_op"] = round((self.client_seconds() - clients_before) * 1e6 / operations, 1)
+        document["member_peak_bytes"] = self.take_peak_bytes()
         return document
 
     @staticmethod
@@ -169,8 +194,9 @@ class Aspen(Cluster):
     name = "aspen"
     encrypted = True
 
-    def __init__(self, build, directory):
+    def __init__(self, build, directory, **node_options):
         self.program = os.path.join(build, "bin", "aspen")
+        self.node_options = option_list("--", node_options)
         super().__init__(directory)
         self.addresses = ["127.0.0.1:0"] * MEMBERS
         self.ids = [None] * MEMBERS
@@ -185,7 +211,7 @@ class Aspen(Cluster):
         others = [path for path in others if path != self.ticket_of(member)]
         join = ["--join", "@" + others[0]] if others else ["--bootstrap"]
         command = [self.program, "node", "--dir", self.data(member), "--listen", self.addresses[member],
-                   "-o", "json", *join]  # fmt: skip
+                   "-o", "json", *join, *self.node_options]  # fmt: skip
         process = self.spawn(member, command, stdout=subprocess.PIPE)
         if wait:
             self.wait_for(member, process)
@@ -237,10 +263,13 @@ class Aspen(Cluster):
 
 
 class Etcd(Cluster):
-    """Without TLS. Its load goes to the leader, as in etcd's documentation: a follower would only forward it."""
+    """With TLS if `encrypted`. Its load goes to the leader, as in etcd's documentation: a follower would only forward it."""
 
-    def __init__(self, name, program, load_program, directory):
+    def __init__(self, name, program, load_program, directory, encrypted=False):
         self.name, self.program, self.load_program = name, program, load_program
+        self.encrypted, self.scheme = encrypted, "https" if encrypted else "http"
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE  # members sign their own certificates
         super().__init__(directory)
         ports = free_ports(2 * MEMBERS)
         self.client_ports, self.peer_ports = ports[:MEMBERS], ports[MEMBERS:]
@@ -252,16 +281,17 @@ class Etcd(Cluster):
             self.wait_for(member)
 
     def peer_url(self, member):
-        return f"http://127.0.0.1:{self.peer_ports[member]}"
+        return f"{self.scheme}://127.0.0.1:{self.peer_ports[member]}"
 
     def start_member(self, member, wait=True, state="new"):
-        client = f"http://127.0.0.1:{self.client_ports[member]}"
+        client = f"{self.scheme}://127.0.0.1:{self.client_ports[member]}"
         peers = ",".join(f"m{other}={self.peer_url(other)}" for other in range(MEMBERS))
         self.spawn(member, [self.program, "--name", f"m{member}", "--data-dir", self.data(member),
                             "--listen-client-urls", client, "--advertise-client-urls", client,
                             "--listen-peer-urls", self.peer_url(member), "--initial-advertise-peer-urls",
                             self.peer_url(member), "--initial-cluster", peers, "--initial-cluster-state", state,
-                            "--quota-backend-bytes", str(ETCD_QUOTA_BYTES), "--log-level", "error"])  # fmt: skip
+                            "--quota-backend-bytes", str(ETCD_QUOTA_BYTES), "--log-level", "error",
+                            *["--auto-tls", "--peer-auto-tls"] * self.encrypted])  # fmt: skip
         if wait:
             self.wait_for(member)
 
@@ -279,10 +309,10 @@ class Etcd(Cluster):
 
     def ask(self, member, path, body):
         """One request through the JSON gateway of etcd; None when it is not answered."""
-        url = f"http://127.0.0.1:{self.client_ports[member]}/v3/{path}"
+        url = f"{self.scheme}://127.0.0.1:{self.client_ports[member]}/v3/{path}"
         request = urllib.request.Request(url, json.dumps(body).encode(), {"Content-Type": "application/json"})
         try:
-            with urllib.request.urlopen(request, timeout=5) as reply:
+            with urllib.request.urlopen(request, timeout=5, context=self.tls) as reply:
                 return json.load(reply)
         except (urllib.error.URLError, OSError, ValueError):
             return None
@@ -326,7 +356,8 @@ class Etcd(Cluster):
         raise SystemExit(f"bench: {' '.join(command)} failed: {said.stderr[-2000:]}")
 
     def endpoints(self, members):
-        return ",".join(f"127.0.0.1:{self.client_ports[member]}" for member in members)
+        scheme = "https://" * self.encrypted
+        return ",".join(f"{scheme}127.0.0.1:{self.client_ports[member]}" for member in members)
 
     def load_command(self, anywhere=False, **options):
         endpoints = self.endpoints(range(MEMBERS) if anywhere else [self.leader()])

@@ -8,6 +8,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -40,7 +41,7 @@ type options struct {
 
 func parse() options {
 	var o options
-	flag.StringVar(&o.endpoints, "endpoints", "", "HOST:PORT,... of the members to send to")
+	flag.StringVar(&o.endpoints, "endpoints", "", "[https://]HOST:PORT,... of the members to send to")
 	flag.StringVar(&o.work, "work", "kv", "kv, txn, range or watch")
 	flag.StringVar(&o.prefix, "prefix", "load", "of the keys")
 	flag.IntVar(&o.clients, "clients", 64, "requests outstanding at any time")
@@ -59,6 +60,8 @@ func parse() options {
 	flag.Parse()
 	return o
 }
+
+func (o *options) encrypted() bool { return strings.HasPrefix(o.endpoints, "https://") }
 
 func (o *options) key(index int) string { return fmt.Sprintf("bench/%s/%08d", o.prefix, index) }
 
@@ -209,11 +212,16 @@ func (o *options) fillKeys(client *clientv3.Client) error {
 
 func connect(o *options) ([]*clientv3.Client, error) {
 	var clients []*clientv3.Client
+	var security *tls.Config
+	if o.encrypted() {
+		security = &tls.Config{InsecureSkipVerify: true} // the members sign their own certificates (--auto-tls)
+	}
 	for range max(1, min(o.conns, o.clients)) {
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints:   strings.Split(o.endpoints, ","),
 			DialTimeout: 10 * time.Second,
 			Logger:      zap.NewNop(),
+			TLS:         security,
 		})
 		if err != nil {
 			return nil, err
@@ -245,7 +253,7 @@ func (l *load) report() map[string]any {
 	tenth := func(value float64) float64 { return math.Round(value*10) / 10 }
 	document := map[string]any{
 		"bench": "etcd", "work": l.work, "clients": l.clients, "conns": l.conns, "value_bytes": l.valueBytes,
-		"read_ratio": l.readRatio, "stale": l.stale, "encrypted": false, "ops": l.latency.count,
+		"read_ratio": l.readRatio, "stale": l.stale, "encrypted": l.encrypted(), "ops": l.latency.count,
 		"ops_all": l.all.Load(), "failed": l.failed.Load(), "seconds": l.seconds,
 		"ops_per_s": tenth(float64(l.latency.count) / l.seconds), "p50_us": tenth(l.latency.percentileUs(0.5)),
 		"p99_us": tenth(l.latency.percentileUs(0.99)), "p999_us": tenth(l.latency.percentileUs(0.999)),

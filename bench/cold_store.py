@@ -1,0 +1,73 @@
+"""A store six times its cache beside a small one, for bench/vs_etcd.
+
+Keys are drawn uniformly, so most gets and puts miss the large store's cache. Its files are in the operating system's
+page cache, except for the last two rows. There they are evicted continuously, so that gets wait for the disk, while
+one more client reads a cached key from the same member. Its latency shows whether cold reads delay other requests.
+
+A member also holds up to 64 MiB of recent writes in memory, so a cache much smaller than that flatters the result.
+"""
+
+import contextlib
+import glob
+import os
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from clusters import Aspen
+from report import run_json, say
+
+NAME = "a store six times its cache"
+ROWS = {
+    "get": "get, 64 clients",
+    "put": "put, 64 clients",
+    "disk": "get, 64 clients, page cache evicted",
+    "probe": "stale get of a cached key, 1 client, meanwhile",
+}
+SMALL_KEYS = 10_000
+RECORD_BYTES = 256 + len("bench/cold/00000000")
+EVICT_PERIOD_SECONDS = 0.05
+
+
+def evict(directory: str) -> None:
+    """Removes a member's state files from the page cache."""
+    for path in glob.glob(os.path.join(glob.escape(directory), "state", "*.sst")):
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:  # a compaction may delete it
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def gets_with_probe(cluster: Aspen, keys: int, timing: dict[str, float]) -> list[Any]:
+    """The results of 64 clients' gets and of the probe. Both go to the leader."""
+    leader = cluster.data(cluster.leader())
+    loads: list[dict[str, Any]] = [{"clients": 64, "keys": keys}, {"clients": 1, "keys": 1, "stale": True}]
+    commands = [cluster.load_command(**timing, **load, prefix="cold", read_ratio=1) for load in loads]
+    with ThreadPoolExecutor(len(commands)) as pool:
+        results = [pool.submit(run_json, command) for command in commands]
+        while not all(result.done() for result in results):
+            evict(leader)
+            time.sleep(EVICT_PERIOD_SECONDS)
+    return [result.result() for result in results]
+
+
+def measure(build: str, parent: str, cache_mib: int, timing: dict[str, float]) -> dict[str, Any]:
+    """For each of ROWS, the load generator's result on the "large" and the "small" store."""
+    keys = {"large": 6 * (cache_mib << 20) // RECORD_BYTES, "small": SMALL_KEYS}
+    document: dict[str, Any] = {"keys": keys["large"], "cache_mib": cache_mib, **{row: {} for row in ROWS}}
+    for size, count in keys.items():  # in turn, so that one store's compactions do not slow the other
+        say(f"{NAME}: {count:,} keys")
+        with (
+            tempfile.TemporaryDirectory(prefix="cold-store-", dir=parent) as directory,
+            Aspen(build, directory, cache_bytes=cache_mib << 20) as cluster,
+        ):
+            cluster.load(clients=1, seconds=0.1, warm_up=0, keys=count, prefix="cold", fill=True)
+            for row, read_ratio in [("get", 1), ("put", 0)]:
+                document[row][size] = cluster.load(**timing, clients=64, keys=count, prefix="cold",
+                                                   read_ratio=read_ratio)  # fmt: skip
+            document["disk"][size], document["probe"][size] = gets_with_probe(cluster, count, timing)
+    return document
+
+
+def ratio(document: dict[str, Any], row: str, figure: str) -> float:
+    """The large store's figure over the small one's."""
+    return float(document[row]["large"][figure] / document[row]["small"][figure])
