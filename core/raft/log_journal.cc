@@ -19,6 +19,8 @@ LogRecord beginning(LogRecord::Kind kind, const LogIndex& index) {
           .chain = index.snapshot_chain()};
 }
 
+// Compacting a busy log frees about this many segments at once. Each that is not kept has to be zeroed again.
+constexpr size_t kSparesOfLargeDisk = limits::kLogBytesMax / limits::kJournalSegmentBytes + 2;
 constexpr uint64_t kOtherRecordBytes = 128;  // a hard state and a truncation, or a new log
 
 // What it takes in the journal, at most.
@@ -40,6 +42,8 @@ Result<std::unique_ptr<LogJournal>> LogJournal::open(journal::Directory& directo
                                    .segment_bytes = options.segment_bytes};
   journal_options.segments_max =
       std::max(limits::kJournalSegmentsMax, options.bytes_max / std::max<size_t>(options.segment_bytes, 1));
+  // A small disk has smaller segments, and no space to spare.
+  if (options.segment_bytes >= limits::kJournalSegmentBytes) journal_options.spares_max = kSparesOfLargeDisk;
   ASPEN_TRY(auto journal, journal::Journal::open(directory, std::move(journal_options)));
   std::unique_ptr<LogJournal> logs(new LogJournal(std::move(journal), options));
   ASPEN_CHECK(logs->recover());

@@ -99,13 +99,12 @@ Bytes encode(const LogRecord& record) {
 }
 
 Bytes encode_log_entry(LogRecord::Kind kind, uint64_t chain, const Entry& entry) {
-  Bytes body = encode(entry);
-  Bytes out;
-  out.reserve(kEntryHeadBytes + body.size());
-  out.push_back(static_cast<char>(kind));
-  put_fixed(out, entry.index);
-  put_fixed(out, chain);
-  out.append(body);
+  Bytes out = encode(entry);  // its spare capacity holds the head
+  out.insert(0, kEntryHeadBytes, static_cast<char>(kind));
+  for (size_t i = 0; i < kNumberBytes; ++i) {
+    out[1 + i] = static_cast<char>(entry.index >> (8 * i));
+    out[1 + kNumberBytes + i] = static_cast<char>(chain >> (8 * i));
+  }
   return out;
 }
 

@@ -43,6 +43,7 @@ constexpr size_t kWriteBytesPerSync = 1u << 20;  // spreads the sync of a large 
 // A file that nothing else has rewritten for so long is, when others are: for the sake of obsolete rows in
 // it.
 constexpr uint64_t kRewriteSeconds = 24 * 3600;
+constexpr size_t kCompactionReadBytes = 256u << 10;  // instead of a system call per block
 constexpr double kBloomBitsPerKey = 10;
 // Files that are not merged yet make reads slow. RocksDB lets any number be added.
 constexpr uint64_t kUnmergedFilesMax = 24 * kFilesOfLayer;
@@ -210,6 +211,8 @@ rocksdb::Options tuned_options(const RocksOptions& options) {
   tuned.max_background_jobs = 2;
   tuned.max_open_files = kOpenFilesMax;
   tuned.max_manifest_file_size = kManifestBytesMax;
+  tuned.compaction_readahead_size = kCompactionReadBytes;
+  tuned.allow_fallocate = false;  // cutting off the unused part costs more than it saves
   tuned.bytes_per_sync = kWriteBytesPerSync;
   tuned.avoid_unnecessary_blocking_io = true;  // deleting files must not stall who drops a snapshot
   tuned.info_log = std::make_shared<ForwardingLogger>();
