@@ -54,18 +54,28 @@ std::optional<LeaderHint> decode_optional_hint(wire::Reader& reader) {
   return decode_hint(reader);
 }
 
+// A message of `fields` and then `body`. Writer::end would move a large body once more.
+Bytes message_with_body(uint64_t kind, wire::Writer fields, BytesView body) {
+  fields.u64(body.size());
+  wire::Writer head;
+  head.u64(kind);
+  head.u64(fields.size() + body.size());
+  Bytes message;
+  message.reserve(head.size() + fields.size() + body.size());
+  message.append(head.view()).append(fields.view()).append(body);
+  return message;
+}
+
 }  // namespace
 
 Bytes encode_request(uint64_t id, const Request& request) {
   wire::Writer writer;
-  writer.begin(kv::encoded_kind(request.kind, request.keyspace));
   writer.u64(id);
   Freshness freshness = has_freshness(request.kind) ? request.freshness : Freshness{};
   writer.u64(static_cast<uint64_t>(freshness.kind));
   writer.u64(freshness.stale() ? static_cast<uint64_t>(freshness.age_max) : 0);
-  writer.bytes(has_body(request.kind) ? BytesView(request.body) : BytesView());
-  writer.end();
-  return writer.take();
+  return message_with_body(kv::encoded_kind(request.kind, request.keyspace), std::move(writer),
+                           has_body(request.kind) ? BytesView(request.body) : BytesView());
 }
 
 Result<IdentifiedRequest> decode_request(BytesView frame) {
@@ -95,15 +105,15 @@ Result<IdentifiedRequest> decode_request(BytesView frame) {
 
 Bytes encode_response(uint64_t id, const Response& response) {
   wire::Writer writer;
-  writer.begin(response.body ? kReply : kError);
-  writer.u64(id);
   if (response.body) {
-    writer.bytes(*response.body);
-  } else {
-    const Error& error = response.body.error();
-    wire::encode_error(writer, error);
-    encode_hint(writer, error.code == Code::NOT_LEADER ? response.leader : std::nullopt);
+    writer.u64(id);
+    return message_with_body(kReply, std::move(writer), *response.body);
   }
+  const Error& error = response.body.error();
+  writer.begin(kError);
+  writer.u64(id);
+  wire::encode_error(writer, error);
+  encode_hint(writer, error.code == Code::NOT_LEADER ? response.leader : std::nullopt);
   writer.end();
   return writer.take();
 }

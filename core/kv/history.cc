@@ -105,7 +105,9 @@ RecordsAt::RecordsAt(const store::Reader& rows, layout::Generation generation, c
 }
 
 bool RecordsAt::within(const store::Iterator& it, BytesView start, BytesView end) {
-  return it.valid() && it.key() >= start && it.key() < end;
+  if (!it.valid()) return false;
+  const BytesView key = it.key();
+  return key >= start && key < end;
 }
 
 Result<> RecordsAt::check_end(const store::Iterator& it, BytesView start, BytesView end) {
@@ -123,24 +125,37 @@ void RecordsAt::go_on(store::Iterator& it, BytesView end) const {
 }
 
 Result<std::optional<KeyRecord>> RecordsAt::next() {
+  KeyRecord entry;
+  ASPEN_TRY(const bool found, next(entry));
+  if (!found) return std::nullopt;
+  return entry;
+}
+
+Result<bool> RecordsAt::next(KeyRecord& entry) {
   if (std::exchange(tired_, false)) {
     go_on(*now_, now_end_);
     if (past_) go_on(*past_, past_end_);
   }
-  return past_ ? at_revision() : newest();
+  if (!past_) return newest(entry);
+  ASPEN_TRY(std::optional<KeyRecord> found, at_revision());
+  if (found) entry = *std::move(found);
+  return found.has_value();
 }
 
-Result<std::optional<KeyRecord>> RecordsAt::newest() {
+Result<bool> RecordsAt::newest(KeyRecord& entry) {
   if (!within(*now_, now_start_, now_end_)) {
     ASPEN_CHECK(check_end(*now_, now_start_, now_end_));
-    return std::nullopt;
+    return false;
   }
   ASPEN_TRY(RecordView record, layout::decode_record(now_->value()));
-  bytes_read_ += now_->key().size() - layout::kRecordsPrefixBytes + record.value.size();
-  if (keys_only_) record.value = {};
-  KeyRecord found{Bytes(now_->key().substr(layout::kRecordsPrefixBytes)), record.copy()};
+  entry.key.assign(now_->key().substr(layout::kRecordsPrefixBytes));
+  bytes_read_ += entry.key.size() + record.value.size();
+  Bytes value = std::move(entry.record.value);
+  value.assign(keys_only_ ? BytesView() : record.value);
+  entry.record = {std::move(value), record.create_revision, record.mod_revision, record.version,
+                  record.lease};
   reverse_ ? now_->prev() : now_->next();
-  return found;
+  return true;
 }
 
 Result<std::optional<KeyRecord>> RecordsAt::at_revision() {

@@ -36,6 +36,8 @@ class RecordsAt {
             const Patience& patience);
   // None at the end, or when it is tired: the next call goes on.
   Result<std::optional<KeyRecord>> next();
+  // The same into an entry whose buffers are reused; false for none.
+  Result<bool> next(KeyRecord& entry);
   bool tired() const { return tired_; }
   // Of all records that were read for it, with the values that are left out.
   size_t bytes_read() const { return bytes_read_; }
@@ -45,7 +47,7 @@ class RecordsAt {
   void go_on(store::Iterator& it, BytesView end) const;
   // Why one of the two has no more: the end, or `tired_`.
   Result<> check_end(const store::Iterator& it, BytesView start, BytesView end);
-  Result<std::optional<KeyRecord>> newest();
+  Result<bool> newest(KeyRecord& entry);
   Result<std::optional<KeyRecord>> at_revision();
   // Leaves the history of the key behind, on the way taking what is right at the revision.
   Result<std::optional<Record>> pass_history(BytesView key);

@@ -179,9 +179,11 @@ TEST_F(HistoryTest, ARangePausesAfterSoManyKeysThatThereWereNot) {
     RangeRequest request{
         .start = std::move(start), .end = std::move(end), .reverse = reverse, .revision = then};
     RangePage page(store, 1, request, {.keys_max = 2});
+    RangePage encoding(store, 1, request, {.keys_max = 2});
     std::string steps;
     for (;; steps += '.') {
       const std::optional<RangeReply> reply = must(page.step());
+      EXPECT_EQ(must(encoding.step_encoded()), reply ? std::optional(encode(*reply)) : std::nullopt);
       if (!reply) continue;
       EXPECT_FALSE(reply->more);
       for (const KeyRecord& entry : reply->entries) steps += entry.key;

@@ -14,25 +14,46 @@ RangePage::RangePage(const store::Reader& rows, layout::Generation generation, R
   reply_.revision = revision;
 }
 
-Result<std::optional<RangeReply>> RangePage::step() {
+template <typename Add>
+Result<bool> RangePage::fill(Add add) {
   const size_t limit = request_.limit == 0 ? limits::kRangeEntriesMax
                                            : std::min<size_t>(request_.limit, limits::kRangeEntriesMax);
-  for (;;) {
-    ASPEN_TRY(std::optional<KeyRecord> entry, records_.next());
-    if (!entry && records_.tired() && !ASPEN_MUTANT("kv-range-ends-early")) return std::nullopt;
-    if (!entry) return std::move(reply_);
-    bytes_ += entry->key.size() + entry->record.value.size();
+  for (KeyRecord entry;;) {
+    ASPEN_TRY(const bool found, records_.next(entry));
+    if (!found) return !records_.tired() || ASPEN_MUTANT("kv-range-ends-early");
+    bytes_ += entry.key.size() + entry.record.value.size();
     const bool reads_on =
         records_.bytes_read() <= limits::kRangeReadBytesMax || ASPEN_MUTANT("kv-range-reads-on");
     const bool full = bytes_ > limits::kRangeBytesMax || !reads_on;
-    if (!reply_.entries.empty() && (reply_.entries.size() == limit || full)) {
+    if (count_ > 0 && (count_ == limit || full)) {
       reply_.more = true;
-      reply_.continuation = reply_.entries.back().key;
+      reply_.continuation = last_key_;
       if (!request_.reverse) reply_.continuation.push_back(ASPEN_MUTANT("kv-range-skips") ? '1' : '\0');
-      return std::move(reply_);
+      return true;
     }
-    reply_.entries.push_back(*std::move(entry));
+    ++count_;
+    last_key_ = entry.key;
+    add(entry);
   }
+}
+
+Result<std::optional<RangeReply>> RangePage::step() {
+  auto add = [this](KeyRecord& entry) { reply_.entries.push_back(std::move(entry)); };
+  ASPEN_TRY(const bool complete, fill(add));
+  if (!complete) return std::nullopt;
+  return std::move(reply_);
+}
+
+Result<std::optional<Bytes>> RangePage::step_encoded() {
+  auto add = [this](const KeyRecord& entry) { encode_range_entry(encoded_, entry); };
+  ASPEN_TRY(const bool complete, fill(add));
+  if (!complete) return std::nullopt;
+  encode_range_end(encoded_, reply_);
+  wire::Writer count;
+  count.u64(count_);
+  Bytes reply = encoded_.take();
+  reply.insert(0, count.view());
+  return reply;
 }
 
 Result<RangeReply> RangePage::finish() {

@@ -17,13 +17,22 @@ class RangePage {
             const Patience& patience, uint64_t revision = 0);
   // The reply, or nothing yet.
   Result<std::optional<RangeReply>> step();
+  // Instead of step(): the reply in its wire form, without an allocation per entry.
+  Result<std::optional<Bytes>> step_encoded();
   // All steps at once.
   Result<RangeReply> finish();
 
  private:
+  // Gives the next entries to `add`. Returns whether the page is complete.
+  template <typename Add>
+  Result<bool> fill(Add add);
+
   RangeRequest request_;
   RecordsAt records_;
   RangeReply reply_;
+  wire::Writer encoded_;  // the entries of step_encoded()
+  size_t count_ = 0;
+  Bytes last_key_;
   size_t bytes_ = 0;
 };
 

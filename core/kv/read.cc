@@ -40,10 +40,16 @@ void encode(wire::Writer& writer, const RangeRequest& request) {
 
 void encode(wire::Writer& writer, const RangeReply& reply) {
   writer.u64(reply.entries.size());
-  for (const KeyRecord& entry : reply.entries) {
-    writer.bytes(entry.key);
-    encode(writer, entry.record);
-  }
+  for (const KeyRecord& entry : reply.entries) encode_range_entry(writer, entry);
+  encode_range_end(writer, reply);
+}
+
+void encode_range_entry(wire::Writer& writer, const KeyRecord& entry) {
+  writer.bytes(entry.key);
+  encode(writer, entry.record);
+}
+
+void encode_range_end(wire::Writer& writer, const RangeReply& reply) {
   writer.boolean(reply.more);
   if (reply.more) writer.bytes(reply.continuation);
   writer.u64(reply.revision);

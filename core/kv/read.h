@@ -53,6 +53,9 @@ void encode(wire::Writer& writer, const GetRequest& request);
 void encode(wire::Writer& writer, const RangeRequest& request);
 void encode(wire::Writer& writer, const RangeReply& reply);
 void encode(wire::Writer& writer, const GetReply& reply);
+// A RangeReply is the number of entries, each entry, and its end.
+void encode_range_entry(wire::Writer& writer, const KeyRecord& entry);
+void encode_range_end(wire::Writer& writer, const RangeReply& reply);
 GetRequest decode_get_request(wire::Reader& reader);
 RangeRequest decode_range_request(wire::Reader& reader);
 RangeReply decode_range_reply(wire::Reader& reader);

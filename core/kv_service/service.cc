@@ -291,9 +291,9 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
         if (!begun) return std::unexpected(std::move(begun).error());
         page.emplace(*std::move(begun));
       }
-      auto reply = page->step();
+      auto reply = page->step_encoded();
       if (!reply) return std::unexpected(std::move(reply).error());
-      return *reply ? std::optional<Result<Bytes>>(kv::encode(**reply)) : std::nullopt;
+      return *reply ? std::optional<Result<Bytes>>(**std::move(reply)) : std::nullopt;
     };
     answer_in_steps({std::move(step), std::move(respond)});
   } else if (request.kind == RequestKind::index_scan) {
