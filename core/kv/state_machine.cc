@@ -253,11 +253,16 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   replies.reserve(entries.size());
   const raft::Index before = applied();
   raft::Index index = before;
-  Span span(*store_, generation_);
-  for (const raft::EntryPtr& entry : entries) {
-    ASPEN_ASSERT(entry->index == index + 1);
-    index = entry->index;
-    ASPEN_TRY(replies.emplace_back(), apply_entry(*entry, span));
+  std::shared_ptr<Prefetched> ahead = std::exchange(prefetched_, nullptr);
+  if (ahead && (ahead->first != entries.front()->index || ahead->commands.size() != entries.size()))
+    ahead.reset();
+  Span span(ahead && ahead->rows ? *ahead->rows : *store_, generation_);
+  for (size_t i = 0; i < entries.size(); ++i) {
+    const raft::Entry& entry = *entries[i];
+    ASPEN_ASSERT(entry.index == index + 1);
+    index = entry.index;
+    ASPEN_TRY(replies.emplace_back(),
+              apply_entry(entry, ahead ? std::move(ahead->commands[i]) : decode(entry), span));
   }
   last_time_ = entries.back()->time;
   store::Batch batch = std::move(span.others);
@@ -285,9 +290,13 @@ Result<std::vector<Bytes>> StateMachine::apply(std::span<const raft::EntryPtr> e
   return replies;
 }
 
-Result<Bytes> StateMachine::apply_entry(const raft::Entry& entry, Span& span) {
+Result<Command> StateMachine::decode(const raft::Entry& entry) {
+  return entry.kind == raft::EntryKind::command ? decode_command(entry.data) : Command();
+}
+
+Result<Bytes> StateMachine::apply_entry(const raft::Entry& entry, const Result<Command>& command,
+                                        Span& span) {
   if (entry.kind != raft::EntryKind::command) return Bytes();
-  Result<Command> command = decode_command(entry.data);
   if (!command) {
     if (ASPEN_MUTANT("kv-unknown-command-skipped")) return Bytes();
     return fail(Code::UNSUPPORTED, "this build cannot apply log entry {} ({}); upgrade this member",
@@ -482,28 +491,32 @@ Result<> StateMachine::check_revision(uint64_t revision) const {
               applied());
 }
 
-Result<GetReply> StateMachine::get(const GetRequest& request, Keyspace keyspace) const {
+Result<GetReply> StateMachine::get(const GetRequest& request, Keyspace keyspace,
+                                   const store::Reader* rows) const {
+  if (rows == nullptr) rows = store_.get();
   ASPEN_CHECK(validate_key(request.key));
   ASPEN_CHECK(check_revision(request.revision));
   GetReply reply;
   reply.revision = applied();
   if (request.revision != 0) {
-    ASPEN_TRY(reply.record, record_at(*store_, {generation_, keyspace}, request.key, request.revision));
+    ASPEN_TRY(reply.record, record_at(*rows, {generation_, keyspace}, request.key, request.revision));
     return reply;
   }
-  ASPEN_TRY(std::optional<Bytes> row, store_->get(layout::record_key({generation_, keyspace}, request.key)));
+  ASPEN_TRY(store::RowPtr row, rows->find(layout::record_key({generation_, keyspace}, request.key)));
   if (!row) return reply;
-  ASPEN_TRY(RecordView record, layout::decode_record(*row));
+  ASPEN_TRY(RecordView record, layout::decode_record(row->value()));
   reply.record = record.copy();
   return reply;
 }
 
-Result<RangePage> StateMachine::begin_range(const RangeRequest& request, Keyspace keyspace) const {
+Result<RangePage> StateMachine::begin_range(const RangeRequest& request, Keyspace keyspace,
+                                            const store::Reader* rows) const {
+  if (rows == nullptr) rows = store_.get();
   ASPEN_CHECK(check_revision(request.revision));
   RangeRequest part = request;
   if (ASPEN_BUGGIFY("kv-range-one-entry")) part.limit = 1;  // the caller asks for the rest
   const size_t keys_max = ASPEN_BUGGIFY("kv-range-one-key") ? 1 : limits::kRangeRowsMax;
-  return RangePage(*store_, {generation_, keyspace}, std::move(part), {keys_max, limits::kRangeRowsMax},
+  return RangePage(*rows, {generation_, keyspace}, std::move(part), {keys_max, limits::kRangeRowsMax},
                    applied());
 }
 
@@ -512,20 +525,26 @@ Result<RangeReply> StateMachine::range(const RangeRequest& request, Keyspace key
   return page.finish();
 }
 
-Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_t marks_max) const {
+IndexScanRequest StateMachine::as_stored(IndexScanRequest request, const Index& index) {
+  if (BytesView(index.extractor).starts_with("number:")) {  // which lists all of them as doubles
+    request.start = with_first_as_double(std::move(request.start));
+    request.end = with_first_as_double(std::move(request.end));
+  }
+  return request;
+}
+
+Result<IndexScanReply> StateMachine::scan(const IndexScanRequest& request, size_t marks_max,
+                                          const store::Reader* rows) const {
+  if (rows == nullptr) rows = store_.get();
   const Index* index = indexes_.find(request.index);
   if (index == nullptr) return fail(Code::NOT_FOUND, "there is no index \"{}\"", request.index);
   if (index->state != Index::State::ready) {
     return fail(Code::UNAVAILABLE, "the index \"{}\" is not built yet: {} records so far", request.index,
                 index->records);
   }
-  IndexScanRequest part = request;
-  if (BytesView(index->extractor).starts_with("number:")) {  // which lists all of them as doubles
-    part.start = with_first_as_double(std::move(part.start));
-    part.end = with_first_as_double(std::move(part.end));
-  }
+  IndexScanRequest part = as_stored(request, *index);
   if (ASPEN_BUGGIFY("kv-index-scan-one-entry")) part.limit = 1;  // the caller asks for the rest
-  ASPEN_TRY(IndexScanReply reply, scan_index_by_value(*store_, generation_, *index, part, marks_max));
+  ASPEN_TRY(IndexScanReply reply, scan_index_by_value(*rows, generation_, *index, part, marks_max));
   reply.revision = applied();
   return reply;
 }

@@ -45,6 +45,8 @@ class StateMachine final : public raft::StateMachine {
   // Requires: the first entry follows applied(). Errors: UNSUPPORTED for a command that this build cannot
   // decode, CORRUPT for one that is newer than the cluster version; none of the entries is stored then.
   Result<std::vector<Bytes>> apply(std::span<const raft::EntryPtr> entries) override;
+  // Covers the records that commands name by key, not those of ranges, leases or steps.
+  std::move_only_function<void()> prefetch(std::span<const raft::EntryPtr> entries) override;
   bool ready() const override { return store_->ready(); }
   Result<> check_room() const override { return store_->check_room(); }
   Result<> check_room_for_data(size_t bytes) const override { return store_->check_room_for_data(bytes); }
@@ -59,10 +61,17 @@ class StateMachine final : public raft::StateMachine {
   uint64_t compacted() const { return compacted_; }
   uint32_t cluster_version() const { return cluster_version_; }
 
+  // Reads that take `rows` go through that view of store() (Store::cached, Store::prefetch), if it is not
+  // null.
+  const store::Store& store() const { return *store_; }
+  layout::Generation generation(Keyspace keyspace) const { return {generation_, keyspace}; }
+
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (validate_key); COMPACTED.
-  Result<GetReply> get(const GetRequest& request, Keyspace keyspace = Keyspace::user) const;
+  Result<GetReply> get(const GetRequest& request, Keyspace keyspace = Keyspace::user,
+                       const store::Reader* rows = nullptr) const;
   // A page that passes over limits::kRangeRowsMax keys, or marks of erased ones, in a step.
-  Result<RangePage> begin_range(const RangeRequest& request, Keyspace keyspace = Keyspace::user) const;
+  Result<RangePage> begin_range(const RangeRequest& request, Keyspace keyspace = Keyspace::user,
+                                const store::Reader* rows = nullptr) const;
   Result<RangeReply> range(const RangeRequest& request, Keyspace keyspace = Keyspace::user) const;
 
   // Called at the end of every apply() that did something, with all that it changed. A restored snapshot is
@@ -117,8 +126,15 @@ class StateMachine final : public raft::StateMachine {
   const Indexes& indexes() const { return indexes_; }
   // Errors: NOT_FOUND, also of an index that is still being built (index_read.h).
   // A step, likewise.
-  Result<IndexScanReply> scan(const IndexScanRequest& request,
-                              size_t marks_max = limits::kRangeRowsMax) const;
+  Result<IndexScanReply> scan(const IndexScanRequest& request, size_t marks_max = limits::kRangeRowsMax,
+                              const store::Reader* rows = nullptr) const;
+
+  // Work for a worker thread that performs the read and discards the result, to bring its rows into the
+  // cache.
+  using WarmUp = std::move_only_function<void()>;
+  WarmUp warm_up(GetRequest request, Keyspace keyspace) const;
+  WarmUp warm_up(RangeRequest request, Keyspace keyspace) const;
+  WarmUp warm_up(const IndexScanRequest& request) const;
 
   // Sources and sinks must not outlive the state machine.
   Result<std::unique_ptr<raft::SnapshotSource>> snapshot() override;
@@ -134,6 +150,12 @@ class StateMachine final : public raft::StateMachine {
  private:
   class Sink;
   struct Span;
+  // What prefetch() leaves for the next apply().
+  struct Prefetched {
+    raft::Index first = 0;
+    std::vector<Result<Command>> commands;  // one per entry, so that none is decoded twice
+    std::unique_ptr<store::Reader> rows;    // set by the worker
+  };
 
   explicit StateMachine(std::unique_ptr<store::Store> store) : store_(std::move(store)) {}
   Result<> create();
@@ -142,7 +164,7 @@ class StateMachine final : public raft::StateMachine {
   Result<> forget_unfinished();
 
   // Errors: of the store; one about the command is its reply.
-  Result<Bytes> apply_entry(const raft::Entry& entry, Span& span);
+  Result<Bytes> apply_entry(const raft::Entry& entry, const Result<Command>& command, Span& span);
   Result<Bytes> apply_in_session(const Command& command, const raft::Entry& entry, Span& span);
   Result<Bytes> apply_command(const Command& command, const raft::Entry& entry, Span& span);
   Result<Bytes> carry_out(const Command& command, WallNs now, Revision& revision, Span& span);
@@ -151,8 +173,11 @@ class StateMachine final : public raft::StateMachine {
   Result<uint64_t> compact(uint64_t to, Revision& revision);
   Result<uint64_t> grant_lease(const Command& command, WallNs now, Revision& revision);
   Result<> check_revision(uint64_t revision) const;
+  static Result<Command> decode(const raft::Entry& entry);
+  static IndexScanRequest as_stored(IndexScanRequest request, const Index& index);
 
   std::unique_ptr<store::Store> store_;
+  std::shared_ptr<Prefetched> prefetched_;
   uint32_t generation_ = 0;
   uint32_t last_generation_ = 0;  // the highest ever given to a sink
   std::atomic<raft::Index> applied_ = 0;

@@ -20,6 +20,7 @@ Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& r
   const Group::Ground ground{platform.executor(), region, *replica->background_, links};
   replica->group_ =
       std::make_unique<Group>(ground, *replica->machine_, replica->options_.group, std::move(log));
+  replica->driver().prefetch_on(*replica->prefetch_lane_);
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     replica->leases_[keyspace].emplace(
         platform.executor(), replica->driver(), *replica->machine_, keyspace,

@@ -56,10 +56,15 @@ class Replica {
   ReplicaLeases& leases(kv::Keyspace keyspace) { return *leases_[keyspace]; }
   ClusterVersion& version() { return *version_; }
   rt::Lane& background() { return *background_; }
+  // For reads that miss the cache. Applying has another lane, so that it never waits for them.
+  rt::Lane& read_lane() { return *read_lane_; }
 
  private:
   Replica(Platform& platform, ReplicaOptions options)
-      : options_(std::move(options)), background_(platform.open_lane(LaneUse::background)) {}
+      : options_(std::move(options)),
+        background_(platform.open_lane(LaneUse::background)),
+        read_lane_(platform.open_lane(LaneUse::background)),
+        prefetch_lane_(platform.open_lane(LaneUse::background)) {}
   void keep_history(TimeNs now);
   rt::Task<Result<>> save_compaction(rt::Cx& cx);
   void take_steps();
@@ -68,6 +73,8 @@ class Replica {
   // Destroyed in reverse: the lane finishes what it runs while everything it uses is still there.
   std::unique_ptr<kv::StateMachine> machine_;
   std::unique_ptr<rt::Lane> background_;
+  std::unique_ptr<rt::Lane> read_lane_;
+  std::unique_ptr<rt::Lane> prefetch_lane_;
   // While this member leads.
   struct History {
     kv::CompactionPolicy usual;

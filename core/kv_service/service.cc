@@ -20,6 +20,17 @@ kv::LeaseId lease_to_check(const Caller& caller, const kv::Command& command) {
   return command.prefixes.empty() ? 0 : command.leases.at(0);
 }
 
+// Of a read through Store::cached.
+template <typename T>
+bool missed_cache(const Result<T>& read) {
+  return read ? ASPEN_BUGGIFY("node-read-misses-cache") : read.error().code == Code::UNAVAILABLE;
+}
+
+Result<Bytes> encoded(const Result<kv::GetReply>& reply) {
+  if (!reply) return std::unexpected(reply.error());
+  return kv::encode(*reply);
+}
+
 bool may_observe(const Caller& caller, BytesView prefix) {
   return caller.ticket->allows(crypto::Permission::kv_read, prefix) ||
          caller.ticket->allows(crypto::Permission::admin, prefix);
@@ -284,31 +295,68 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
   if (request.kind == RequestKind::range) {
     auto range = kv::decode_range_request(request.body);
     if (!range) return respond(failure(range.error()));
+    auto warm_up = [this, range = *range, keyspace = request.keyspace] {
+      return replica_.machine().warm_up(range, keyspace);
+    };
     auto step = [this, range = *std::move(range), keyspace = request.keyspace,
-                 page = std::optional<kv::RangePage>()](size_t) mutable -> std::optional<Result<Bytes>> {
+                 page = std::optional<kv::RangePage>()](const store::Reader* rows,
+                                                        size_t) mutable -> std::optional<Result<Bytes>> {
       if (!page) {
-        auto begun = replica_.machine().begin_range(range, keyspace);
+        auto begun = replica_.machine().begin_range(range, keyspace, rows);
         if (!begun) return std::unexpected(std::move(begun).error());
         page.emplace(*std::move(begun));
       }
       auto reply = page->step_encoded();
+      if (reply && !*reply) return std::nullopt;
+      page.reset();  // after a cache miss it begins again
       if (!reply) return std::unexpected(std::move(reply).error());
-      return *reply ? std::optional<Result<Bytes>>(**std::move(reply)) : std::nullopt;
+      return **std::move(reply);
     };
-    answer_in_steps({std::move(step), std::move(respond)});
+    answer_in_steps({std::move(step), std::move(warm_up), std::move(respond)});
   } else if (request.kind == RequestKind::index_scan) {
     auto asked = kv::decode_index_scan_request(request.body);
     if (!asked) return respond(failure(asked.error()));
-    auto step = [this, asked = *std::move(asked), caller](size_t marks_max) -> std::optional<Result<Bytes>> {
-      auto reply = scan(caller, asked, marks_max);
+    auto warm_up = [this, asked = *asked] { return replica_.machine().warm_up(asked); };
+    auto step = [this, asked = *std::move(asked), caller](const store::Reader* rows,
+                                                          size_t marks_max) -> std::optional<Result<Bytes>> {
+      auto reply = scan(caller, asked, marks_max, rows);
       if (!reply) return std::unexpected(std::move(reply).error());
       if (reply->entries.empty() && reply->more) return std::nullopt;
       return kv::encode(*reply);
     };
-    answer_in_steps({std::move(step), std::move(respond)});
+    answer_in_steps({std::move(step), std::move(warm_up), std::move(respond)});
+  } else if (request.kind == RequestKind::get) {
+    answer_get(request, std::move(respond));
   } else {
-    respond(read_now(caller, request));
+    respond({request.kind == RequestKind::quotas ? quotas(caller) : indexes(caller), std::nullopt});
   }
+}
+
+// For a read that has waited since it was confirmed. The state is only newer by now, so it stays
+// linearizable.
+Result<> Service::check_readable() const {
+  if (has_stopped()) return fail(Code::UNAVAILABLE, "this member has stopped");
+  if (replica_.driver().replacing())
+    return fail(Code::UNAVAILABLE, "the state is being replaced by a snapshot");
+  return {};
+}
+
+void Service::answer_get(const Request& request, Respond respond) {
+  const kv::StateMachine& machine = replica_.machine();
+  const kv::Keyspace keyspace = request.keyspace;
+  auto get = kv::decode_get_request(BytesView(request.body));
+  if (!get) return respond(failure(get.error()));
+  auto reply = machine.get(*get, keyspace, machine.store().cached());
+  if (!missed_cache(reply)) return respond({encoded(reply), std::nullopt});
+  ColdReads::Load load = kv::layout::record_key(machine.generation(keyspace), get->key);
+  if (get->revision != 0) load = machine.warm_up(*get, keyspace);
+  auto resume = [this, keyspace, get = *std::move(get),
+                 respond = std::move(respond)](Result<const store::Reader*> rows) mutable {
+    if (!rows) return respond({std::unexpected(std::move(rows).error()), std::nullopt});
+    if (Result<> readable = check_readable(); !readable) return respond(failure(readable.error()));
+    respond({encoded(replica_.machine().get(get, keyspace, *rows)), std::nullopt});
+  };
+  cold_reads_.add(std::move(load), std::move(resume));
 }
 
 void Service::answer_in_steps(Unfinished read) {
@@ -322,11 +370,19 @@ void Service::go_on() {
   constexpr int kStepsOfASize = 64;
   Unfinished one = std::move(unfinished_.front());
   unfinished_.pop_front();
-  std::optional<Result<Bytes>> reply = fail(Code::UNAVAILABLE, "the state is being replaced by a snapshot");
-  if (!replica_.driver().replacing()) {
-    reply = one.step(limits::kRangeRowsMax << std::min(one.steps++ / kStepsOfASize, 32));
-  }
-  if (reply) {
+  const store::Reader* rows = one.warm_up ? replica_.machine().store().cached() : nullptr;
+  const size_t marks_max = limits::kRangeRowsMax << std::min(one.steps++ / kStepsOfASize, 32);
+  if (Result<> readable = check_readable(); !readable) {
+    one.respond(failure(readable.error()));
+  } else if (auto reply = one.step(rows, marks_max); reply && one.warm_up && missed_cache(*reply)) {
+    ColdReads::Load load = std::exchange(one.warm_up, nullptr)();
+    cold_reads_.add(std::move(load),
+                    [this, one = std::move(one)](Result<const store::Reader*> loaded) mutable {
+                      if (!loaded)
+                        return one.respond({std::unexpected(std::move(loaded).error()), std::nullopt});
+                      answer_in_steps(std::move(one));
+                    });
+  } else if (reply) {
     one.respond({*std::move(reply), std::nullopt});
   } else {
     unfinished_.push_back(std::move(one));
@@ -354,20 +410,6 @@ void Service::about_leases(const Caller& caller, const Request& request, Respond
     leases_[request.keyspace].list(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
                                    std::move(answer));
   }
-}
-
-Response Service::read_now(const Caller& caller, const Request& request) const {
-  auto answer = [&]() -> Result<Bytes> {
-    if (request.kind == RequestKind::quotas) return quotas(caller);
-    if (request.kind == RequestKind::indexes) return indexes(caller);
-    if (request.kind == RequestKind::get) {
-      ASPEN_TRY(kv::GetRequest get, kv::decode_get_request(BytesView(request.body)));
-      ASPEN_TRY(kv::GetReply reply, replica_.machine().get(get, request.keyspace));
-      return kv::encode(reply);
-    }
-    return fail(Code::INTERNAL, "request kind {} reads nothing", static_cast<int>(request.kind));
-  };
-  return {answer(), std::nullopt};
 }
 
 void Service::join(const Caller& caller, BytesView body, Respond respond) {
@@ -455,12 +497,12 @@ Bytes Service::quotas(const Caller& caller) const {
 
 // Only here is it known what the index is over: it may be another one of the same name by now.
 Result<kv::IndexScanReply> Service::scan(const Caller& caller, const kv::IndexScanRequest& request,
-                                         size_t marks_max) const {
+                                         size_t marks_max, const store::Reader* rows) const {
   const kv::Index* index = replica_.machine().indexes().find(request.index);
   if (index != nullptr && !ASPEN_MUTANT("node-index-scope-ignored")) {
     ASPEN_CHECK(caller.ticket->require(crypto::Permission::kv_read, index->prefix));
   }
-  return replica_.machine().scan(request, marks_max);
+  return replica_.machine().scan(request, marks_max, rows);
 }
 
 Bytes Service::indexes(const Caller& caller) const {

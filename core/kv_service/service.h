@@ -21,6 +21,7 @@
 #include "core/group/groups.h"
 #include "core/group/protocol.h"
 #include "core/kv_service/authorization.h"
+#include "core/kv_service/cold_reads.h"
 #include "core/kv_service/lease_service.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/step_service.h"
@@ -84,16 +85,19 @@ class Service {
   bool has_revision(const Request& request) const;
   // Answers once the state may be read.
   void answer(const Caller& caller, const Request& request, Respond respond);
+  void answer_get(const Request& request, Respond respond);
   // A read that may have to pass over much, a step of it in each turn.
   struct Unfinished {
     // Nothing: there is more to pass over.
-    std::move_only_function<std::optional<Result<Bytes>>(size_t marks_max)> step;
+    std::move_only_function<std::optional<Result<Bytes>>(const store::Reader* rows, size_t marks_max)> step;
+    // Used once, at the first cache miss. Until then steps read only the cache.
+    std::move_only_function<kv::StateMachine::WarmUp()> warm_up;
     Respond respond;
     int steps = 0;
   };
   void answer_in_steps(Unfinished read);
   void go_on();
-  Response read_now(const Caller& caller, const Request& request) const;
+  Result<> check_readable() const;
   // Adds the leader hint to an error.
   StepService::Answer with_hint(Respond respond);
   void about_leases(const Caller& caller, const Request& request, Respond respond);
@@ -103,8 +107,8 @@ class Service {
   Result<Group*> find_group(raft::GroupId id);
   Response members() const;
   Bytes quotas(const Caller& caller) const;
-  Result<kv::IndexScanReply> scan(const Caller& caller, const kv::IndexScanRequest& request,
-                                  size_t marks_max) const;
+  Result<kv::IndexScanReply> scan(const Caller& caller, const kv::IndexScanRequest& request, size_t marks_max,
+                                  const store::Reader* rows) const;
   Bytes indexes(const Caller& caller) const;
   Result<> check_store(RequestKind kind) const;
   Response elsewhere(const Error& stopped);
@@ -127,6 +131,8 @@ class Service {
   std::deque<Unfinished> unfinished_;
   rt::Deferred go_on_{[this] { go_on(); }};
   std::shared_ptr<bool> alive_;  // replies outlive a service that is closing
+  ColdReads cold_reads_{executor_, replica_.read_lane(),
+                        replica_.machine().store()};  // last: it replies as it goes
 };
 
 }  // namespace aspen::node

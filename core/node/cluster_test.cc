@@ -338,5 +338,38 @@ TEST_F(ClusterTest, AMemberClosesWithoutAMajority) {
   EXPECT_EQ(completed, 100);
 }
 
+TEST_F(ClusterTest, AStoreLargerThanItsCacheAnswersEveryKindOfRead) {
+  constexpr int kKeys = 2000;
+  auto key = [](int i) { return fmt::format("k{:04}", i); };
+  auto value = [](int i) { return std::to_string(i) + Bytes(2000, ' '); };
+  NodeOptions small_cache = options(Mode::found, "one");
+  small_cache.cache_bytes = 1u << 20;
+  TestNode node = open(small_cache);
+  ASSERT_TRUE(node.run({.kind = kv::Command::Kind::index_create, .name = "i", .extractor = "json:"}));
+  std::vector<kv::Op> puts;
+  for (int i = 0; i < kKeys; ++i) puts.push_back({.key = key(i), .value = value(i)});
+  const uint64_t filled = node.write({.transaction = {.then = std::move(puts)}}).value().revision;
+  node.close();
+  reopen(node);
+
+  for (int i = 0; i < kKeys; i += 100) {
+    EXPECT_EQ(node.value(key(i)), value(i));
+    EXPECT_EQ(node.put(key(i + 50), value(-i)).value().results.at(0).previous_revision, filled);
+  }
+  EXPECT_EQ(node.range({.start = key(100), .end = key(1100)}).value().entries.size(), 1000u);
+  EXPECT_EQ(node.scan({.index = "i", .keys_only = true}).value().entries.size(), size_t{kKeys});
+  node.close();
+  reopen(node);
+  auto past = wait_for<kv::GetReply>(
+      [&](auto done) { node.node->get({key(150), filled}, {}, kCallTimeout, std::move(done)); });
+  EXPECT_EQ(past.value().record.value().value, value(150));
+  // Closing answers those that still wait for the worker.
+  std::atomic<int> answered = 0;
+  for (int i = 0; i < kKeys; ++i)
+    node.node->get({key(i)}, {}, kCallTimeout, [&](const auto&) { ++answered; });
+  node.close();
+  EXPECT_EQ(answered, kKeys);
+}
+
 }  // namespace
 }  // namespace aspen::node

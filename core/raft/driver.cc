@@ -500,9 +500,11 @@ void Driver::apply() {
   const size_t most = ASPEN_BUGGIFY("raft-driver-apply-one") ? 1 : kApplyEntriesMax;
   const Index last = committed_.front()->index + most;
   for (TimeNs now = began; now - began < kApplyTime;) {
+    if (prefetching_) return;
     if (!machine_.ready() && !ASPEN_MUTANT("raft-driver-waits-for-the-state")) return;
     applied_at_ = awake_;
-    apply_some(std::min(apply_step_, most));
+    apply_some(prefetched_ > 0 ? prefetched_ : std::min(apply_step_, most));
+    if (prefetching_) return;
     const TimeNs after = executor_.env().now();
     apply_step_ = after - now > kApplyStepTime ? std::max<size_t>(1, apply_step_ / 2)
                                                : std::min(2 * apply_step_, kApplyStepMax);
@@ -513,14 +515,31 @@ void Driver::apply() {
   wake();
 }
 
+bool Driver::start_prefetch(std::span<const EntryPtr> entries) {
+  if (prefetch_lane_ == nullptr || std::exchange(prefetched_, 0) > 0) return false;
+  auto work = machine_.prefetch(entries);
+  if (!work) return false;
+  auto token = std::make_shared<bool>();
+  auto done = [this, alive = std::weak_ptr(token)] {
+    if (alive.expired()) return;
+    prefetching_.reset();
+    wake();
+  };
+  if (!prefetch_lane_->submit(std::move(work), std::move(done))) return false;
+  prefetching_ = std::move(token);
+  prefetched_ = entries.size();
+  return true;
+}
+
 void Driver::apply_some(size_t most) {
   std::vector<EntryPtr> entries;
   size_t bytes = 0;
-  while (!committed_.empty() && entries.size() < most && bytes < kApplyStepBytes) {
-    bytes += committed_.front()->size_bytes();
-    entries.push_back(std::move(committed_.front()));
-    committed_.pop_front();
+  while (entries.size() < std::min(most, committed_.size()) && bytes < kApplyStepBytes) {
+    entries.push_back(committed_[entries.size()]);
+    bytes += entries.back()->size_bytes();
   }
+  if (start_prefetch(entries)) return;
+  committed_.erase(committed_.begin(), committed_.begin() + std::ssize(entries));
   committed_bytes_ -= bytes;
   if (machine_.answers_later()) {
     for (const EntryPtr& entry : entries) {

@@ -135,6 +135,9 @@ class Driver {
   const Core& core() const { return core_; }
   // From now on, commands are stamped by a LogClock instead of the wall clock.
   void use_log_clock() { log_clock_.emplace(); }
+  // From now on, StateMachine::prefetch runs on this lane before each step of applying. The lane must be
+  // destroyed before the state machine.
+  void prefetch_on(rt::Lane& lane) { prefetch_lane_ = &lane; }
   // The time with which a command would be proposed now.
   WallNs stamp();
   // The leader as this member knows it; nobody once it has failed and hears nothing any more.
@@ -182,6 +185,7 @@ class Driver {
   void write_done(std::vector<Write> writes, const Result<>& result);
   void apply();
   void apply_some(size_t most);
+  bool start_prefetch(std::span<const EntryPtr> entries);
   Result<> check_room() const;
   Result<> check_room_for_data(size_t bytes) const;
   std::optional<uint64_t> own_room() const { return machine_.little_room(committed_bytes_); }
@@ -222,6 +226,9 @@ class Driver {
   size_t uncommitted_bytes_ = 0;    // of those that this leader has given to the core
   std::deque<EntryPtr> committed_;  // not yet applied
   size_t committed_bytes_ = 0;
+  rt::Lane* prefetch_lane_ = nullptr;
+  std::shared_ptr<bool> prefetching_;   // set while the lane works; its completion may outlive the driver
+  size_t prefetched_ = 0;               // the first so many of committed_ are the next step
   size_t apply_step_;                   // entries
   TimeNs turned_at_;                    // the last turn
   TimeNs expected_at_ = kNever;         // the next one, at the latest

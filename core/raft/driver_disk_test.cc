@@ -153,6 +153,24 @@ TEST_F(DriverTest, AStateMachineThatIsBehindDoesNotStopTheLog) {
   EXPECT_EQ(one.machine.commands.back(), "x");
 }
 
+TEST_F(DriverTest, APrefetchDelaysOnlyApplying) {
+  TestMember& one = group_of_three();
+  rt::ThreadLane lane(loop_);
+  one.driver->prefetch_on(lane);
+  one.machine.disk_answers = false;
+  Answers answers;
+  for (const char* command : {"x", "y"}) {
+    propose(one, command, answers);
+    EXPECT_TRUE(run_until([&] { return member(2).machine.commands.back() == command; }));
+  }
+  EXPECT_EQ(answers.total(), 0u);
+  one.machine.disk_answers = true;
+  one.machine.disk_answers.notify_all();
+  EXPECT_TRUE(run_until([&] { return answers.ok == 2; }));
+  EXPECT_EQ(one.machine.commands.back(), "y");
+  close(one);
+}
+
 // What was committed before is answered by this member all the same.
 TEST_F(DriverTest, ALeaderWhoseStateMachineHangsLetsAnotherLead) {
   TestMember& one = group_of_three();

@@ -121,6 +121,7 @@ void Driver::install_done(const std::shared_ptr<Install>& install, const Result<
     // The snapshot has what was committed, but not its replies.
     committed_.clear();
     committed_bytes_ = 0;
+    prefetched_ = 0;
     const Error in_doubt = not_leader(Applied::MAYBE);
     for (auto& [index, reply] : std::exchange(waiting_, {})) reply(std::unexpected(in_doubt));
     for (auto& [index, done] : std::exchange(changes_, {})) done(std::unexpected(in_doubt));

@@ -16,6 +16,7 @@ class ListMachine final : public StateMachine {
   std::vector<Bytes> commands;  // by index - 1; empty for entries that are no commands
   size_t most_applied = 0;      // at a time
   std::atomic<bool> is_ready{true};
+  std::atomic<bool> disk_answers{true};  // else a prefetch waits
   std::atomic<bool> has_room{true};
   std::atomic<size_t> room_for_data{SIZE_MAX};
   std::atomic<bool> fail_apply{false};
@@ -38,6 +39,9 @@ class ListMachine final : public StateMachine {
     }
     applied_ = commands.size();
     return replies;
+  }
+  std::move_only_function<void()> prefetch(std::span<const EntryPtr>) override {
+    return [this] { disk_answers.wait(false); };
   }
   bool ready() const override { return is_ready; }
   Result<> check_room() const override {

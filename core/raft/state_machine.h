@@ -63,6 +63,11 @@ class StateMachine {
   // Applies entries in order; one reply for each (empty for entries that are not commands). All of them
   // become visible together with applied() == entries.back()->index.
   virtual Result<std::vector<Bytes>> apply(std::span<const EntryPtr> entries) = 0;
+  // Work for a worker thread that reads what these entries need, so that apply() does not wait for the disk.
+  // Null when there is none. It must not change the state, and whether it runs must not change any result.
+  virtual std::move_only_function<void()> prefetch([[maybe_unused]] std::span<const EntryPtr> entries) {
+    return nullptr;
+  }
   // False while apply() would wait for the disk. The driver keeps what is committed and asks again soon.
   virtual bool ready() const { return true; }
   // Why new commands should be refused: the disk has no room for what the state becomes.

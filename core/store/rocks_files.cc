@@ -67,6 +67,10 @@ std::unexpected<Error> failure(const rocksdb::Status& status, const std::string&
   return fail(Code::INTERNAL, "{}: {}", path, status.ToString());
 }
 
+std::unexpected<Error> not_cached() {
+  return std::unexpected(Error(Code::UNAVAILABLE, "not cached"));
+}
+
 // RocksDB reports a held lock as an input/output error that only its text tells from others.
 bool lock_is_held(const rocksdb::Status& status) {
   std::string text = status.ToString();
@@ -130,7 +134,7 @@ class ObsoleteFilters final : public rocksdb::CompactionFilterFactory {
 
 namespace {
 
-class RocksIterator final : public Iterator {
+class RocksIterator : public Iterator {
  public:
   RocksIterator(std::unique_ptr<rocksdb::Iterator> iterator, const std::string& path)
       : iterator_(std::move(iterator)), path_(path) {}
@@ -160,11 +164,70 @@ class RocksIterator final : public Iterator {
   const std::string& path_;  // the store's
 };
 
+// Fails when it finds that the block cache lacks its rows: before the first seek, or else after the move that
+// had to read a block.
+//
+// A kBlockCacheTier iterator serves only as a hint. Older versions of RocksDB can lose an error at a file
+// boundary, and would then skip the uncached rows silently.
+class CachedIterator final : public RocksIterator {
+ public:
+  CachedIterator(rocksdb::DB& db, rocksdb::ReadOptions options, const std::string& path)
+      : RocksIterator(std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options)), path) {
+    options.read_tier = rocksdb::kBlockCacheTier;
+    options.max_skippable_internal_keys = 1;
+    hint_.reset(db.NewIterator(options));
+    enable_perf_counts();
+  }
+
+  void seek(BytesView key) override {
+    if (hint_) hint_->Seek(slice(key));
+    move([&] { RocksIterator::seek(key); });
+  }
+  void seek_for_prev(BytesView key) override {
+    if (hint_) hint_->SeekForPrev(slice(key));
+    move([&] { RocksIterator::seek_for_prev(key); });
+  }
+  void seek_to_last() override {
+    move([this] { RocksIterator::seek_to_last(); });
+  }
+  void next() override {
+    move([this] { RocksIterator::next(); });
+  }
+  void prev() override {
+    move([this] { RocksIterator::prev(); });
+  }
+  bool valid() const override { return !missed_ && RocksIterator::valid(); }
+  Result<> status() const override { return missed_ ? not_cached() : RocksIterator::status(); }
+  std::optional<Bytes> stopped_at() const override {
+    return missed_ ? std::nullopt : RocksIterator::stopped_at();
+  }
+
+ private:
+  template <typename Step>
+  void move(const Step& step) {
+    if (hint_) {
+      const rocksdb::Status status = std::exchange(hint_, nullptr)->status();
+      missed_ = status.IsIncomplete() && !status.ToString().contains("Too many internal keys");
+    }
+    if (missed_) return;
+    const uint64_t before = counts_.block_read_count;
+    step();
+    missed_ = counts_.block_read_count != before;
+  }
+
+  std::unique_ptr<rocksdb::Iterator> hint_;  // until the first move
+  const rocksdb::PerfContext& counts_ = *rocksdb::get_perf_context();
+  bool missed_ = false;
+};
+
 Result<RowPtr> read(rocksdb::DB& db, const rocksdb::ReadOptions& options, BytesView key,
                     const std::string& path) {
   rocksdb::PinnableSlice value;
   rocksdb::Status status = db.Get(options, db.DefaultColumnFamily(), slice(key), &value);
   if (status.IsNotFound()) return RowPtr();
+  // In older versions, a file that is not open yields an empty value instead of Incomplete.
+  const bool missed = status.IsIncomplete() || (status.ok() && value.empty());
+  if (missed && options.read_tier == rocksdb::kBlockCacheTier) return not_cached();
   if (!status.ok()) return failure(status, path);
   return Row::make(key, view(value));
 }
@@ -342,13 +405,32 @@ RocksFiles::RocksFiles(std::unique_ptr<rocksdb::DB> db, std::shared_ptr<Obsolete
 
 RocksFiles::~RocksFiles() = default;
 
-Result<RowPtr> RocksFiles::find(BytesView key) const {
-  return read(*db_, {}, key, path_);
+Result<RowPtr> RocksFiles::find(BytesView key, Tier tier) const {
+  rocksdb::ReadOptions options;
+  if (tier == Tier::cached) options.read_tier = rocksdb::kBlockCacheTier;
+  return read(*db_, options, key, path_);
 }
 
-std::unique_ptr<Iterator> RocksFiles::iterate_within(size_t marks_max) const {
+std::vector<RowPtr> RocksFiles::find_all(std::span<const Bytes> keys) const {
+  const std::vector<rocksdb::Slice> slices(keys.begin(), keys.end());
+  std::vector<rocksdb::PinnableSlice> values(keys.size());
+  std::vector<rocksdb::Status> statuses(keys.size());
+  rocksdb::ReadOptions options;
+  options.value_size_soft_limit = kPrefetchBytesMax;
+  db_->MultiGet(options, db_->DefaultColumnFamily(), keys.size(), slices.data(), values.data(),
+                statuses.data(), true);
+  std::vector<RowPtr> rows;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (statuses[i].ok()) rows.push_back(Row::make(keys[i], view(values[i])));
+    if (statuses[i].IsNotFound()) rows.push_back(Row::make_erased(keys[i]));
+  }
+  return rows;
+}
+
+std::unique_ptr<Iterator> RocksFiles::iterate_within(size_t marks_max, Tier tier) const {
   rocksdb::ReadOptions options;
   if (marks_max != SIZE_MAX) options.max_skippable_internal_keys = marks_max;
+  if (tier == Tier::cached) return std::make_unique<CachedIterator>(*db_, options, path_);
   return std::make_unique<RocksIterator>(std::unique_ptr<rocksdb::Iterator>(db_->NewIterator(options)),
                                          path_);
 }
@@ -357,10 +439,11 @@ std::unique_ptr<Reader> RocksFiles::snapshot() const {
   return std::make_unique<RocksSnapshot>(*db_, path_);
 }
 
-size_t RocksFiles::passed() {
+std::function<size_t()> RocksFiles::count_passed(std::shared_ptr<const size_t> more) {
   enable_perf_counts();
-  const rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
-  return counts.internal_delete_skipped_count + counts.internal_key_skipped_count;
+  return [counts = rocksdb::get_perf_context(), more = std::move(more)] {
+    return *more + counts->internal_delete_skipped_count + counts->internal_key_skipped_count;
+  };
 }
 
 void RocksFiles::drop(Store::Obsolete obsolete) {

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -39,11 +40,16 @@ class RocksFiles {
   // What is to become a file at a time, at most: less on a small disk.
   size_t layer_bytes_max() const { return layer_bytes_max_; }
 
-  Result<RowPtr> find(BytesView key) const;
-  std::unique_ptr<Iterator> iterate_within(size_t marks_max) const;
+  // With `cached`, a read that needs the disk fails with UNAVAILABLE.
+  enum class Tier : uint8_t { disk, cached };
+  Result<RowPtr> find(BytesView key, Tier tier) const;
+  std::unique_ptr<Iterator> iterate_within(size_t marks_max, Tier tier) const;
+  // In order: a row for each key that could be read, an erased one if it is absent. Requires: sorted keys.
+  std::vector<RowPtr> find_all(std::span<const Bytes> keys) const;
   std::unique_ptr<Reader> snapshot() const;
-  // How many rows that count for nothing iterators of this thread have passed over so far.
-  static size_t passed();
+  // Tells how many rows that count for nothing iterators of the calling thread have passed over so far, plus
+  // `more`.
+  static std::function<size_t()> count_passed(std::shared_ptr<const size_t> more);
   // As Store::drop.
   void drop(Store::Obsolete obsolete);
 

@@ -8,6 +8,7 @@
 //
 // Rows that were read are kept in a cache behind the layers. It takes over the changes of a layer before that
 // goes. A reader whose row was written again meanwhile, or may have been, brings in nothing.
+#include <algorithm>
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
@@ -99,32 +100,30 @@ class RocksStore final : public Store {
     thread_.join();
   }
 
-  Result<RowPtr> find(BytesView key) const override {
-    uint64_t written = 0;
+  Result<RowPtr> find(BytesView key) const override { return direct_.find(key); }
+  std::unique_ptr<Iterator> iterate() const override { return direct_.iterate(); }
+  std::unique_ptr<Iterator> iterate_within(size_t marks_max) const override {
+    return direct_.iterate_within(marks_max);
+  }
+  const Reader* cached() const override { return &cached_; }
+
+  std::unique_ptr<Reader> prefetch(std::vector<Bytes> keys) const override {
+    std::ranges::sort(keys);
+    keys.erase(std::ranges::unique(keys).begin(), keys.end());
+    Prefetched fetched{};
     {
       const auto lock = lock_first();
-      if (auto found = find_in(layers_, key)) return *std::move(found);
-      if (RowPtr row = cache_->find(key)) return row;
-      written = layers_written_;
+      fetched.layers_written = layers_written_;
     }
-    ASPEN_TRY(RowPtr row, files_->find(key));
-    if (!row) return row;
-    if (ASPEN_BUGGIFY("store-row-comes-late")) std::this_thread::yield();
-    const auto lock = lock_first();
-    const bool latest = layers_written_ == written && !find_in(layers_, key);
-    if (latest || ASPEN_MUTANT("store-cache-keeps-old-row")) cache_->put(row);
-    return row;
-  }
-
-  std::unique_ptr<Iterator> iterate() const override { return iterate_within(SIZE_MAX); }
-
-  std::unique_ptr<Iterator> iterate_within(size_t marks_max) const override {
-    const auto lock = lock_first();
-    auto passed = std::make_shared<size_t>(0);
-    auto rows = iterate_over(layers_, files_->iterate_within(marks_max), passed.get(), marks_max);
-    return std::make_unique<GapIterator>(
-        std::move(rows), [passed] { return *passed + RocksFiles::passed(); }, marks_max, gaps_,
-        [this, as_of = writes_](KeyRange gap) { remember(std::move(gap), as_of); });
+    std::erase_if(keys, [this](const Bytes& key) {
+      const auto lock = lock_first();
+      return find_in(layers_, key) || cache_->find(key);
+    });
+    if (!keys.empty()) fetched.rows = files_->find_all(keys);
+    for (const RowPtr& row : fetched.rows) {
+      if (!row->erased()) offer_to_cache(row, fetched.layers_written);
+    }
+    return std::make_unique<View>(*this, Tier::disk, std::move(fetched));
   }
 
   std::unique_ptr<Reader> snapshot() const override {
@@ -178,6 +177,64 @@ class RocksStore final : public Store {
   static constexpr auto kRoomPeriod = std::chrono::milliseconds(100);  // between attempts on a full disk
   // Those that wait for their files; when there are more, writes wait.
   static constexpr size_t kFullLayersMax = 3;
+
+  using Tier = RocksFiles::Tier;
+
+  // Rows of the files, by key. Until another layer goes, each is current unless a layer has its key.
+  struct Prefetched {
+    uint64_t layers_written;  // before they were read
+    std::vector<RowPtr> rows;
+  };
+
+  class View final : public Reader {
+   public:
+    View(const RocksStore& store, Tier tier, Prefetched fetched)
+        : store_(store), tier_(tier), fetched_(std::move(fetched)) {}
+    Result<RowPtr> find(BytesView key) const override { return store_.find_row(key, tier_, fetched_); }
+    std::unique_ptr<Iterator> iterate() const override { return iterate_within(SIZE_MAX); }
+    std::unique_ptr<Iterator> iterate_within(size_t marks_max) const override {
+      return store_.iterate_rows(marks_max, tier_);
+    }
+
+   private:
+    const RocksStore& store_;
+    const Tier tier_;
+    const Prefetched fetched_;
+  };
+
+  Result<RowPtr> find_row(BytesView key, Tier tier, const Prefetched& fetched) const {
+    uint64_t written = 0;
+    {
+      const auto lock = lock_first();
+      if (auto found = find_in(layers_, key)) return *std::move(found);
+      written = layers_written_;
+      auto at = std::ranges::lower_bound(fetched.rows, key, {}, [](const RowPtr& row) { return row->key(); });
+      if (at != fetched.rows.end() && (*at)->key() == key && written == fetched.layers_written) {
+        return (*at)->erased() ? RowPtr() : *at;
+      }
+      if (RowPtr row = cache_->find(key)) return row;
+    }
+    ASPEN_TRY(RowPtr row, files_->find(key, tier));
+    if (row) offer_to_cache(row, written);
+    return row;
+  }
+
+  // `written`: layers_written_ before the row was read from the files.
+  void offer_to_cache(const RowPtr& row, uint64_t written) const {
+    if (ASPEN_BUGGIFY("store-row-comes-late")) std::this_thread::yield();
+    const auto lock = lock_first();
+    const bool latest = layers_written_ == written && !find_in(layers_, row->key());
+    if (latest || ASPEN_MUTANT("store-cache-keeps-old-row")) cache_->put(row);
+  }
+
+  std::unique_ptr<Iterator> iterate_rows(size_t marks_max, Tier tier) const {
+    const auto lock = lock_first();
+    auto passed = std::make_shared<size_t>(0);
+    auto rows = iterate_over(layers_, files_->iterate_within(marks_max, tier), passed.get(), marks_max);
+    return std::make_unique<GapIterator>(
+        std::move(rows), RocksFiles::count_passed(passed), marks_max, gaps_,
+        [this, as_of = writes_](KeyRange gap) { remember(std::move(gap), as_of); });
+  }
 
   int64_t spare() const {
     const auto unwritten = static_cast<int64_t>(unwritten_bytes_);  // first: it shrinks when the file counts
@@ -330,6 +387,8 @@ class RocksStore final : public Store {
   }
 
   const std::unique_ptr<RocksFiles> files_;
+  const View direct_{*this, Tier::disk, {}};
+  const View cached_{*this, Tier::cached, {}};
   mutable std::mutex mutex_;
   mutable std::atomic<int> waiting_{0};  // in lock_first()
   const size_t cache_bytes_;

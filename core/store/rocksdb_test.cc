@@ -466,5 +466,51 @@ TEST_F(Rocks, WaitsForMergesWhenThereAreManyFiles) {
   EXPECT_LT(most, 2 * 40u);  // each has a companion
 }
 
+TEST_F(Rocks, TheCachedViewFailsInsteadOfReadingTheDisk) {
+  const std::string path = dir_.path("s");
+  write_numbered(*open(path), 0, kWritten);
+  std::unique_ptr<Store> store = open(path);
+  const Reader& cached = *store->cached();
+  EXPECT_EQ(code_of(cached.find("k500")), Code::UNAVAILABLE);
+  ASSERT_TRUE(store->prefetch({"k500"}));
+  EXPECT_EQ(cached.get("k500").value(), Bytes(1000, 'v'));
+
+  // Rows from k2 to before k3.
+  auto count = [](const Reader& rows) -> Result<int> {
+    int found = 0;
+    auto it = rows.iterate();
+    for (it->seek("k2"); it->valid() && it->key() < "k3"; it->next()) ++found;
+    ASPEN_CHECK(it->status());
+    return found;
+  };
+  EXPECT_EQ(code_of(count(cached)), Code::UNAVAILABLE);
+  store->iterate()->seek("k2");
+  EXPECT_EQ(code_of(count(cached)), Code::UNAVAILABLE) << "only the first block is cached";
+  EXPECT_EQ(count(*store).value(), 111);
+  EXPECT_EQ(count(cached).value(), 111);
+}
+
+TEST_F(Rocks, PrefetchedRowsGiveWayToLaterWrites) {
+  std::unique_ptr<Store> store = open(dir_.path("s"));
+  const Bytes large(100'000, 'v');  // the row cache does not take it
+  Batch first, second;
+  for (BytesView key : {"changed", "erased", "same"}) first.put(key, large);
+  ASSERT_TRUE(store->write(std::move(first), Sync::yes));
+  auto rows = store->prefetch({"same", "new", "erased", "changed", "same"});
+  EXPECT_EQ(rows->get("changed").value(), large);
+  EXPECT_EQ(rows->get("new").value(), std::nullopt);
+  second.put("changed", large + "2");
+  second.put("new", large + "3");
+  second.erase("erased");
+  ASSERT_TRUE(store->write(std::move(second), Sync::no));
+  for (const char* where : {"in memory", "in the files"}) {
+    EXPECT_TRUE(rows->get("changed").value() == large + "2") << where;
+    EXPECT_TRUE(rows->get("new").value() == large + "3") << where;
+    EXPECT_TRUE(rows->get("erased").value() == std::nullopt) << where;
+    EXPECT_TRUE(rows->get("same").value() == large) << where;
+    ASSERT_TRUE(store->flush());
+  }
+}
+
 }  // namespace
 }  // namespace aspen::store

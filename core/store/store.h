@@ -29,6 +29,8 @@
 
 namespace aspen::store {
 
+inline constexpr size_t kPrefetchBytesMax = 32u << 20;
+
 enum class Sync : uint8_t { no, yes };
 
 // Changes that become visible together or not at all, applied in order.
@@ -113,6 +115,13 @@ class Store : public Reader {
   // should.
   virtual std::optional<uint64_t> little_room([[maybe_unused]] size_t coming) const { return std::nullopt; }
   virtual std::unique_ptr<Reader> snapshot() const = 0;
+  // A view of this store in which a read that would wait for the disk fails with UNAVAILABLE. A scan
+  // may notice only after a move that did. Null: no read waits.
+  virtual const Reader* cached() const { return nullptr; }
+  // Reads the keys in one batch, which may wait for the disk. Returns a view of this store that holds their
+  // rows (up to about kPrefetchBytesMax), or null. The view sees later writes. A row that could not be read
+  // is read again when it is asked for. The view may be destroyed after the store.
+  virtual std::unique_ptr<Reader> prefetch([[maybe_unused]] std::vector<Bytes> keys) const { return nullptr; }
   // Makes everything written so far durable. May take long.
   // OVERLOADED when the disk is full: what was written stays in memory, and it is tried again by itself.
   virtual Result<> flush() = 0;
