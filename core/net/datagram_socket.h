@@ -14,6 +14,9 @@
 
 namespace aspen::net {
 
+// The largest UDP payload sent to another host.
+inline constexpr size_t kPacketBytesMax = 1452;
+
 class DatagramSocket {
  public:
   using Receive = std::function<void(const Address& from, BytesView packet)>;
@@ -22,12 +25,14 @@ class DatagramSocket {
   virtual Address local_address() const = 0;
   // False when no packet of this socket can go there: another address family.
   virtual bool reaches(const Address& to) const = 0;
+  // Over kPacketBytesMax only if the route is known to carry that much, as on loopback.
+  virtual size_t packet_bytes_max(const Address& /*to*/) const { return kPacketBytesMax; }
 
   // Who is told that receive() has something, and that a blocked socket takes packets again. Set once.
   // Never called from inside another method of this class.
   virtual void set_callbacks(std::function<void()> readable, std::function<void()> writable) = 0;
 
-  // Room for one packet of kPacketBytesMax, valid until commit() or flush().
+  // Room for one packet of packet_bytes_max(), valid until commit() or flush().
   virtual uint8_t* reserve() = 0;
   // Sends the first `size` bytes of the reserved room. A packet that cannot be sent is lost, as on a wire.
   virtual void commit(size_t size, const Address& to) = 0;
@@ -43,8 +48,5 @@ class DatagramSocket {
   // Empty if the socket has only one.
   virtual Address arrived_at() const { return {}; }
 };
-
-// The largest UDP payload sent.
-inline constexpr size_t kPacketBytesMax = 1452;
 
 }  // namespace aspen::net

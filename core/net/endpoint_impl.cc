@@ -24,6 +24,7 @@ EndpointImpl::EndpointImpl(rt::Executor& executor, rt::Loop* loop, EndpointOptio
                *this,
                *tls_,
                stateless_,
+               *socket_,
                socket_->local_address(),
                options_.idle_timeout,
                options_.keep_alive,

@@ -7,6 +7,8 @@ namespace {
 
 // What a length alone may reserve: memory that nobody has touched yet.
 constexpr size_t kReserveBytesMax = 512u << 10;
+// The rest is reserved once this fraction of the frame has arrived, so that little is copied twice.
+constexpr size_t kReserveFraction = 16;
 
 }  // namespace
 
@@ -47,10 +49,7 @@ Result<std::optional<Bytes>> FrameReader::read(BytesView& input) {
   }
   size_t missing = frame_bytes_ - frame_.size();
   size_t taken = std::min(missing, input.size());
-  // Doubling, but never past the frame: half of a large frame's last growth would be waste.
-  if (frame_.size() + taken > frame_.capacity()) {
-    frame_.reserve(std::min(frame_bytes_, std::max(frame_.size() + taken, 2 * frame_.capacity())));
-  }
+  if (frame_.size() + taken >= frame_bytes_ / kReserveFraction) frame_.reserve(frame_bytes_);
   frame_.append(input.substr(0, taken));
   input.remove_prefix(taken);
   if (taken < missing) return std::nullopt;

@@ -13,6 +13,7 @@ Link::Link(const LinkContext& context, bool dialed, const Address& remote)
       dialed_(dialed),
       remote_(remote),
       created_at_(context.executor.env().now()),
+      mtu_(context.socket.packet_bytes_max(remote)),
       timer_(context.executor, [this] { handle_timer(context_.executor.env().now()); }) {}
 
 Link::~Link() {
@@ -64,7 +65,9 @@ void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;
   unanswered_.data = false;
-  unanswered_.full = packet.size() >= NGTCP2_MAX_UDP_PAYLOAD_SIZE;
+  unanswered_.bytes += packet.size();
+  // A peer that sends larger packets has a congestion window of at least two of mtu_.route_bytes().
+  unanswered_.full = packet.size() >= NGTCP2_MAX_UDP_PAYLOAD_SIZE && packet.size() <= kPacketBytesMax;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (!closed()) context_.owner.link_dirty(*this);
 }

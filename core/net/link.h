@@ -72,6 +72,7 @@ struct LinkContext {
   LinkOwner& owner;
   const TlsCredentials& tls;
   Stateless& stateless;
+  const DatagramSocket& socket;
   Address local;
   DurationNs idle_timeout;
   DurationNs keep_alive;
@@ -173,7 +174,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   ngtcp2_ssize write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   ngtcp2_ssize write_stream(std::span<uint8_t> out, ngtcp2_path_storage& path, TimeNs now);
   StreamState* next_sender();
-  size_t burst_packets_max() const;
+  size_t burst_bytes_max() const;
   void pace(TimeNs now);
   void expire_pacing(TimeNs now);
   void begin_mtu_check(TimeNs now);
@@ -245,6 +246,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   // What came since packets were last written.
   struct Unanswered {
     size_t packets = 0;
+    size_t bytes = 0;
     TimeNs since = 0;
     bool data = false;  // of a stream, in the last one
     bool full = false;  // the last one

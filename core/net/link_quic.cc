@@ -204,7 +204,8 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   settings.initial_rtt = static_cast<ngtcp2_duration>(kInitialRoundTrip);
   settings.cc_algo = NGTCP2_CC_ALGO_CUBIC;
   settings.ack_thresh = 1;  // in whatever packet is written next: when that is, holds_ack() decides
-  settings.max_tx_udp_payload_size = kPacketBytesMax;
+  settings.max_tx_udp_payload_size = mtu_.route_bytes();
+  settings.no_tx_udp_payload_size_shaping = settings.no_pmtud = mtu_.local();
   settings.handshake_timeout = UINT64_MAX;  // next_timer() has ours, which covers the hello too
   settings.rand_ctx.native_handle = &env;
 

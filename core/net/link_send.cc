@@ -12,11 +12,11 @@ namespace aspen::net {
 namespace {
 
 // Then other connections get their turn.
-constexpr size_t kPacketsPerFlushMax = 128;
+constexpr size_t kFlushBytesMax = 128 * kPacketBytesMax;
 // A paced burst carries at least this much time's worth of data: timers are not more precise.
 constexpr ngtcp2_duration kBurstTime = NGTCP2_MILLISECONDS;
 constexpr size_t kUnansweredPacketsMax = 32;
-constexpr size_t kPiecesMax = 8;
+constexpr size_t kPiecesMax = 16;
 // QUIC's smallest packet less what stands before and after a datagram in it: a short header of at most 25
 // bytes with the packet number, the frame's type and length, the cipher's tag.
 constexpr size_t kDatagramBytesMax = NGTCP2_MAX_UDP_PAYLOAD_SIZE - 25 - 3 - 16;
@@ -68,16 +68,17 @@ StreamState* Link::next_sender() {
 bool Link::holds_ack(TimeNs now) const {
   if (ASPEN_MUTANT("net-acks-travel-alone")) return false;
   const bool has_more = must_write_ || !sending_.empty() || !datagrams_out_.empty();
-  const bool peer_waits = unanswered_.full || unanswered_.packets >= kUnansweredPacketsMax;
+  const bool peer_waits = unanswered_.full || unanswered_.packets >= kUnansweredPacketsMax ||
+                          (mtu_.local() && unanswered_.bytes >= mtu_.route_bytes() / 2);
   return phase_ == LinkPhase::established && unanswered_.data && !has_more && !peer_waits &&
          now < unanswered_.since + kAckDelayMax;
 }
 
-size_t Link::burst_packets_max() const {
+size_t Link::burst_bytes_max() const {
   const quic::PathInfo path = quic::path_info(quic_);
   const uint64_t bytes = std::max<uint64_t>(ngtcp2_conn_get_send_quantum(quic_),
                                             path.cwnd * kBurstTime / (path.smoothed_rtt + 1));
-  return std::clamp<size_t>(bytes / kPacketBytesMax, 1, kPacketsPerFlushMax);
+  return std::clamp<size_t>(bytes, 1, kFlushBytesMax);
 }
 
 // Runs after arm_timer(), so the pause costs a wakeup only if a later flush has to wait for it.
@@ -123,9 +124,9 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
   ngtcp2_path_storage path;
   ngtcp2_path_storage_zero(&path);
   bool more = false;
-  size_t packets_max = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_packets_max();
-  for (size_t packets = 0; !closed(); ++packets) {
-    if (packets == packets_max || socket.blocked()) {
+  const size_t burst_bytes = ASPEN_BUGGIFY("net-flush-one-packet") ? 1 : burst_bytes_max();
+  for (size_t written = 0; !closed();) {
+    if (written >= burst_bytes || socket.blocked()) {
       more = true;
       break;
     }
@@ -136,6 +137,7 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
     }
     if (size == 0) break;
     const auto bytes = static_cast<size_t>(size);
+    written += bytes;
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
     if (!probe) mtu_.sent(bytes);
     socket.commit_from(bytes, Address(path.path.remote.addr), source);
@@ -151,7 +153,9 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
 
 ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now) {
   // The MTU check would not notice the loss of datagrams, so they travel in packets that always fit.
-  const std::span room(out, datagrams_out_.empty() ? mtu_.packet_bytes_max(now) : MtuGuard::kSafeBytes);
+  // A handshake's packets do too, because ngtcp2 pads them to the space that it is given.
+  const bool small = !datagrams_out_.empty() || (mtu_.local() && phase_ != LinkPhase::established);
+  const std::span room(out, small ? MtuGuard::kSafeBytes : mtu_.packet_bytes_max(now));
   for (;;) {
     bool datagrams = datagrams_begin_ < datagrams_out_.size() && admitted_;
     ngtcp2_ssize size = datagrams ? write_datagram(room, path, now) : write_stream(room, path, now);

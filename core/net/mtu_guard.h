@@ -3,7 +3,7 @@
 // ngtcp2 raises the packet size by probing and never lowers it, so a path whose MTU shrinks would lose the
 // same data forever. After a large packet, the stream data then in flight must be acknowledged by a deadline.
 // Otherwise packets return to QUIC's minimum size, for a period that doubles with each failure. This needs no
-// ICMP. A false alarm only makes packets a sixth smaller for a second.
+// ICMP. A false alarm only makes packets smaller for a second.
 //
 // Thread safety: none.
 #pragma once
@@ -20,14 +20,19 @@ class MtuGuard {
   // Fits every path that QUIC supports.
   static constexpr size_t kSafeBytes = 1200;
 
-  size_t packet_bytes_max(TimeNs now) const { return now < small_until_ ? kSafeBytes : kPacketBytesMax; }
+  explicit MtuGuard(size_t route_bytes) : route_bytes_(route_bytes) {}
+
+  // The peer is on this host, so the packet size is known without probing.
+  bool local() const { return route_bytes_ > kPacketBytesMax; }
+  size_t route_bytes() const { return route_bytes_; }
+  size_t packet_bytes_max(TimeNs now) const { return now < small_until_ ? kSafeBytes : route_bytes_; }
   // For every packet but MTU probes.
   void sent(size_t bytes) { unchecked_bytes_ = std::max(unchecked_bytes_, bytes); }
 
   bool needs_check() const { return unchecked_bytes_ > kSafeBytes && deadline_ == kNever; }
   void begin_check(TimeNs now, DurationNs probe_timeout) {
     checked_bytes_ = std::exchange(unchecked_bytes_, 0);
-    deadline_ = now + std::max(3 * probe_timeout, kCheckTimeMin);
+    deadline_ = now + std::max(3 * probe_timeout, local() ? kLocalCheckTimeMin : kCheckTimeMin);
   }
   bool check_due(TimeNs now) const { return now >= deadline_; }
   void end_check(TimeNs now, bool acknowledged) {
@@ -44,9 +49,12 @@ class MtuGuard {
 
  private:
   static constexpr DurationNs kCheckTimeMin = 30 * kMillisecond;
+  // On one host a busy peer is far likelier than a black hole, and a false alarm costs more.
+  static constexpr DurationNs kLocalCheckTimeMin = 200 * kMillisecond;
   static constexpr DurationNs kFallbackMin = kSecond;
   static constexpr DurationNs kFallbackMax = 600 * kSecond;
 
+  const size_t route_bytes_;
   // The largest packet since the last check began, in the current check, and in the last failed one.
   size_t unchecked_bytes_ = 0;
   size_t checked_bytes_ = 0;

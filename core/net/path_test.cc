@@ -6,6 +6,7 @@
 
 #include <thread>
 
+#include "core/net/path_mtu.h"
 #include "core/net/simulated_network.h"
 #include "core/net/test_node.h"
 
@@ -133,6 +134,7 @@ void echo_while_the_mtu_shrinks(const char* listen, int first_mtu) {
   for (const int mtu : {first_mtu, 1280}) {
     set_loopback_mtu(mtu);
     client.frames.clear();
+    if (mtu == first_mtu) EXPECT_EQ(packet_bytes(*connection, 0) > kPacketBytesMax, mtu > 1500);
     ASSERT_TRUE(client.stream->send(Bytes(100'000, 'x')));
     ASSERT_TRUE(run_until(loop, [&] { return !client.frames.empty(); })) << listen << " at MTU " << mtu;
   }
@@ -142,7 +144,7 @@ TEST(DeviceMtu, MayBeSmallOrShrink) {
   // Only this thread enters the new network namespace.
   std::thread([] {
     if (unshare(CLONE_NEWNET) != 0) GTEST_SKIP() << "needs the right to create a network namespace";
-    for (const int mtu : {1500, 1450, 1420, 1280}) {
+    for (const int mtu : {65'536, 1500, 1450, 1420, 1280}) {
       echo_while_the_mtu_shrinks("127.0.0.1:0", mtu);
       if (access("/proc/net/if_inet6", F_OK) == 0) echo_while_the_mtu_shrinks("[::1]:0", mtu);
     }

@@ -4,6 +4,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -16,7 +17,11 @@ namespace aspen::net {
 namespace {
 
 constexpr size_t kPacketsMax = 256;
-constexpr size_t kSendBufferBytes = kPacketsMax * kPacketBytesMax;
+constexpr size_t kLocalPacketBytesMax = 65'000;
+constexpr int kLoopbackMtuMin = 65'500;
+// A congestion window is about six packets at least, and several peers' windows must fit the receive buffer.
+constexpr size_t kLocalPacketsBufferedMin = 24;
+constexpr size_t kSendBufferBytes = kPacketsMax * kPacketBytesMax + kLocalPacketBytesMax;
 constexpr size_t kSegmentsMax = 44;  // 64 is the kernel's limit, and 64 KiB one send's
 constexpr size_t kSegmentedBytesMax = 65'000;
 constexpr size_t kReceiveSlots = 16;
@@ -83,6 +88,26 @@ Address destination_of(msghdr& header) {
 
 bool set_option(int fd, int level, int name, int value) {
   return setsockopt(fd, level, name, &value, sizeof value) == 0;
+}
+
+// 0 if it cannot be read.
+int get_option(int fd, int level, int name) {
+  int value = 0;
+  socklen_t size = sizeof value;
+  return getsockopt(fd, level, name, &value, &size) == 0 ? value : 0;
+}
+
+// The MTU of the first hop; 0 without a route. Connecting a UDP socket sends nothing.
+int route_mtu(const Address& to) {
+  const int fd = open_private([&] { return ::socket(to.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0); });
+  if (fd < 0) return 0;
+  int mtu = 0;
+  if (::connect(fd, to.data(), to.size()) == 0) {
+    mtu =
+        to.family() == AF_INET ? get_option(fd, IPPROTO_IP, IP_MTU) : get_option(fd, IPPROTO_IPV6, IPV6_MTU);
+  }
+  close_private(fd);
+  return mtu;
 }
 
 }  // namespace
@@ -181,6 +206,13 @@ Result<> UdpSocket::bind(const Address& address, std::string_view text) {
   return {};
 }
 
+size_t UdpSocket::packet_bytes_max(const Address& to) const {
+  if (route_mtu(to) < kLoopbackMtuMin) return kPacketBytesMax;
+  // A peer on this host has the same limit on its buffer.
+  const auto buffer_bytes = static_cast<size_t>(get_option(fd_, SOL_SOCKET, SO_RCVBUF));
+  return std::clamp(buffer_bytes / kLocalPacketsBufferedMin, kPacketBytesMax, kLocalPacketBytesMax);
+}
+
 void UdpSocket::set_callbacks(std::function<void()> readable, std::function<void()> writable) {
   readable_ = std::move(readable);
   writable_ = std::move(writable);
@@ -194,7 +226,7 @@ void UdpSocket::set_callbacks(std::function<void()> readable, std::function<void
 }
 
 uint8_t* UdpSocket::reserve() {
-  if (packets_.size() == kPacketsMax || kSendBufferBytes - send_bytes_ < kPacketBytesMax) {
+  if (packets_.size() == kPacketsMax || kSendBufferBytes - send_bytes_ < kLocalPacketBytesMax) {
     flush();
     // Still full: the oldest packets are lost rather than the sender stopped in the middle of one.
     if (blocked_) {
@@ -208,6 +240,8 @@ uint8_t* UdpSocket::reserve() {
 void UdpSocket::commit_from(size_t size, const Address& to, const Address& source) {
   packets_.push_back({send_bytes_, size, dual_stack_ ? to.mapped() : to, source});
   send_bytes_ += size;
+  // No other packet could share its send, and the peer can decrypt it while the next one is made.
+  if (size > kSegmentedBytesMax / 2 && !blocked_) flush();
 }
 
 size_t UdpSocket::run_length(size_t first) const {

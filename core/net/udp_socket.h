@@ -22,6 +22,7 @@ class UdpSocket final : public DatagramSocket {
 
   Address local_address() const override { return local_; }
   bool reaches(const Address& to) const override { return dual_stack_ || to.family() == local_.family(); }
+  size_t packet_bytes_max(const Address& to) const override;
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;
   uint8_t* reserve() override;
   void commit(size_t size, const Address& to) override { commit_from(size, to, {}); }

@@ -91,7 +91,7 @@ def test_doctor_measures_a_working_cluster(pods):
     findings = json.loads(pods[0].aspen("doctor", "--ticket", ticket, "-o", "json"))["findings"]
     details = {finding["check"]: finding["detail"] for finding in findings}
     assert details["reachability"] == "3 of 3 members answer"
-    assert re.search(r"1\d\d\d bytes", details["MTU"])
+    assert re.search(r"\d{4,5} bytes", details["MTU"])
     assert "median" in details["sync latency"] and "iB" in details["free space"] and "within" in details["clock skew"]
     assert "the ticket in use expires in" in details["ticket expiry"]
     assert "remedy: make one that lasts longer" in pods[0].aspen("doctor", "--ticket", ticket, "--strict", status=1)
