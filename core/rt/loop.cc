@@ -106,7 +106,7 @@ Loop::Posted* Loop::take_posted() {
 void Loop::run_posted() {
   Posted* oldest = take_posted();
   if (oldest == nullptr) return;
-  door_used_ = true;
+  had_input_ = true;
   executor_.read_clock();
   while (oldest != nullptr) {
     std::unique_ptr<Posted> posted(oldest);
@@ -135,12 +135,22 @@ void Loop::poll(TimeNs until) {
 }
 
 void Loop::dispatch() {
+  had_input_ = had_input_ || !due_.empty();
   // By index: a callback may destroy watches, never add to what is due.
   for (size_t i = 0; i < due_.size(); ++i) {
     FdWatch* watch = std::exchange(due_[i].watch, nullptr);
     if (watch != nullptr) executor_.step("a descriptor", [&] { watch->ready_(due_[i].events); });
   }
   due_.clear();
+}
+
+bool Loop::spin_for_input() {
+  // The first look is only at the door: without a spin, the wait that follows reports descriptors.
+  return spinner_.spin([this, first = true]() mutable {
+    if (posted_.load(std::memory_order_relaxed) != nullptr) return true;
+    if (!std::exchange(first, false)) poll(0);
+    return !due_.empty();
+  });
 }
 
 void Loop::run() {
@@ -151,11 +161,9 @@ void Loop::run() {
     // The clock costs as much as a short turn, so short turns share a time, as the steps of a long one do.
     bool old = executor_.steps() >= kStepsOfOneTime && !ASPEN_MUTANT("rt-loop-time-stands");
     if (old) executor_.read_clock();
-    if (!more && std::exchange(door_used_, false)) {
-      more = spinner_.spin([this] { return posted_.load(std::memory_order_relaxed) != nullptr; });
-    }
-    if (!more || executor_.now() - polled >= kPollInterval) {
-      poll(more ? 0 : executor_.next_timer());
+    if (!more && std::exchange(had_input_, false)) more = spin_for_input();
+    if (!more || !due_.empty() || executor_.now() - polled >= kPollInterval) {
+      if (due_.empty()) poll(more ? 0 : executor_.next_timer());
       executor_.read_clock();
       polled = executor_.now();
       dispatch();

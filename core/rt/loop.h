@@ -6,7 +6,8 @@
 //
 // The door is a lock-free stack that the loop empties once per turn (in submission order); the eventfd
 // behind it is written only when the loop may be asleep, so a busy loop costs a poster no system call. Who
-// was answered often asks again at once: after posted work the loop may spin before it sleeps (spinner.h).
+// was answered often asks again at once: after posted work or I/O the loop may spin before it sleeps
+// (spinner.h).
 //
 // A round of the loop: what came in through descriptors and the door, then a turn of the executor. While the
 // executor has work, the system is asked for ready descriptors only every kPollInterval: that call costs more
@@ -81,6 +82,8 @@ class Loop {
   void run_posted();
   void poll(TimeNs until);
   void dispatch();
+  // Whether work was posted or a descriptor became ready within a spin.
+  bool spin_for_input();
 
   Executor executor_;
   int epoll_fd_;
@@ -89,7 +92,7 @@ class Loop {
   std::atomic<Posted*> posted_{nullptr};
   std::atomic<bool> asleep_{false};
   bool stop_ = false;
-  bool door_used_ = false;  // since the loop was last out of work
+  bool had_input_ = false;  // posted work or I/O, since the loop was last out of work
   Spinner spinner_;
   // What epoll reported and was not called back yet, so that a callback may destroy other watches.
   struct Due {

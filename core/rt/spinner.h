@@ -5,13 +5,14 @@
 // spin that was in vain is followed by more waits without one, and each that was not by fewer (Karlin et al.,
 // "Empirical studies of competitive spinning for a shared-memory multiprocessor", 1991).
 //
+// It yields between looks, because the thread that it waits for may need this processor. On a busy machine a
+// yield can last a whole time slice; that counts as a failed spin, so the thread goes back to sleeping.
+//
 //   if (!spinner.spin([&] { return ready.load(); })) sleep_until_ready();
 //
 // Bounds: a spin lasts kSpin; where none pays, there is one after every kSkipsMax waits.
 // Thread safety: none.
 #pragma once
-
-#include <algorithm>
 
 #include "core/rt/env.h"
 
@@ -19,8 +20,8 @@ namespace aspen::rt {
 
 class Spinner {
  public:
-  static constexpr DurationNs kSpin = 40 * kMicrosecond;  // enough for the other thread to be woken
-  static constexpr uint32_t kSkipsMax = 256;
+  static const DurationNs kSpin;
+  static const uint32_t kSkipsMax;
 
   explicit Spinner(Env& clock = system_env()) : clock_(clock) {}
 
@@ -28,19 +29,24 @@ class Spinner {
   template <typename Ready>
   bool spin(Ready ready) {
     if (ready()) return true;
-    if (skipped_++ < skips_) return false;
-    skipped_ = 0;
-    for (const TimeNs end = clock_.now() + kSpin; clock_.now() < end;) {
+    if (!begin()) return false;
+    while (pause()) {
       if (!ready()) continue;
-      skips_ /= 2;
+      succeeded();
       return true;
     }
-    skips_ = std::min(4 * skips_ + 1, kSkipsMax);
     return false;
   }
 
  private:
+  // False if this wait is to be without a spin.
+  bool begin();
+  // False when the time is over.
+  bool pause();
+  void succeeded();
+
   Env& clock_;
+  TimeNs end_ = 0;
   uint32_t skips_ = 0;  // waits between two spins
   uint32_t skipped_ = 0;
 };
