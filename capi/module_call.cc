@@ -46,7 +46,7 @@ void ModuleCompletion::fail(Error error) const {
   state->complete(std::move(result));
 }
 
-void ModuleCompletion::succeed(OpResult result) const {
+void ModuleCompletion::succeed(OpResult&& result) const {
   result.succeeded = true;
   state->complete(std::move(result));
 }

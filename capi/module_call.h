@@ -74,7 +74,7 @@ struct ModuleCompletion {
   bool read_only;
 
   void fail(Error error) const;
-  void succeed(OpResult result = {}) const;
+  void succeed(OpResult&& result = {}) const;
   void succeed(Plain, Bytes reply) const;
   void succeed(const HandleKind* kind, uint64_t id) const;
   template <typename Value, typename Record>
@@ -85,9 +85,9 @@ struct ModuleCompletion {
   }
   template <typename Value, typename Record>
   void succeed(Exporter<Value, Record> exporter, Value value) const {
-    std::vector<Value> values;
-    values.push_back(std::move(value));
-    succeed(exporter, std::move(values));
+    OpResult result;
+    result.records = std::make_shared<ExportedRecord<Value, Record>>(std::move(value), exporter);
+    succeed(std::move(result));
   }
 };
 
@@ -138,17 +138,18 @@ class ModuleCall : public ModuleTarget {
   // Both return the status of the C function.
   template <typename T, typename M, typename... Parameters, typename Inputs, typename As>
   int32_t submit(module::Ordered<T> (M::*method)(Parameters...), Inputs inputs, As as) {
-    return start<T>(as, [method, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
+    node::Node::Begin<T> begin = [method, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
       return call_method(modules, method, inputs);
-    });
+    };
+    return start<T>(as, &node::Node::call<T>, std::move(begin));
   }
   template <typename T, typename M, typename... Parameters, typename Inputs, typename As>
   int32_t submit(rt::Task<Result<T>> (M::*method)(rt::Cx&, Parameters...), Inputs inputs, As as) {
-    return start<T>(as, [method, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
-      return module::Ordered<T>([&modules, method, inputs = std::move(inputs)](rt::Cx& cx) mutable {
-        return call_method(modules, method, inputs, cx);
-      });
-    });
+    node::Node::Run<T> run = [method, inputs = std::move(inputs)](module::ModuleSet& modules,
+                                                                  rt::Cx& cx) mutable {
+      return call_method(modules, method, inputs, cx);
+    };
+    return start<T>(as, &node::Node::run<T>, std::move(run));
   }
   // Like submit(), but tries the node's PublishBuffer first.
   using PublishInputs = std::tuple<std::string, std::vector<Bytes>, channel::PublishOptions>;
@@ -160,11 +161,12 @@ class ModuleCall : public ModuleTarget {
   // Makes the operation unless the call is malformed. Empty if the engine is not to be asked.
   std::optional<ModuleCompletion> admit();
 
-  template <typename T, typename As>
-  int32_t start(As as, node::Node::Begin<T> begin) {
+  template <typename T, typename As, typename Submit, typename Body>
+  int32_t start(As as, Submit submit, Body body) {
     std::optional<ModuleCompletion> admitted = admit();
     if (!admitted) return malformed() ? ASPEN_INVALID_ARGUMENT : ASPEN_OK;
-    auto done = [as, completion = *admitted](Result<T> result) {
+    const std::shared_ptr<OpState> state = admitted->state;
+    auto done = [as, completion = *std::move(admitted)](Result<T> result) {
       if (!result) return completion.fail(std::move(result).error());
       if constexpr (std::is_void_v<T>) {
         completion.succeed(as, Bytes());
@@ -172,9 +174,9 @@ class ModuleCall : public ModuleTarget {
         completion.succeed(as, *std::move(result));
       }
     };
-    cancel_with(*admitted->state, node_,
-                node_->node->call<T>(traits_.name, timeout_ns_, traits_.waits || traits_.uncounted,
-                                     std::move(begin), std::move(done)));
+    cancel_with(*state, node_,
+                std::invoke(submit, *node_->node, traits_.name, timeout_ns_,
+                            traits_.waits || traits_.uncounted, std::move(body), std::move(done)));
     node_->publishes->seal();
     return ASPEN_OK;
   }
@@ -195,10 +197,12 @@ class ModuleAnswer : public ModuleTarget {
   template <typename M, typename Method, typename Inputs>
   int32_t post(Method M::* method, Inputs inputs) {
     const std::optional<Error>& refused = error();
-    if (node_ != nullptr) {
-      node_->node->post([method, refused, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
-        if (!refused) return call_method(modules, method, inputs);
-        modules.get<M>().fail(std::get<0>(inputs), std::get<1>(inputs), refused->message);
+    if (node_ != nullptr && refused) {
+      node_->node->post([handle = std::get<0>(inputs), request = std::get<1>(inputs), why = refused->message](
+                            module::ModuleSet& modules) { modules.get<M>().fail(handle, request, why); });
+    } else if (node_ != nullptr) {
+      node_->node->post([method, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
+        call_method(modules, method, inputs);
       });
     }
     return refused ? static_cast<int32_t>(refused->code) : ASPEN_OK;

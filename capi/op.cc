@@ -100,7 +100,7 @@ std::shared_ptr<NodeHandle> OpState::take_node() {
   return std::exchange(node_, nullptr);
 }
 
-void OpState::set_cancel(std::function<void()> cancel) {
+void OpState::set_cancel(std::move_only_function<void()> cancel) {
   std::unique_lock lock(mutex_);
   if (done_) return;
   if (!cancel_requested_) {
@@ -113,12 +113,12 @@ void OpState::set_cancel(std::function<void()> cancel) {
 
 void OpState::cancel() {
   if (forked()) return;
-  std::function<void()> cancel;
+  std::move_only_function<void()> cancel;
   {
     std::lock_guard lock(mutex_);
     if (done_ || cancel_requested_) return;
     cancel_requested_ = true;
-    cancel = std::move(cancel_);
+    cancel = std::exchange(cancel_, nullptr);
   }
   if (cancel) cancel();
 }

@@ -125,7 +125,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
 
   void set_handle(aspen_op_t* handle) { handle_ = handle; }
   // How to cancel it; runs at most once, and at once when a cancel came first.
-  void set_cancel(std::function<void()> cancel);
+  void set_cancel(std::move_only_function<void()> cancel);
   void cancel();
   bool cancel_requested() const;
   // The node that an open makes. Requires: before the engine starts.
@@ -162,7 +162,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
   uint64_t event_ = 0;                 // its number in the queue
   size_t waiting_ = 0;                 // threads in wait()
   bool cancel_requested_ = false;
-  std::function<void()> cancel_;
+  std::move_only_function<void()> cancel_;
   OpResult result_;
   std::shared_ptr<NodeHandle> node_;
   std::shared_ptr<node::SharedDraft> draft_;

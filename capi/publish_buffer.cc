@@ -66,12 +66,14 @@ int32_t ModuleCall::submit_publish(PublishMethod method, PublishInputs&& inputs,
     make_op(queue_, tag_, op_)->complete({.succeeded = true});
     return ASPEN_OK;
   }
-  return start<void>(as, [method, &buffer, inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
+  node::Node::Begin<void> begin = [method, &buffer,
+                                   inputs = std::move(inputs)](module::ModuleSet& modules) mutable {
     const std::string used = std::get<0>(inputs);
     module::Ordered<> published = call_method(modules, method, inputs);
     buffer.renew(channel::intake_of(modules.get<channel::Channels>()), used);
     return published;
-  });
+  };
+  return start<void>(as, &node::Node::call<void>, std::move(begin));
 }
 
 }  // namespace aspen::capi

@@ -5,6 +5,8 @@
 #pragma once
 
 #include <forward_list>
+#include <span>
+#include <typeinfo>
 
 #include "capi/op.h"
 #include "core/module/headers.h"
@@ -14,7 +16,7 @@ namespace aspen::capi {
 // Converts fields, and owns the memory that a conversion needs.
 class RecordStore {
  public:
-  RecordStore() = default;
+  explicit RecordStore(const std::type_info& record) : record(record) {}
   virtual ~RecordStore() = default;
   RecordStore(const RecordStore&) = delete;
   RecordStore& operator=(const RecordStore&) = delete;
@@ -52,6 +54,8 @@ class RecordStore {
     items = list.data();
   }
 
+  const std::type_info& record;  // of the RecordList that this is
+
  private:
   std::optional<NodeId> last_node_;
   std::forward_list<std::string> node_texts_;
@@ -64,32 +68,49 @@ using Exporter = void (*)(RecordStore&, const Value&, Record&);
 
 template <typename Record>
 struct RecordList : RecordStore {
-  std::vector<const Record*> pointers;
+  RecordList() : RecordStore(typeid(Record)) {}
+  std::span<const Record* const> pointers;
+};
+
+template <typename Value, typename Record>
+class ExportedRecord final : public RecordList<Record> {
+ public:
+  ExportedRecord(Value value, Exporter<Value, Record> exporter) : value_(std::move(value)) {
+    exporter(*this, value_, record_);
+    this->pointers = {&pointer_, 1};
+  }
+
+ private:
+  Value value_;
+  Record record_{};
+  const Record* pointer_ = &record_;
 };
 
 template <typename Value, typename Record>
 class ExportedRecords final : public RecordList<Record> {
  public:
   ExportedRecords(std::vector<Value> values, Exporter<Value, Record> exporter)
-      : values_(std::move(values)), records_(values_.size()) {
-    this->pointers.resize(values_.size());
+      : values_(std::move(values)), records_(values_.size()), pointers_(values_.size()) {
+    this->pointers = pointers_;
     for (size_t i = 0; i < values_.size(); ++i) {
       exporter(*this, values_[i], records_[i]);
-      this->pointers[i] = &records_[i];
+      pointers_[i] = &records_[i];
     }
   }
 
  private:
   std::vector<Value> values_;
   std::vector<Record> records_;
+  std::vector<const Record*> pointers_;
 };
 
 // Null and 0 if `op` is null, pending or failed, or has another kind of result.
 template <typename Record>
 const Record* const* records_of(const aspen_op_t* op, size_t* count) {
   const OpResult* result = result_of(op);
-  const auto* list =
-      result != nullptr ? dynamic_cast<const RecordList<Record>*>(result->records.get()) : nullptr;
+  const RecordStore* store = result != nullptr ? result->records.get() : nullptr;
+  const bool matches = store != nullptr && store->record == typeid(Record);
+  const auto* list = matches ? static_cast<const RecordList<Record>*>(store) : nullptr;
   if (count != nullptr) *count = list != nullptr ? list->pointers.size() : 0;
   return list != nullptr ? list->pointers.data() : nullptr;
 }

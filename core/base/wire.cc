@@ -47,6 +47,8 @@ void Writer::bytes(BytesView value) {
 }
 
 void Writer::text(BytesView value, size_t max) {
+  const auto ascii = [](char byte) { return byte > 0 && static_cast<uint8_t>(byte) < 0x80; };
+  if (value.size() <= max && std::ranges::all_of(value, ascii)) return bytes(value);
   Bytes text;
   for (size_t i = 0, size; i < value.size(); i += size) {
     size = text_character(value, i);

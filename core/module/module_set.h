@@ -3,6 +3,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include <typeinfo>
+
 #include "core/module/module.h"
 
 namespace aspen::module {
@@ -22,8 +24,12 @@ class ModuleSet {
   // Requires: a module of that type was added.
   template <typename M>
   M& get() {
+    for (const auto& [type, known] : found_) {
+      if (type == &typeid(M)) return *static_cast<M*>(known);
+    }
     M* found = nullptr;
     for (size_t i = 0; found == nullptr; ++i) found = dynamic_cast<M*>(modules_.at(i).get());
+    found_.emplace_back(&typeid(M), found);
     return *found;
   }
 
@@ -38,7 +44,8 @@ class ModuleSet {
 
  private:
   std::vector<std::unique_ptr<Module>> modules_;
-  size_t running_ = 0;  // the first so many
+  std::vector<std::pair<const std::type_info*, void*>> found_;  // by get(), which every operation calls
+  size_t running_ = 0;                                          // the first so many
 };
 
 }  // namespace aspen::module

@@ -26,6 +26,7 @@
 #include "core/kv_service/service.h"
 #include "core/node/node.h"
 #include "core/revocation/revocations.h"
+#include "core/rt/cached_allocator.h"
 
 namespace aspen::node {
 
@@ -68,7 +69,12 @@ class Engine {
   rt::Task<Result<std::string>> ticket(rt::Cx& cx, TicketOptions wanted);
 
   // Operations that can be cancelled, by id.
-  std::unordered_map<uint64_t, std::function<void()>> cancels;
+  rt::CachedHashMap<uint64_t, rt::Join<>> cancels;
+  void cancel(uint64_t operation) {
+    if (const auto found = cancels.find(operation); found != cancels.end()) {
+      found->second.cancel({rt::CancelKind::user, "the caller cancelled the operation"});
+    }
+  }
 
  private:
   friend class MonitorHost;

@@ -1,5 +1,7 @@
 #include "core/node/node.h"
 
+#include <cstdlib>
+
 #include "core/base/blocked_signals.h"
 #include "core/base/limits.h"
 #include "core/base/log.h"
@@ -14,6 +16,15 @@ TimeNs after(TimeNs now, DurationNs duration) {
   return duration > kNever - now ? kNever : now + duration;
 }
 
+// glibc returns free memory to the system at twice the size of the largest block that it has unmapped
+// (mallopt(3)). With messages of 1 MiB it would shrink and refault its heap for each one, which takes a third
+// of their CPU time. Freeing one larger, untouched block prevents that, and overrides no setting of the
+// program.
+void keep_heap_for_large_messages() {
+  void* volatile block = std::malloc(8u << 20);
+  std::free(block);
+}
+
 // A revoked member can still say what happened, and clean up.
 bool works_without_access(Engine& engine, std::string_view operation) {
   return engine.replica() != nullptr && (operation == "status" || operation == "close group");
@@ -25,9 +36,7 @@ struct NextBody {
   std::optional<OpenWatches::Claim> claim = {};
 
   void prepare(Engine& engine, Node::OperationId id) {
-    claim = engine.open_watches().claim(watch, [&engine, id] {
-      if (auto it = engine.cancels.find(id); it != engine.cancels.end()) it->second();
-    });
+    claim = engine.open_watches().claim(watch, [&engine, id] { engine.cancel(id); });
   }
   rt::Task<Result<WatchBatch>> operator()(Engine& engine, rt::Cx& cx) {
     return engine.open_watches().next(cx, *std::exchange(claim, std::nullopt));
@@ -61,6 +70,7 @@ std::unique_ptr<Node> Node::start(NodeOptions options, Done<NodeFacts> opened) {
 }
 
 void Node::main(Done<NodeFacts> opened) {
+  keep_heap_for_large_messages();
   SystemPlatform platform(loop_);
   Engine engine(platform, options_);
   rt::Region opening(loop_.executor());
@@ -147,8 +157,10 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
     });
     return id;
   }
-  loop_.post([this, name, id, timeout, counts, operation = std::move(operation)]() mutable {
+  operation->submission = {name, id, timeout, counts};
+  loop_.post([this, operation = std::move(operation)]() mutable {
     Engine& engine = *engine_;
+    const auto [name, id, timeout, counts] = operation->submission;
     auto refuse = [&](Code code, std::string message) {
       in_flight_.fetch_sub(counts, std::memory_order_relaxed);
       operation->finish(std::unexpected(Error(code, std::move(message))));
@@ -165,11 +177,10 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
     TimeNs deadline = timeout > 0 ? after(loop_.executor().env().now(), timeout) : kNever;
     auto join = engine.operations().spawn(
         name, [&engine, &running = *operation](rt::Cx& cx) { return running.run(engine, cx); }, deadline);
-    engine.cancels.emplace(
-        id, [join]() mutable { join.cancel({rt::CancelKind::user, "the caller cancelled the operation"}); });
-    join.then([this, &engine, id, counts, operation = std::move(operation)](rt::Outcome<> outcome) {
-      engine.cancels.erase(id);
-      in_flight_.fetch_sub(counts, std::memory_order_relaxed);
+    engine.cancels.emplace(id, join);
+    join.then([this, &engine, operation = std::move(operation)](rt::Outcome<> outcome) {
+      engine.cancels.erase(operation->submission.id);
+      in_flight_.fetch_sub(operation->submission.counts, std::memory_order_relaxed);
       Result<> result = std::move(outcome).result();
       if (!result && engine.serving() && !engine.access()) {
         const Error& cause = engine.access().error();
@@ -191,12 +202,8 @@ module::ModuleSet& Node::modules_of(Engine& engine) {
   return engine.modules();
 }
 
-void Node::post(std::move_only_function<void(module::ModuleSet&)> work) {
-  std::lock_guard lock(mutex_);
-  if (!accepting_) return;
-  loop_.post([this, work = std::move(work)]() mutable {
-    if (engine_->serving()) work(engine_->modules());
-  });
+module::ModuleSet* Node::serving_modules() {
+  return engine_->serving() ? &engine_->modules() : nullptr;
 }
 
 Node::OperationId Node::open_group(GroupSpec spec, DurationNs timeout, Done<void> done) {
@@ -281,9 +288,7 @@ Node::OperationId Node::group_status(raft::GroupId id, DurationNs timeout, Done<
 void Node::cancel(OperationId id) {
   std::lock_guard lock(mutex_);
   if (!accepting_) return;  // closing cancels everything
-  loop_.post([this, id] {
-    if (auto it = engine_->cancels.find(id); it != engine_->cancels.end()) it->second();
-  });
+  loop_.post([this, id] { engine_->cancel(id); });
 }
 
 Node::OperationId Node::write(kv::Command command, DurationNs timeout, Done<kv::WriteReply> done) {

@@ -20,6 +20,14 @@ class Operation {
   virtual rt::Task<Result<>> run(Engine& engine, rt::Cx& cx) = 0;
   // Exactly once, also when the two above never ran.
   virtual void finish(Result<> outcome) = 0;
+
+  // Set by Node. Kept here so that its callbacks capture too little to allocate.
+  struct Submission {
+    const char* name;
+    uint64_t id;
+    DurationNs timeout;
+    size_t counts;  // against the limit of operations in flight: 0 or 1
+  } submission{};
 };
 
 template <typename T>

@@ -16,8 +16,9 @@ class RevocationHost final : public revocation::Host {
     return engine_.remove_member(cx, {kStoreGroup, node});
   }
   void cut_off() override {
-    const std::map<uint64_t, std::function<void()>> in_order(engine_.cancels.begin(), engine_.cancels.end());
-    for (const auto& [id, cancel] : in_order) cancel();
+    std::set<uint64_t> in_order;
+    for (const auto& [id, task] : engine_.cancels) in_order.insert(id);
+    for (const uint64_t id : in_order) engine_.cancel(id);
   }
 
   bool has_replica() const override { return engine_.replica() != nullptr; }

@@ -12,6 +12,7 @@
 
 #include "core/rpc/directory.h"
 #include "core/rpc/part_queue.h"
+#include "core/rt/cached_allocator.h"
 #include "core/rt/list.h"
 
 namespace aspen::rpc {
@@ -66,7 +67,7 @@ struct ProviderLink {
   TimeNs heard = 0;
   std::string fault;  // why it is silent or down
   Calls held;
-  std::map<uint64_t, OutgoingCall*> sent;
+  rt::CachedMap<uint64_t, OutgoingCall*> sent;
   size_t calls = 0;  // held and sent
   Calls blocked;     // sent calls whose parts wait for the send buffer
 };

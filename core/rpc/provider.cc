@@ -57,6 +57,7 @@ std::vector<Request> Provider::take(uint64_t service) {
   Service& from = services_.at(service);
   std::vector<Request> requests = std::exchange(from.cancels, {});
   const size_t size_max = requests.size() + kRequestBatchMax;
+  if (!from.saturated()) requests.reserve(std::min(size_max, requests.size() + from.waiting));
   while (requests.size() < size_max && !from.queued.empty() && !from.saturated()) {
     Call& call = *from.queued.pop_front();
     if (absorb_repeat(from, call)) continue;
@@ -184,7 +185,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
   }
   constexpr std::array kKinds{RequestKind::unary, RequestKind::stream, RequestKind::client_stream,
                               RequestKind::duplex};
-  Call& call = calls_[++last_id_];
+  Call& call = calls_.try_emplace(calls_.end(), ++last_id_)->second;
   call.id = last_id_;
   call.service = *service_id;
   call.session = session_id;
@@ -219,9 +220,9 @@ void Provider::close_session(uint64_t session) {
 }
 
 void Provider::set_deadline(Call& call, TimeNs deadline) {
-  deadlines_.erase({call.deadline, call.id});
+  if (call.deadline != kNever) deadlines_.erase({call.deadline, call.id});
   call.deadline = deadline;
-  deadlines_.emplace(deadline, call.id);
+  deadlines_.emplace_hint(deadlines_.end(), deadline, call.id);
   io_.wake_at(deadline);
 }
 

@@ -9,6 +9,7 @@
 #include "core/module/series.h"
 #include "core/rpc/part_queue.h"
 #include "core/rpc/reply_cache.h"
+#include "core/rt/cached_allocator.h"
 #include "core/rt/list.h"
 
 namespace aspen::rpc {
@@ -106,7 +107,7 @@ class Provider {
     NodeId caller;
     crypto::Membership membership;
     uint64_t last_wire_id = 0;
-    std::map<uint64_t, Call*> calls;  // by wire id
+    rt::CachedMap<uint64_t, Call*> calls;  // by wire id
   };
 
   Result<uint64_t> service_for(const frame::Call& frame, Share share) const;
@@ -132,8 +133,8 @@ class Provider {
   std::map<uint64_t, Service> services_;
   std::map<std::string, uint64_t, std::less<>> names_;  // of the open ones
   std::map<uint64_t, Session> sessions_;
-  std::map<uint64_t, Call> calls_;
-  std::set<std::pair<TimeNs, uint64_t>> deadlines_;
+  rt::CachedMap<uint64_t, Call> calls_;
+  rt::CachedSet<std::pair<TimeNs, uint64_t>> deadlines_;
   ReplyCache replies_;
   module::CounterByName served_;
   module::CounterByName failed_;
