@@ -1,6 +1,8 @@
 // The limits of forced actions and of the audit log (docs/administration.md).
 #pragma once
 
+#include <cstddef>
+
 #include "core/base/time.h"
 
 namespace aspen::admin {
