@@ -6,7 +6,7 @@
 
 namespace aspen::rt {
 
-const DurationNs Spinner::kSpin = 100 * kMicrosecond;  // enough for a call to a node on this host
+const DurationNs Spinner::kSpin = 200 * kMicrosecond;  // enough for a call to Python on this host
 const uint32_t Spinner::kSkipsMax = 256;
 
 bool Spinner::begin() {
