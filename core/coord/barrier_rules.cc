@@ -28,7 +28,7 @@ Result<Bytes> end_barrier_round(Object& object, BarrierState& state, bool broken
     broken = broken || !lives;
   }
   if (broken) state.generation = std::max(state.generation + 1, object.index());
-  const Bytes outcome = broken ? Bytes() : sortable(++state.rounds);
+  Bytes outcome = broken ? Bytes() : sortable(++state.rounds);
   for (const Claim& waiter : waiters) ASPEN_CHECK(object.grant(waiter.id, outcome));
   return outcome;
 }
