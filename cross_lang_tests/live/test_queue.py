@@ -3,12 +3,11 @@
 import json
 import signal
 import subprocess
-import sys
 import time
 
 import aspen
 import pytest
-from demo_support import ASPEN, ROOT
+from demo_support import ASPEN, ROOT, WORK
 
 LANGUAGES = "python", "node", "go"
 
@@ -79,7 +78,7 @@ def test_a_living_taker_keeps_its_item_for_ten_visibility_timeouts(node):
 
 def test_the_scheduler_example_survives_its_leader(node, programs):
     def start(name):
-        command = [sys.executable, f"{ROOT}/examples/scheduler/{name}.py"]
+        command = [f"{WORK}/venv/bin/python", f"{ROOT}/examples/scheduler/{name}.py"]
         programs.started.append(subprocess.Popen(command, env=programs.environment, stdout=subprocess.PIPE, text=True))
         return programs.started[-1]
 
