@@ -28,7 +28,7 @@ type step struct {
 	Checks, Steps                  []step
 	Otherwise, Meanwhile           []step
 	Attempts                       int
-	TTLMs, TimeoutMs               time.Duration
+	TTLMs, TimeoutMs               int64
 	Messages                       []data
 	Bodies                         []json.RawMessage
 	Lockstep                       bool
@@ -46,8 +46,10 @@ type options struct {
 	ConsumersMax                           uint32
 	Routing, Key, Provider, IdempotencyKey string
 	AttemptsMax, BreakerFailures           uint32
-	HedgeAfterMs, BreakerCooldownMs        time.Duration
+	HedgeAfterMs, BreakerCooldownMs        int64
 }
+
+func milliseconds(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
 
 type data []byte
 
@@ -95,7 +97,7 @@ func (in *interpreter) run(s step) (result object) {
 	if s.TimeoutMs == 0 {
 		s.TimeoutMs = 30_000
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), s.TimeoutMs*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), milliseconds(s.TimeoutMs))
 	defer cancel()
 	in.ctx, in.parts = ctx, list{}
 	defer func() {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
-	"time"
 )
 
 type line struct {
@@ -91,8 +90,8 @@ func handlers(node *aspen.Node) aspen.Methods {
 func (o options) calling() aspen.CallOptions {
 	routing := map[string]aspen.Routing{"least_loaded": aspen.LeastLoaded, "nearest": aspen.Nearest}[o.Routing]
 	return aspen.CallOptions{Headers: o.Headers, Routing: routing, Key: o.Key, Provider: o.Provider, Tags: o.Tags,
-		IdempotencyKey: o.IdempotencyKey, AttemptsMax: o.AttemptsMax, HedgeAfter: o.HedgeAfterMs * time.Millisecond,
-		BreakerFailures: o.BreakerFailures, BreakerCooldown: o.BreakerCooldownMs * time.Millisecond}
+		IdempotencyKey: o.IdempotencyKey, AttemptsMax: o.AttemptsMax, HedgeAfter: milliseconds(o.HedgeAfterMs),
+		BreakerFailures: o.BreakerFailures, BreakerCooldown: milliseconds(o.BreakerCooldownMs)}
 }
 
 func decoded(body aspen.Body) (value any) {

@@ -3,7 +3,6 @@ package main
 import (
 	"aspen"
 	"context"
-	"time"
 )
 
 const unknownNumber = 1 << 40
@@ -219,7 +218,7 @@ func (in *interpreter) store(s step) any {
 	case "watch":
 		return in.watch(s)
 	case "grant":
-		in.numbers[in.index] = must(kv.Grant(ctx, s.TTLMs*time.Millisecond)).ID()
+		in.numbers[in.index] = must(kv.Grant(ctx, milliseconds(s.TTLMs))).ID()
 		return nil
 	case "revoke":
 		return must(kv.Lease(in.number(s.Lease)).Revoke(ctx))
