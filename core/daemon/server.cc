@@ -37,8 +37,11 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   if (!allowed) return respond(Reply{.error = allowed.error()});
 
   if (std::holds_alternative<Probe>(request.command)) return respond(services_.drainer->report(request.name));
-  if (const auto* rank = std::get_if<Rank>(&request.command))
-    return respond(services_.placer->rank(request.name, *rank));
+  if (const auto* rank = std::get_if<Rank>(&request.command)) {
+    const auto known = [this](const NodeId& node) { return services_.mesh.peer(node) != nullptr; };
+    if (std::ranges::all_of(rank->candidates, known))
+      return respond(services_.placer->rank(request.name, *rank));
+  }
   if (auto* event = std::get_if<Event>(&request.command)) {
     const std::shared_ptr<Instance> instance = host_.find(request.name);
     if (!instance) return respond(not_here());
@@ -71,6 +74,11 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
     co_return co_await spawn(cx, request.name, *command);
   if (const auto* step = std::get_if<Step>(&request.command))
     co_return co_await follow(cx, from, request.name, *step);
+  if (const auto* rank = std::get_if<Rank>(&request.command)) {
+    // A candidate has just joined, and would get no daemons until gossip brought its record here.
+    ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+    co_return services_.placer->rank(request.name, *rank);
+  }
 
   const std::shared_ptr<Instance> instance = host_.find(request.name);
   if (!instance) co_return not_here();

@@ -51,6 +51,14 @@ def test_replicas_spread_over_domains_as_hosts_join(member, host):
     wait_until(lambda: loads(member, a, b, c) == [1, 1, 2])
 
 
+def test_a_host_gets_its_share_as_soon_as_it_has_registered(member, host):
+    hosts = [host()]
+    for i in range(1, 7):
+        hosts.append(host())
+        member.daemons.replica_group("counter", f"pool{i}", len(hosts))
+        assert loads(member, hosts[-1]) >= [1]
+
+
 def test_cordon_drain_and_close_keep_volatile_state(member, host):
     a, b = host(), host()
     member.daemons.cordon(b.id)

@@ -115,6 +115,8 @@ DurationNs Placer::claim_delay(const std::string& name, const Stored& stored) {
   if (record.host == services_.id() || left <= 0) return 0;
   // A daemon that was released on purpose names the host that should take it.
   if (record.phase == Phase::recovering && can_take(record.host)) return left;
+  // So does a new one. That host may have registered the kind too recently for this node to know.
+  if (record.epoch == 0 && record.host != NodeId()) return left;
   const Result<Rank> request = shortlist(name, record, {}, rules_);
   if (!request) return left;
   return request->candidates[std::get<Report>(rank(name, *request)).number] == services_.id() ? 0 : left;
