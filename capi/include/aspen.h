@@ -210,7 +210,7 @@ ASPEN_API int32_t aspen_cq_wait(aspen_cq_t* queue, int64_t timeout_ns);
  * `timeout_ns` (negative: no limit) passed first; the operation goes on. */
 ASPEN_API int32_t aspen_op_wait(aspen_op_t* op, int64_t timeout_ns);
 ASPEN_API uint8_t aspen_op_done(const aspen_op_t* op);
-/* Like aspen_op_done, but first polls for up to 100 us without sleeping. A read from memory usually
+/* Like aspen_op_done, but first polls for up to 200 us without sleeping. A read from memory usually
  * completes by then, sooner than a thread could be woken. After polling in vain, a thread polls less. */
 ASPEN_API uint8_t aspen_op_spin(aspen_op_t* op);
 /* Gives a queue and a tag to an operation that was made with a NULL queue. If it has completed, its event is
