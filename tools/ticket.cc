@@ -148,7 +148,8 @@ void add_ticket(Program& program) {
   creation
       ->add_option("--allow", wanted->allow,
                    "only this permission, on names that start with PREFIX; repeatable. One of\nkv-read, "
-                   "kv-write, publish, subscribe, call, serve, daemon, coordinate,\nadmin, invite")
+                   "kv-write, publish, subscribe, call, serve, daemon, coordinate,\nadmin, invite, log-read, "
+                   "log-write, blob-read, blob-write, job")
       ->option_text("PERMISSION[:PREFIX]")
       ->allow_extra_args(false)
       ->check([](const std::string& entry) {

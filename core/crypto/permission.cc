@@ -12,8 +12,8 @@ namespace aspen::crypto {
 namespace {
 
 constexpr std::array<std::string_view, kPermissionCount> kPermissionNames = {
-    "kv-read", "kv-write", "publish",    "subscribe", "call",
-    "serve",   "daemon",   "coordinate", "admin",     "invite"};
+    "kv-read", "kv-write", "publish",  "subscribe", "call",      "serve",      "daemon", "coordinate",
+    "admin",   "invite",   "log-read", "log-write", "blob-read", "blob-write", "job"};
 constexpr size_t kEntryShownBytes = 32;
 
 AllowList canonical(AllowList list) {

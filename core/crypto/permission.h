@@ -19,8 +19,13 @@ enum class Permission : uint8_t {
   coordinate = 8,
   admin = 9,
   invite = 10,
+  log_read = 11,
+  log_write = 12,
+  blob_read = 13,
+  blob_write = 14,
+  job = 15,
 };
-inline constexpr uint8_t kPermissionCount = 10;
+inline constexpr uint8_t kPermissionCount = 15;
 
 // With these, a ticket that was delegated twice still has room for a member's address.
 inline constexpr size_t kAllowEntriesMax = 32;

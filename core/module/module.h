@@ -28,7 +28,11 @@ enum SubprotocolId : uint8_t {
   kRevocation = 11,
   kCoord = 12,
   kMonitor = 13,
-  kAdmin = 14
+  kAdmin = 14,
+  kEventLog = 15,
+  kBlob = 16,
+  kRelay = 17,
+  kNat = 18,
 };
 
 struct Identity {

@@ -40,6 +40,15 @@ enum class Area : uint8_t {
   audit = 15,
   admin = 16,
   channel_policy = 17,
+  event_log = 18,
+  fold = 19,
+  blob = 20,
+  blob_pin = 21,
+  job = 22,
+  job_schedule = 23,
+  workflow = 25,
+  subnet_policy = 26,
+  bus = 27,
 };
 
 inline Bytes system_key(Area area, BytesView rest) {
