@@ -13,6 +13,10 @@
 #include "core/rt/offload.h"
 #include "core/store/store.h"
 
+namespace aspen::rt {
+class Loop;
+}  // namespace aspen::rt
+
 namespace aspen::node {
 
 // A node's directory: who it is, its journal and its state. Held by one engine at a time. Blocks on the disk.
@@ -49,6 +53,8 @@ class Platform {
  public:
   virtual ~Platform() = default;
   virtual rt::Executor& executor() = 0;
+  // For what uses sockets and files of the operating system directly. Null in the lab.
+  virtual rt::Loop* loop() { return nullptr; }
   // Creates the directory when absent (not its parent). Errors: IN_USE, WRONG_NODE, UNSUPPORTED, CORRUPT, IO.
   virtual Result<std::unique_ptr<Home>> open_home(const std::string& dir) = 0;
   // A directory that the user names, for a backup; with `create` made when absent (not its parent). Errors:

@@ -401,8 +401,9 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     // What one member cannot be asked for (another node has its address), others can; unless all say the
     // same.
     bool permanent = !worth_retrying(error.code);
+    const bool moved = members_are_searched && error.code == Code::WRONG_PEER;
     if (reached) leaderless = error.code == Code::NOT_LEADER && !response.leader;
-    refusals = permanent ? refusals + 1 : 0;
+    refusals = permanent && !moved ? refusals + 1 : 0;
     if (permanent && (reached || refusals >= order_.size())) co_return std::unexpected(error);
     last = Error(error.code, fmt::format("{}: {}", describe(target), error.message));
     if (permanent || (reached && error.code != Code::NOT_LEADER && error.code != Code::CONNECTION_LOST)) {

@@ -42,6 +42,8 @@ class Router {
   void attach(net::Endpoint* endpoint, Service* local);
   // Asked before a retry. An error, such as that this node's ticket was revoked, ends the call.
   std::function<Result<>()> may_retry = [] { return Result<>(); };
+  // Discovery looks for members, so a call goes on even if other nodes have all their known addresses.
+  bool members_are_searched = false;
   // Linearizable reads try the local replica first, whoever leads.
   void read_here() { reads_here_ = true; }
   // Adds or updates where a member is reached; a member long idle makes room for one too many.

@@ -12,6 +12,7 @@ class SystemPlatform final : public Platform {
   explicit SystemPlatform(rt::Loop& loop) : loop_(loop) {}
 
   rt::Executor& executor() override { return loop_.executor(); }
+  rt::Loop* loop() override { return &loop_; }
   Result<std::unique_ptr<Home>> open_home(const std::string& dir) override;
   Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& path, bool create) override;
   Result<std::unique_ptr<KeyFile>> open_key_file(const std::string& path) override;
