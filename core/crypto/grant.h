@@ -13,8 +13,12 @@
 // A link of version 2 lists permissions in place of a scope, is signed over "aspen/grant/2", and has only the
 // client role. Every permission of a link is one of its issuer's, and unless the link is a node's, its issuer
 // has `invite` on the same prefix.
+//
+// A link of version 3 also lists tag rules, is signed over "aspen/grant/3", and can only narrow its issuer's.
 #pragma once
 
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "core/base/share.h"
@@ -37,6 +41,9 @@ std::string role_names(Roles roles);
 
 using RevocationId = std::array<uint8_t, 16>;
 
+// The tags that a holder may claim (tag_rules.h); no list: any.
+using TagRules = std::optional<std::vector<std::string>>;
+
 struct Grant {
   GrantKind kind = GrantKind::node;
   NodeId subject{};
@@ -46,6 +53,7 @@ struct Grant {
   RevocationId revocation_id{};
   Signature signature{};
   AllowList allow{};  // not empty: the link has version 2, and no scope
+  TagRules tags{};    // present: the link has version 3
   bool operator==(const Grant&) const = default;
 };
 
@@ -72,6 +80,7 @@ struct Membership {
   Share share = kMembersShare;
   // A link is a client's without an allow list. Such tickets predate revocation, so their admin excludes it.
   bool from_plain_client = false;
+  TagRules tags = {};
 
   // An empty `name` asks for the permission on all names.
   bool allows(Permission permission, BytesView name) const;

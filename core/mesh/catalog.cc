@@ -86,10 +86,29 @@ void Catalog::withdraw(const Offer& offer) {
   announce(change, false);
 }
 
-void Catalog::set_addresses(std::vector<std::string> addresses) {
-  self_->peer.record.addresses = std::move(addresses);
+bool Catalog::set_addresses(std::vector<std::string> addresses, const std::string& source) {
+  addresses_[source] = std::move(addresses);
+  std::vector<std::string> all;
+  for (const auto& [name, some] : addresses_) {
+    for (const std::string& address : some) {
+      const bool fresh = all.size() < kAddressesMax && std::ranges::count(all, address) == 0;
+      if (fresh && module::check_name("address", address)) all.push_back(address);
+    }
+  }
+  if (all == self().record.addresses || self().record.left) return false;
+  self_->peer.record.addresses = std::move(all);
   raise_version();
   announce({self(), {}, {}}, true);
+  return true;
+}
+
+bool Catalog::set_reach(Reach reach) {
+  if (reach.relays.size() > kRelaysMax) reach.relays.resize(kRelaysMax);
+  if (reach == self().record.reach || self().record.left) return false;
+  self_->peer.record.reach = std::move(reach);
+  raise_version();
+  announce({self(), {}, {}}, true);
+  return true;
 }
 
 void Catalog::leave() {

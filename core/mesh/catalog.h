@@ -32,7 +32,10 @@ class Catalog {
   const Peer& self() const { return self_->peer; }
   Result<> offer(const Offer& offer);
   void withdraw(const Offer& offer);
-  void set_addresses(std::vector<std::string> addresses);
+  // The record lists the addresses of all sources, in the order of their names. Gossip's source is empty.
+  // These say whether the record changed.
+  bool set_addresses(std::vector<std::string> addresses, const std::string& source = {});
+  bool set_reach(Reach reach);
   void leave();
 
   // Takes in what another node says. An entry about this node is refuted if need be.
@@ -88,6 +91,7 @@ class Catalog {
   size_t bytes_ = 0;  // of other nodes' records
   std::map<Offer, size_t> offer_counts_;
   std::map<std::pair<OfferKind, std::string>, std::map<NodeId, size_t>> providers_;
+  std::map<std::string, std::vector<std::string>> addresses_;  // by source
   std::set<NodeId> news_;
   TimeNs overtake_at_ = 0;
 };

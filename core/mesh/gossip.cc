@@ -152,12 +152,10 @@ void Gossip::observe(const NodeId& member, const std::string& address) {
   std::erase_if(observed_, [&](const auto& one) { return !is_member(one.first); });
   std::vector<std::string> addresses;
   for (const auto& [node, seen] : observed_) {
-    if (addresses.size() < kAddressesMax && std::ranges::count(addresses, seen) == 0)
+    if (addresses.size() < kAddressesMax / 2 && std::ranges::count(addresses, seen) == 0)
       addresses.push_back(seen);
   }
-  if (addresses == catalog_.self().record.addresses) return;
-  catalog_.set_addresses(std::move(addresses));
-  ++corrections_;
+  if (catalog_.set_addresses(std::move(addresses))) ++corrections_;
 }
 
 bool Gossip::push(const NodeId& node, uint64_t version) {

@@ -8,12 +8,24 @@
 namespace aspen::mesh {
 
 // One record.
-inline constexpr size_t kAddressesMax = 4;
+inline constexpr size_t kAddressesMax = 8;
+inline constexpr size_t kRelaysMax = 4;
 inline constexpr size_t kTagsMax = 64;
+inline constexpr size_t kCapabilitiesMax = 128;
+inline constexpr size_t kCapabilityItemsMax = 64;          // of a list
+inline constexpr size_t kCapabilitiesBytesMax = 8u << 10;  // of all names and values
 inline constexpr size_t kOffersMax = 32'768;
 inline constexpr size_t kOfferDetailBytesMax = 16u << 10;
 inline constexpr size_t kOffersBytesMax = 1u << 20;
-inline constexpr size_t kRecordBytesMax = kOffersBytesMax + (32u << 10);
+inline constexpr size_t kRecordBytesMax = kOffersBytesMax + (48u << 10);
+
+// Changes of a node's capabilities: a burst, and then one per period.
+inline constexpr size_t kCapabilityBurst = 8;
+inline constexpr DurationNs kCapabilityPeriod = 500 * kMillisecond;
+
+// Predicates.
+inline constexpr size_t kPredicateBytesMax = 4096;
+inline constexpr size_t kPredicateDepthMax = 16;
 
 // The catalog. When it is full, failed and departed nodes are evicted; after that new records are refused.
 inline constexpr size_t kPeersMax = 8192;

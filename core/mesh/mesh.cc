@@ -44,7 +44,14 @@ class MeshDriver final : public Mesh {
   }
 
   rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override;
-  rt::Task<Result<std::vector<PeerInfo>>> find(rt::Cx& cx, std::vector<std::string> tags) override;
+  rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
+                                                 FindOptions options) override;
+  rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx&, std::vector<std::string>, FindOptions) override {
+    co_return fail(Code::UNSUPPORTED, "predicates are not implemented");
+  }
+  module::Ordered<> set_capabilities(std::string) override {
+    return module::ready<void>(fail(Code::UNSUPPORTED, "capabilities are not implemented"));
+  }
   rt::Task<Result<uint64_t>> watch(rt::Cx& cx) override {
     ASPEN_CO_CHECK(co_await sync(cx));
     co_return watches_.open();
@@ -63,6 +70,12 @@ class MeshDriver final : public Mesh {
   void withdraw(const Offer& offer) override {
     catalog_.withdraw(offer);
     flush();
+  }
+  void set_reach(Reach reach) override {
+    if (catalog_.set_reach(std::move(reach))) flush();
+  }
+  void set_extra_addresses(const std::string& source, std::vector<std::string> addresses) override {
+    if (catalog_.set_addresses(std::move(addresses), source)) flush();
   }
   rt::Task<Result<>> sync(rt::Cx& cx) override;
   rt::Task<Result<>> enter(rt::Cx& cx) override {
@@ -300,7 +313,8 @@ rt::Task<Result<std::vector<PeerInfo>>> MeshDriver::peers(rt::Cx& cx) {
   co_return all;
 }
 
-rt::Task<Result<std::vector<PeerInfo>>> MeshDriver::find(rt::Cx& cx, std::vector<std::string> tags) {
+rt::Task<Result<std::vector<PeerInfo>>> MeshDriver::select(rt::Cx& cx, std::vector<std::string> tags,
+                                                           FindOptions /*options*/) {
   const std::set<std::string> wanted(tags.begin(), tags.end());
   ASPEN_CO_CHECK(check_tags(wanted));
   ASPEN_CO_CHECK(co_await sync(cx));

@@ -18,19 +18,30 @@ struct Options {
   std::vector<std::string> tags;
   bool enter_at_start = false;  // of a storeless node
   bool is_member = false;
+  std::vector<std::string> capabilities = {};  // JSON objects, applied in turn as by set_capabilities
 };
 
 class Mesh : public module::Module {
  public:
-  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (tags).
+  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (tags, capabilities), PERMISSION_DENIED (tags).
   static Result<std::unique_ptr<Mesh>> make(const module::Context& context, const Options& options);
 
-  // For programs. All three include this node.
+  // For programs. Their answers include this node.
   virtual rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) = 0;
-  // The live peers that have all of `tags`.
-  virtual rt::Task<Result<std::vector<PeerInfo>>> find(rt::Cx& cx, std::vector<std::string> tags) = 0;
-  // A watch delivers a peer whenever its state, addresses or tags change. A reader that is behind gets only
-  // the latest state of each peer.
+  // The live peers that have all of `tags` and meet `options`.
+  virtual rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
+                                                         FindOptions options) = 0;
+  rt::Task<Result<std::vector<PeerInfo>>> find(rt::Cx& cx, std::vector<std::string> tags) {
+    return select(cx, std::move(tags), {});
+  }
+  // For every known peer, whether select() would list it, and if not, why.
+  virtual rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx& cx, std::vector<std::string> tags,
+                                                         FindOptions options) = 0;
+  // Merges a JSON object into this node's capabilities; null removes one. Waits for the rate limit, and then
+  // syncs. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+  virtual module::Ordered<> set_capabilities(std::string json) = 0;
+  // A watch delivers a peer whenever its PeerInfo changes. A reader that is behind gets only the latest state
+  // of each peer.
   virtual rt::Task<Result<uint64_t>> watch(rt::Cx& cx) = 0;
   // Waits for a change; empty once the watch is closed.
   virtual rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t watch) = 0;
@@ -40,6 +51,11 @@ class Mesh : public module::Module {
   // was made twice is withdrawn twice. Errors: LIMIT_EXCEEDED.
   virtual Result<> offer(Offer offer) = 0;
   virtual void withdraw(const Offer& offer) = 0;
+  // These two change this node's record and run the listeners, unless the record has the values already.
+  virtual void set_reach(Reach reach) = 0;
+  // Replaces the addresses from `source`. The record lists the advertised or observed ones, and then those of
+  // each source, at most kAddressesMax in all.
+  virtual void set_extra_addresses(const std::string& source, std::vector<std::string> addresses) = 0;
   // Exchanges records with the members in reach (if none is, with other peers): they get this node's current
   // record, and this node gets what they know. Of two nodes that sync, the later one sees the earlier.
   // Concurrent calls share a round. An unreachable node delays it for a bounded time and does not fail it.
@@ -57,8 +73,8 @@ class Mesh : public module::Module {
   virtual std::vector<const Peer*> catalog() const = 0;
   // The live nodes with such an offer, by id.
   virtual std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const = 0;
-  // `listener` runs after every change of the catalog, for this node's own inside offer() and withdraw(). It
-  // must not call those two. Requires: called before start().
+  // `listener` runs after every change of the catalog, for this node's own inside the call that makes it. It
+  // must not change this node's record. Requires: called before start().
   virtual void listen(std::function<void(const Change&)> listener) = 0;
 };
 

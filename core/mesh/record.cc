@@ -55,8 +55,9 @@ Hash OfferDigest::root() {
 }
 
 Record without_offers(const Record& record) {
-  return {record.node,  record.version,   record.session, record.left,
-          record.chain, record.addresses, record.tags};
+  return {record.node,         record.version,   record.session, record.left,
+          record.chain,        record.addresses, record.tags,    {},
+          record.capabilities, record.reach};
 }
 
 Bytes record_signature(const Record& record, const Hash& offers, const NetworkId& network,
@@ -113,7 +114,13 @@ Result<> check_tags(const std::set<std::string>& tags) {
 }
 
 PeerInfo describe(const Peer& peer) {
-  return {peer.id(), peer.state, peer.record.addresses, {peer.record.tags.begin(), peer.record.tags.end()}};
+  const Record& record = peer.record;
+  return {.id = peer.id(),
+          .state = peer.state,
+          .addresses = record.addresses,
+          .tags = {record.tags.begin(), record.tags.end()},
+          .relay = record.reach.relay,
+          .nat = record.reach.nat};
 }
 
 }  // namespace aspen::mesh

@@ -28,6 +28,40 @@ struct Offer {
   }
 };
 
+// A typed fact that a node states about itself (capabilities.h).
+struct Capability {
+  enum class Type : uint8_t { boolean = 0, number = 1, text = 2, list = 3 };
+  std::string name;
+  Type type = Type::boolean;
+  uint64_t bits = 0;                    // 0 or 1, or those of a double
+  std::vector<std::string> texts = {};  // one, or the items of a list
+
+  bool operator==(const Capability&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("name", self.name, {.max = module::kNameBytesMax, .text = true});
+    field("type", self.type, {.max = static_cast<uint64_t>(Type::list)});
+    field("bits", self.bits);
+    field("texts", self.texts, {.max = module::kNameBytesMax, .count = kCapabilityItemsMax, .text = true});
+  }
+};
+using Capabilities = std::vector<Capability>;  // by name
+
+enum class NatClass : uint8_t { unknown = 0, open = 1, cone = 2, symmetric = 3 };
+
+// How a node is reached when its addresses do not suffice.
+struct Reach {
+  bool relay = false;  // it forwards packets for others
+  NatClass nat = NatClass::unknown;
+  std::vector<NodeId> relays = {};  // that forward packets to it
+
+  bool operator==(const Reach&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("relay", self.relay);
+    field("nat", self.nat, {.max = static_cast<uint64_t>(NatClass::symmetric)});
+    field("relays", self.relays, {.count = kRelaysMax});
+  }
+};
+
 // Signed by the node that it describes.
 struct Record {
   static constexpr uint64_t kKind = 1;
@@ -39,6 +73,8 @@ struct Record {
   std::vector<std::string> addresses = {};
   std::set<std::string> tags = {};
   std::set<Offer> offers = {};
+  Capabilities capabilities = {};
+  Reach reach = {};
 
   bool operator==(const Record&) const = default;
   static void fields(auto& self, auto& field) {
@@ -50,6 +86,8 @@ struct Record {
     field("addresses", self.addresses, {.max = module::kNameBytesMax, .count = kAddressesMax, .text = true});
     field("tags", self.tags, {.max = module::kNameBytesMax, .count = kTagsMax, .text = true});
     field("offers", self.offers, {.count = kOffersMax});
+    field("capabilities", self.capabilities, {.count = kCapabilitiesMax});
+    field("reach", self.reach);
   }
 };
 
@@ -79,8 +117,28 @@ struct PeerInfo {
   State state = State::alive;
   std::vector<std::string> addresses;
   std::vector<std::string> tags;
+  std::string capabilities = {};  // a JSON object
+  bool relay = false;
+  NatClass nat = NatClass::unknown;
+  DurationNs round_trip = 0;  // 0: not connected
 
   bool operator==(const PeerInfo&) const = default;
+};
+
+// capi/api/mesh.toml documents the fields of these two.
+struct FindOptions {
+  std::string where = {};
+  std::string tenant = {};
+  std::string region = {};
+  bool ranked = false;
+  uint32_t limit = 0;
+  bool cached = false;
+};
+
+struct Verdict {
+  NodeId id;
+  bool matches = false;
+  std::string reason = {};
 };
 
 }  // namespace aspen::mesh

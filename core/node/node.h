@@ -29,6 +29,7 @@
 #include "core/kv_service/range_eraser.h"
 #include "core/kv_service/shared_draft.h"
 #include "core/module/module_set.h"
+#include "core/module/network_options.h"
 #include "core/node/operation.h"
 #include "core/rt/loop.h"
 #include "core/rt/region.h"
@@ -67,6 +68,8 @@ struct NodeOptions {
   kv::CompactionPolicy::Options history = {.keep_revisions = 10'000, .keep_time = 60 * kSecond};
   std::vector<std::string> tags = {};  // in its mesh record
   std::string key_file = {};           // of a client: keeps its identity across restarts; empty: a new one
+  std::vector<std::string> capabilities = {};  // as in mesh::Options
+  module::NetworkOptions network = {};
 };
 
 // What a ticket lets its holders do: never more than the node that makes it may.
@@ -75,6 +78,7 @@ struct TicketOptions {
   crypto::Roles roles = 0;       // 0: all that can be; with a scope, of a client
   Bytes scope = {};              // only keys that start with it; empty: all that can be
   crypto::AllowList allow = {};  // only these permissions, as a client; not together with a scope
+  crypto::TagRules tags = {};    // none: those of this node's ticket
   bool operator==(const TicketOptions&) const = default;
 };
 

@@ -1,0 +1,20 @@
+// How a node makes itself reachable and finds its first peer. The module that uses a field checks it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace aspen::module {
+
+struct NetworkOptions {
+  bool relay = false;                   // forwards packets between other nodes
+  uint64_t relay_bytes_per_second = 0;  // 0: the default
+  std::string nat = {};                 // "open", "cone" or "symmetric"; empty: detected
+  bool port_mapping = false;
+  bool mdns = false;
+  std::vector<std::string> dht_bootstrap = {};  // each is host:port; empty: no DHT
+  std::string peers_file = {};
+};
+
+}  // namespace aspen::module
