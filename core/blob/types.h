@@ -1,0 +1,40 @@
+// The values that programs exchange with blobs. capi/api/blob.toml documents each field.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/base/node_id.h"
+#include "core/base/time.h"
+
+namespace aspen::blob {
+
+struct PutOptions {
+  uint32_t replicas = 0;     // 0: kReplicasDefault, or all members of a smaller cluster
+  std::string pin = {};      // empty: "default", after the prefix of the node's ticket
+  DurationNs ttl = 0;        // of the pin; 0: until it is removed
+  std::string channel = {};  // on which the digest is published once the blob is durable
+};
+
+struct Info {
+  std::string digest;  // BLAKE3 in hex
+  uint64_t size = 0;
+  uint32_t replicas = 0;
+  std::vector<NodeId> holders = {};
+  std::vector<std::string> pins = {};  // those that the caller may see
+  std::string location = {};           // "STORE:PATH" of bytes in outside storage
+};
+
+struct Collected {
+  uint64_t blobs = 0;
+  uint64_t bytes = 0;
+};
+
+// Of one node. 0 leaves a setting unchanged.
+struct Settings {
+  uint64_t capacity_bytes = 0;
+  uint64_t cache_bytes = 0;
+  DurationNs repair_after = 0;
+};
+
+}  // namespace aspen::blob
