@@ -112,8 +112,12 @@ std::string to_hex(const Hash& hash) {
   return fmt::format("{:02x}", fmt::join(hash, ""));
 }
 
-std::string backup_file_name(size_t number) {
-  return std::to_string(number) + kChunksSuffix;
+std::string backup_file_name(size_t number, std::string_view part) {
+  return fmt::format("{}{}{}{}", part, part.empty() ? "" : "-", number, kChunksSuffix);
+}
+
+std::string_view backup_part(std::string_view file_name) {
+  return file_name.substr(0, file_name.find_first_not_of("abcdefghijklmnopqrstuvwxyz_"));
 }
 
 std::string encode_manifest(const BackupManifest& manifest) {
@@ -142,7 +146,7 @@ Result<BackupManifest> decode_manifest(BytesView text, const std::string& path) 
     return fail(Code::CORRUPT, "{} does not match its checksum", path);
   }
   for (size_t i = 0; i < manifest->files.size(); ++i) {
-    if (manifest->files[i].name == backup_file_name(i + 1)) continue;
+    if (manifest->files[i].name == backup_file_name(i + 1, backup_part(manifest->files[i].name))) continue;
     return fail(Code::CORRUPT, "{} names '{}' instead of {}", path, manifest->files[i].name,
                 backup_file_name(i + 1));
   }

@@ -2,6 +2,7 @@
 //
 //   DIR/1.chunks, DIR/2.chunks, ...   the chunks of a snapshot (kv/snapshot.h), each after its length, a
 //                                     32-bit number, little endian
+//   DIR/MODULE-3.chunks, ...          the records of a module (Module::back_up), framed alike
 //   DIR/manifest.json                 where it is from, what is in it, a checksum of each file, and its own
 //
 // The manifest is written last, when everything else is durable, and takes its name in one step: a directory
@@ -65,7 +66,10 @@ struct BackupManifest {
   bool operator==(const BackupManifest&) const = default;
 };
 
-std::string backup_file_name(size_t number);
+// The store's files come first, then each module's ("blobs-7.chunks"). All are numbered in one sequence.
+std::string backup_file_name(size_t number, std::string_view part = {});
+// The module that a file belongs to; empty for the store.
+std::string_view backup_part(std::string_view file_name);
 std::string encode_manifest(const BackupManifest& manifest);
 // `path` is for messages. Errors: CORRUPT; UNSUPPORTED naming both versions.
 Result<BackupManifest> decode_manifest(BytesView text, const std::string& path);

@@ -69,11 +69,25 @@ void BackupReader::rewind() {
   index_ = 0;
   offset_ = 0;
   file_.reset();
+  part_.clear();
+}
+
+bool BackupReader::select(std::string_view part) {
+  rewind();
+  part_ = part;
+  while (index_ < manifest_.files.size() && backup_part(manifest_.files[index_].name) != part_) ++index_;
+  return index_ < manifest_.files.size();
+}
+
+bool BackupReader::next_part() {
+  if (index_ == manifest_.files.size()) return false;
+  part_ = backup_part(manifest_.files[index_].name);
+  return true;
 }
 
 Result<Bytes> BackupReader::next() {
   if (file_ != nullptr && offset_ == manifest_.files[index_].bytes) ASPEN_CHECK(end_file());
-  if (index_ == manifest_.files.size()) return Bytes();
+  if (index_ == manifest_.files.size() || backup_part(manifest_.files[index_].name) != part_) return Bytes();
   if (file_ == nullptr) {
     ASPEN_TRY(file_, directory_->open(manifest_.files[index_].name));
     offset_ = 0;
@@ -104,6 +118,7 @@ Result<> BackupReader::end_file() {
 
 Result<bool> BackupCheck::step() {
   ASPEN_TRY(Bytes chunk, reader_.next());
+  if (store_checked_) return !chunk.empty() || reader_.next_part();
   if (!chunk.empty()) {
     auto added = scan_.add(chunk);
     if (!added) {
@@ -116,7 +131,8 @@ Result<bool> BackupCheck::step() {
   if (contents != reader_.manifest().contents) {
     return fail(Code::CORRUPT, "{} is not of what its files hold", reader_.place());
   }
-  return false;
+  store_checked_ = true;
+  return reader_.next_part();
 }
 
 }  // namespace aspen::node

@@ -30,6 +30,10 @@ class BackupReader {
   // read; IO.
   Result<Bytes> next();
   void rewind();
+  // Makes next() return the records of the module `part` instead, from the first. False if there are none.
+  bool select(std::string_view part);
+  // Selects the part that follows. Requires: next() has reached the end of the current one.
+  bool next_part();
   // The file that the last chunk was in, with its path.
   std::string place() const;
 
@@ -44,6 +48,7 @@ class BackupReader {
   std::unique_ptr<journal::Directory> directory_;
   const std::string path_;
   BackupManifest manifest_;
+  std::string part_;  // that next() returns
   size_t index_ = 0;  // of the file that is read
   std::unique_ptr<journal::File> file_;
   uint64_t offset_ = 0;
@@ -61,6 +66,7 @@ class BackupCheck {
  private:
   BackupReader& reader_;
   kv::SnapshotScan scan_;
+  bool store_checked_ = false;
 };
 
 }  // namespace aspen::node

@@ -33,12 +33,21 @@ Result<> BackupWriter::write(BytesView chunk) {
     return fail(Code::CORRUPT, "a chunk of {} bytes; at most {}", chunk.size(), kBackupChunkBytesMax);
   }
   ASPEN_CHECK(scan_.add(chunk));
+  return append({}, chunk);
+}
+
+Result<> BackupWriter::write_record(const std::string& part, BytesView record) {
+  if (file_ != nullptr && backup_part(manifest_.files.back().name) != part) ASPEN_CHECK(end_file());
+  return append(part, record);
+}
+
+Result<> BackupWriter::append(std::string_view part, BytesView chunk) {
   if (file_ == nullptr) {
     if (manifest_.files.size() >= kBackupFilesMax) {
       return fail(Code::LIMIT_EXCEEDED, "the backup in {} has {} files of {} bytes; at most that", path_,
                   kBackupFilesMax, file_bytes_);
     }
-    BackupFile& begun = manifest_.files.emplace_back(backup_file_name(manifest_.files.size() + 1));
+    BackupFile& begun = manifest_.files.emplace_back(backup_file_name(manifest_.files.size() + 1, part));
     ASPEN_TRY(file_, directory_->create(begun.name));
     hash_ = ContentHash();
   }

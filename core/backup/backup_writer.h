@@ -30,6 +30,8 @@ class BackupWriter {
 
   // Errors: CORRUPT when it is not the next chunk of a snapshot; IO; LIMIT_EXCEEDED.
   Result<> write(BytesView chunk);
+  // A record of the module `part`. Requires: the store's chunks and the earlier parts are complete.
+  Result<> write_record(const std::string& part, BytesView record);
   // Durable when it returns. Errors: CORRUPT when the last chunk has not come; IO.
   Result<BackupManifest> finish();
   void abandon();
@@ -40,6 +42,7 @@ class BackupWriter {
       : directory_(std::move(directory)), path_(std::move(path)), file_bytes_(file_bytes) {
     manifest_.origin = origin;
   }
+  Result<> append(std::string_view part, BytesView chunk);
   Result<> end_file();
   Result<> write_manifest();
 

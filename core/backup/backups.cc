@@ -73,6 +73,7 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, std::shared_ptr<Copy>
                                                const BackupOptions& options) {
   Result<> copied = replica_ != nullptr ? co_await copy_own(cx, copy, options)
                                         : co_await copy_from_member(cx, copy, options);
+  if (copied && modules != nullptr) copied = co_await copy_modules(cx, copy, options.stale);
   if (copied) {
     auto finish = [copy]() -> Result<> {
       ASPEN_TRY(copy->manifest, copy->writer->finish());
@@ -126,6 +127,17 @@ rt::Task<Result<>> Backups::copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, con
     if (*damage) store_failed(**damage);
     ASPEN_CO_CHECK(stepped);
     more = *stepped;
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Backups::copy_modules(rt::Cx& cx, std::shared_ptr<Copy> copy, bool stale) {
+  for (const auto& one : modules->all()) {
+    const std::string part = one->name();
+    const module::BackupSink sink = [&](rt::Cx& task, Bytes record) -> rt::Task<Result<>> {
+      co_return co_await lane_.run(task, [&] { return copy->writer->write_record(part, record); });
+    };
+    ASPEN_CO_CHECK(co_await one->back_up(cx, stale, sink));
   }
   co_return Result<>();
 }

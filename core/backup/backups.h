@@ -25,6 +25,7 @@
 #include "core/group/platform.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
+#include "core/module/module_set.h"
 
 namespace aspen::node {
 
@@ -59,6 +60,8 @@ class Backups {
   void accept(net::Stream& stream);
   // Called on the member that serves a backup, once its revision is fixed.
   std::function<void(const Caller&)> on_begun = [](const Caller&) {};
+  // Their records follow the store's in a backup. Null: none.
+  module::ModuleSet* modules = nullptr;
 
  private:
   struct Source;
@@ -70,6 +73,7 @@ class Backups {
   rt::Task<Result<>> begin(rt::Cx& cx, Copy& copy, const BackupOptions& options, const BackupOrigin& origin);
   rt::Task<Result<>> copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
   rt::Task<Result<>> copy_from_member(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
+  rt::Task<Result<>> copy_modules(rt::Cx& cx, std::shared_ptr<Copy> copy, bool stale);
   struct Offer;
   rt::Task<Result<Offer>> find_member(rt::Cx& cx, bool stale);
   rt::Task<Result<Offer>> ask(rt::Cx& cx, NodeId member, bool stale);

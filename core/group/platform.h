@@ -33,6 +33,8 @@ class Home {
   virtual Result<std::unique_ptr<journal::Directory>> open_journal() = 0;
   // Where programs' state machines save their state (program_machine.h). Likewise.
   virtual Result<std::unique_ptr<journal::Directory>> open_groups() = 0;
+  // The subdirectory `name`, for a module's files. Likewise.
+  virtual Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) = 0;
   // `cache_bytes`: of memory, for what is read from its files; 0: RocksOptions' default.
   virtual Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) = 0;
   // Of the disk that it is on, with what others have there; 0: nobody knows.

@@ -16,6 +16,7 @@
 
 namespace aspen::module {
 
+class Disk;
 class PeerTable;
 class SystemStore;
 
@@ -51,7 +52,8 @@ struct Context {
   rt::Region& background;  // cancelled and closed after the last module has stopped
   const Identity& identity;
   PeerTable& peers;
-  SystemStore* store;  // null in tests of modules that need none
+  SystemStore* store;    // null in tests of modules that need none
+  Disk* disk = nullptr;  // likewise
 };
 
 // An operation whose order matters. Tasks start in no fixed order, so the function that returns this takes
@@ -69,6 +71,11 @@ Ordered<T> ready(Result<T> result) {
 
 using Counters = std::map<std::string, uint64_t>;
 
+// A module's part of a backup is a sequence of records of 1 byte to kBackupRecordBytesMax.
+inline constexpr size_t kBackupRecordBytesMax = 8u << 20;
+using BackupSink = std::function<rt::Task<Result<>>(rt::Cx&, Bytes)>;
+using BackupSource = std::function<rt::Task<Result<Bytes>>(rt::Cx&)>;  // empty after the last record
+
 class Module {
  public:
   Module() = default;
@@ -85,6 +92,16 @@ class Module {
   virtual rt::Task<Result<>> stop(rt::Cx& /*cx*/) { co_return Result<>(); }
   // Shown in the node's status document, under "modules".
   virtual Counters status() const = 0;
+
+  // Adds the whole network's data that is not in the store to a backup. Runs on any kind of node, after the
+  // store has been copied. A `stale` backup should work without a quorum.
+  virtual rt::Task<Result<>> back_up(rt::Cx& /*cx*/, bool /*stale*/, const BackupSink& /*sink*/) {
+    co_return Result<>();
+  }
+  // Makes those records durable on a new node, before start(): only Context::disk works. An interrupted
+  // restore is repeated from its beginning. Not called if the backup has no records of the module. Both
+  // require a name() of lower-case letters and underscores.
+  virtual rt::Task<Result<>> restore(rt::Cx& /*cx*/, const BackupSource& /*source*/) { co_return Result<>(); }
 
   virtual void on_connected(net::Connection& /*connection*/) {}
   // Also when a dial failed. A newer connection to the same peer may exist already.

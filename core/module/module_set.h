@@ -33,6 +33,7 @@ class ModuleSet {
     return *found;
   }
 
+  const std::vector<std::unique_ptr<Module>>& all() const { return modules_; }
   // Of all modules. Streams for a module that is not running are reset with UNAVAILABLE.
   std::vector<net::Subprotocol> subprotocols();
   rt::Task<Result<>> start(rt::Cx& cx);

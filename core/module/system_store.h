@@ -43,7 +43,7 @@ enum class Area : uint8_t {
   event_log = 18,
   fold = 19,
   blob = 20,
-  blob_pin = 21,
+  blob_index = 21,
   job = 22,
   job_schedule = 23,
   workflow = 25,

@@ -172,6 +172,12 @@ Result<std::unique_ptr<journal::Directory>> DataDir::open_groups() {
   return journal::PosixDirectory::at(path);
 }
 
+Result<std::unique_ptr<journal::Directory>> DataDir::open_files(const std::string& name) {
+  const std::string path = path_ + "/" + name;
+  ASPEN_CHECK(claim(path));
+  return journal::PosixDirectory::at(path);
+}
+
 Result<std::unique_ptr<store::Store>> DataDir::open_state(size_t cache_bytes) {
   std::string path = path_ + "/state";
   ASPEN_CHECK(claim(path));

@@ -33,6 +33,7 @@ class DataDir final : public Home {
   Result<> save(NodeFile node) override;
   Result<std::unique_ptr<journal::Directory>> open_journal() override;
   Result<std::unique_ptr<journal::Directory>> open_groups() override;
+  Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) override;
   Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) override;
   uint64_t disk_bytes() const override;
   uint64_t free_bytes() const override;

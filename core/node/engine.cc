@@ -15,6 +15,7 @@
 #include "core/net/address.h"
 #include "core/node/auditor.h"
 #include "core/node/group_reads.h"
+#include "core/node/module_disk.h"
 #include "core/node/modules.h"
 #include "core/node/monitor_host.h"
 #include "core/node/revocation_host.h"
@@ -157,6 +158,12 @@ rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {
 rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
   ASPEN_CO_CHECK(
       co_await Replica::begin_with(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(), address_));
+  const module::BackupSource source = [this](rt::Cx& task) {
+    return backup_lane_->run(task, [this] { return restored_from_->next(); });
+  };
+  for (const auto& one : modules_->all()) {
+    if (restored_from_->select(one->name())) ASPEN_CO_CHECK(co_await one->restore(cx, source));
+  }
   log(LogLevel::info, "{} is restored at revision {}", options_.restore_from,
       restored_from_->manifest().revision());
   restored_from_.reset();
@@ -193,9 +200,10 @@ Result<> Engine::make_modules() {
   peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
                                                [this] { return members(); });
   system_store_ = make_system_client(*router_, *watch_client_.system);
+  module_disk_ = std::make_unique<ModuleDisk>(platform_, home_.get());
   modules_ = std::make_unique<module::ModuleSet>();
-  const module::Context context{platform_.executor(), background_, *module_identity_, *peers_,
-                                system_store_.get()};
+  const module::Context context{platform_.executor(), background_,       *module_identity_, *peers_,
+                                system_store_.get(),  module_disk_.get()};
   revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
   modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
   router_->may_retry = [this] { return check_grant(); };
@@ -353,6 +361,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   ASPEN_CO_CHECK(open_replica());
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
+  backups_->modules = modules_.get();
   backups_->on_begun = [this](const Caller& caller) {
     modules_->get<admin::Admin>().audit_log().note({caller.node, *caller.ticket},
                                                    {"backup", id().to_string()}, 0, [] {});
@@ -499,6 +508,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   }
   endpoint_.reset();
   modules_.reset();
+  module_disk_.reset();
   system_store_.reset();
   peers_.reset();
   watch_client_ = {};

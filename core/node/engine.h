@@ -24,6 +24,7 @@
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
 #include "core/kv_service/service.h"
+#include "core/module/disk.h"
 #include "core/node/node.h"
 #include "core/revocation/revocations.h"
 #include "core/rt/cached_allocator.h"
@@ -139,6 +140,7 @@ class Engine {
   std::optional<module::Identity> module_identity_;
   std::unique_ptr<module::PeerTable> peers_;
   std::unique_ptr<module::SystemStore> system_store_;
+  std::unique_ptr<module::Disk> module_disk_;
   std::unique_ptr<module::ModuleSet> modules_;
   revocation::Revocations* revocations_ = nullptr;  // one of modules_
   std::unique_ptr<net::Endpoint> endpoint_;

@@ -36,6 +36,9 @@ class DiskHome final : public node::Home {
   Result<std::unique_ptr<journal::Directory>> open_groups() override {
     return mount_->open_directory(path_ + "/groups");
   }
+  Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) override {
+    return mount_->open_directory(path_ + "/" + name);
+  }
   Result<std::unique_ptr<store::Store>> open_state(size_t) override {
     return mount_->open_store(path_ + kState, false);
   }
