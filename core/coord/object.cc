@@ -73,6 +73,10 @@ Result<std::vector<kv::KeyRecord>> Object::scan(Bytes start, Bytes end, uint32_t
   return rows;
 }
 
+void Object::signal(Bytes key) {
+  context_.signals.push_back(std::move(key));
+}
+
 Result<bool> Object::alive(kv::LeaseId lease) {
   const kv::Revision& revision = context_.revision;
   ASPEN_TRY(const store::RowPtr row,

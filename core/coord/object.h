@@ -40,6 +40,11 @@ class Object {
   // The first `limit` rows of [start, end), or the last ones in reverse; fewer if they exceed a page.
   Result<std::vector<kv::KeyRecord>> scan(Bytes start, Bytes end, uint32_t limit, bool reverse = false);
 
+  // Answers the clients that wait for this key (SystemStore::wait).
+  void signal(Bytes key);
+  // Another object in the same command, to be loaded and saved by the caller.
+  Object sibling(std::string name) const { return {context_, std::move(name)}; }
+
   // Rules::due runs once, in an entry of its own, when now() reaches `time`. 0: never.
   void set_due(WallNs time) { header_.due = time; }
   WallNs due() const { return header_.due; }

@@ -35,8 +35,9 @@ enum class Kind : uint8_t {
   once = 13,
   priority_queue = 14,
   registry = 15,
+  job_board = 16,
 };
-inline constexpr codec::Bounds kKindBounds{.min = 1, .max = static_cast<uint64_t>(Kind::registry)};
+inline constexpr codec::Bounds kKindBounds{.min = 1, .max = static_cast<uint64_t>(Kind::job_board)};
 const char* to_string(Kind kind);
 
 // Chosen by the client, so that it can withdraw a claim whose reply it never saw.

@@ -46,7 +46,7 @@ enum class Area : uint8_t {
   blob_index = 21,
   job = 22,
   job_schedule = 23,
-  workflow = 25,
+  job_hook = 25,
   subnet_policy = 26,
   bus = 27,
 };
