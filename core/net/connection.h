@@ -36,7 +36,7 @@ class Connection {
   virtual bool dialed() const = 0;
   // What the peer's chain amounts to. Meaningful once connected.
   virtual const crypto::Membership& membership() const = 0;
-  // "host:port" of the peer; the address asked for until connected.
+  // "host:port" of the peer; the address asked for until connected; empty while it is relayed.
   virtual std::string remote_address() const = 0;
   // Smoothed; 0 until connected.
   virtual DurationNs round_trip() const = 0;
@@ -56,6 +56,8 @@ class Connection {
 
   // For the owner of the endpoint; not touched here.
   void* user_data = nullptr;
+  // Until then relayed traffic depends on this connection, so it is not idle even without streams.
+  TimeNs needed_until = 0;
 
  protected:
   Connection() = default;

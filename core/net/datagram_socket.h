@@ -23,6 +23,8 @@ class DatagramSocket {
 
   virtual ~DatagramSocket() = default;
   virtual Address local_address() const = 0;
+  // For a socket on a wildcard address, those of the host's interfaces.
+  virtual std::vector<Address> local_addresses() const { return {local_address()}; }
   // False when no packet of this socket can go there: another address family.
   virtual bool reaches(const Address& to) const = 0;
   // Over kPacketBytesMax only if the route is known to carry that much, as on loopback.

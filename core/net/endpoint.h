@@ -44,6 +44,7 @@ class Loop;
 namespace aspen::net {
 
 class DatagramSocket;
+class Paths;
 
 // A protocol of streams and datagrams over the connection. Ids come from one registry (docs/wire.md).
 struct Subprotocol {
@@ -108,6 +109,9 @@ class Endpoint {
   // The connection to `peer` if it is connected, else null.
   virtual Connection* find(const NodeId& peer) = 0;
   virtual std::vector<Connection*> connections() = 0;  // the connected ones, by id
+
+  // What relays and hole punching are built on (paths.h). Null unless the endpoint speaks QUIC.
+  virtual Paths* paths() { return nullptr; }
 
   // A renewed chain, shown from the next connection on.
   virtual void set_membership(crypto::GrantChain chain) = 0;
