@@ -162,11 +162,12 @@ int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op) {
     nlohmann::ordered_json json = {
         {"network_id", parsed->network.to_string()}, {"peers", nlohmann::ordered_json::array()},
         {"roles", nlohmann::ordered_json::array()},  {"prefix_hex", aspen::capi::to_hex(invitation.scope)},
-        {"not_after_unix_ns", invitation.not_after}, {"version", invitation.allow.empty() ? 1 : 2},
+        {"not_after_unix_ns", invitation.not_after}, {"version", aspen::crypto::format_version(*parsed)},
         {"allow", nlohmann::ordered_json::array()}};
     const aspen::crypto::Membership holder{
         .roles = invitation.roles, .scope = invitation.scope, .allow = invitation.allow};
     for (const auto& allow : holder.permissions()) json["allow"].push_back(format_allow(allow));
+    json["tags"] = invitation.tags ? nlohmann::ordered_json(*invitation.tags) : nlohmann::ordered_json();
     json["id"] = aspen::revocation::ticket_id(*parsed);
     for (const auto& peer : parsed->peers) {
       json["peers"].push_back({{"node_id", peer.node.to_string()}, {"address", peer.address}});

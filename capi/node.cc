@@ -1,4 +1,8 @@
 // Nodes (aspen_node_*).
+#include <sched.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
 #include <cstring>
 #include <latch>
 #include <memory>
@@ -97,9 +101,32 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
   return {};
 }
 
+// The capabilities that every node has.
+std::string detect_hardware() {
+  cpu_set_t cpus;
+  const bool confined = sched_getaffinity(0, sizeof cpus, &cpus) == 0;
+  const double bytes =
+      static_cast<double>(sysconf(_SC_PHYS_PAGES)) * static_cast<double>(sysconf(_SC_PAGESIZE));
+  utsname system{};
+  uname(&system);
+  return fmt::format(R"({{"cpus":{},"memory_gib":{:.1f},"os":"linux","arch":"{}"}})",
+                     confined ? CPU_COUNT(&cpus) : sysconf(_SC_NPROCESSORS_ONLN), bytes / (1u << 30),
+                     static_cast<const char*>(system.machine));
+}
+
 Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& options) {
   aspen::capi::Arguments arguments;
   options.tags = arguments.text_list("tags", in.tags, in.tags_count);
+  options.capabilities = arguments.text_list("capabilities", in.capabilities, in.capabilities_count);
+  options.hardware = detect_hardware();
+  aspen::module::NetworkOptions& network = options.network;
+  network.relay = in.relay != 0;
+  network.relay_bytes_per_second = in.relay_bytes_per_second;
+  network.nat = text_or_empty(in.nat);
+  network.port_mapping = in.port_mapping != 0;
+  network.mdns = in.mdns != 0;
+  network.dht_bootstrap = arguments.text_list("dht_bootstrap", in.dht_bootstrap, in.dht_bootstrap_count);
+  network.peers_file = text_or_empty(in.peers_file);
   if (arguments.error()) return std::unexpected(*arguments.error());
   options.key_file = text_or_empty(in.key_file);
   if (options.key_file.empty() || in.mode == ASPEN_MODE_CLIENT) return {};
@@ -301,6 +328,13 @@ int32_t aspen_ticket_new(aspen_node_t* node, const aspen_ticket_options_t* optio
       .roles = wanted.roles,
       .scope = aspen::Bytes(static_cast<const char*>(wanted.prefix), wanted.prefix_size),
       .allow = *std::move(allow)};
+  aspen::capi::Arguments arguments;
+  if (wanted.tags != nullptr || wanted.tags_count > 0)
+    ticket.tags = arguments.text_list("tags", wanted.tags, wanted.tags_count);
+  if (arguments.error()) {
+    state->complete(failed(*arguments.error()));
+    return ASPEN_OK;
+  }
   auto id = node->handle->node->ticket(std::move(ticket), aspen::capi::timeout_or_default(wanted.timeout_ns),
                                        complete_text(state));
   aspen::capi::cancel_with(*state, node->handle, id);

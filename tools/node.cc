@@ -252,6 +252,27 @@ Result<int> configure_and_run(Program& program, const Common& common, const Node
   return kExitOk;
 }
 
+void add_network_options(CLI::App* command, NodeOptions& options) {
+  command->add_flag("--relay", options.relay, "forward packets between nodes that cannot dial each other");
+  command
+      ->add_option("--relay-rate", options.relay_bytes_per_second,
+                   "bytes per second that --relay forwards (default: 16 MiB)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
+  command->add_option("--nat", options.nat, "this node's NAT class (default: detected)")
+      ->option_text("open|cone|symmetric|off");
+  command->add_flag("--port-mapping", options.port_mapping,
+                    "ask the router to forward the port, by NAT-PMP or UPnP");
+  command->add_flag("--mdns", options.mdns, "find members, and be found, by multicast DNS");
+  command
+      ->add_option("--dht-bootstrap", options.dht_bootstrap,
+                   "find members through this BitTorrent DHT node; may be repeated")
+      ->option_text("ADDRESS");
+  command
+      ->add_option("--peers-file", options.peers_file, "remember peers' addresses here (default: in --dir)")
+      ->option_text("FILE");
+}
+
 }  // namespace
 
 void add_node(Program& program) {
@@ -269,6 +290,10 @@ void add_node(Program& program) {
       ->option_text("ADDRESS");
   command->add_option("--tag", arguments->tags, "a label that peers can search for; may be repeated")
       ->option_text("TAG");
+  command
+      ->add_option("--capability", arguments->options.capabilities,
+                   "a typed fact for `aspen find`, such as gpu.count=2; may be repeated")
+      ->option_text("NAME=VALUE");
   command
       ->add_option("--advertise", arguments->advertise, "address that peers connect to (default: --listen)")
       ->option_text("ADDRESS");
@@ -308,6 +333,7 @@ void add_node(Program& program) {
                     "enable leader leases, for reads that request them");
   command->add_flag("--member-reads", options.member_reads,
                     "serve linearizable reads on this member even as a follower");
+  add_network_options(command, options);
   command
       ->add_option("--metrics-listen", arguments->metrics_listen,
                    "serve /metrics, /healthz and /readyz over HTTP, without authentication")

@@ -28,6 +28,14 @@ struct NodeOptions {
   bool member_reads = false;
   std::string restore_from = {};  // a backup that a new network begins with
   std::vector<std::string> tags = {};
+  std::vector<std::string> capabilities = {};
+  bool relay = false;
+  uint64_t relay_bytes_per_second = 0;
+  std::string nat = {};
+  bool port_mapping = false;
+  bool mdns = false;
+  std::vector<std::string> dht_bootstrap = {};
+  std::string peers_file = {};
 };
 
 // True when a node was made in `dir` before.

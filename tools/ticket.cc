@@ -33,12 +33,14 @@ Examples:
   aspen ticket create > cluster.ticket
   aspen ticket create --role client --valid 24h       clients only, for one day
   aspen ticket create --prefix app/                   only keys that start with app/
-  aspen ticket create --allow kv-read:app/ --allow subscribe:news/)";
+  aspen ticket create --allow kv-read:app/ --allow subscribe:news/
+  aspen ticket create --role client --tag +tenant=acme --tag gpu)";
 
 struct CreateArguments {
   std::string role, prefix;
   bool has_prefix = false;
-  std::vector<std::string> allow;
+  std::vector<std::string> allow, tags;
+  bool no_tags = false;
   Encoding encoding = Encoding::TEXT;
   int64_t valid_ns = 0;
 };
@@ -60,6 +62,11 @@ Result<int> create(const Common& common, const CreateArguments& arguments) {
   for (const std::string& entry : arguments.allow) allow.push_back(entry.c_str());
   options.allow = allow.empty() ? nullptr : allow.data();
   options.allow_count = allow.size();
+  std::vector<const char*> tags;
+  for (const std::string& rule : arguments.tags) tags.push_back(rule.c_str());
+  options.tags_count = tags.size();
+  tags.push_back(nullptr);  // an empty list must not become NULL, which allows every tag
+  if (options.tags_count > 0 || arguments.no_tags) options.tags = tags.data();
   options.timeout_ns = deadline.left_ns();
   TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
               return aspen_ticket_new(node.get(), &options, nullptr, 0, out);
@@ -86,16 +93,17 @@ std::string text_of(const Json& value) {
   return value.is_string() ? value.get<std::string>() : value.dump();
 }
 
-std::string permissions_of(const Json& document) {
+std::string words_of(const Json& list) {
   std::string all;
-  for (const Json& entry : document.value("allow", Json::array())) {
+  for (const Json& entry : list) {
     all += (all.empty() ? "" : " ") + display(text_of(entry), 0);
   }
   return all;
 }
 
 std::string keys_of(const Json& document) {
-  if (document.value("version", 1) > 1) return "as listed under allow";
+  const bool scoped = !document.value("prefix_hex", "").empty();
+  if (document.value("version", 1) > 1 && !scoped) return "as listed under allow";
   const Result<std::string> prefix = decode(document.value("prefix_hex", ""), Encoding::HEX);
   return prefix && !prefix->empty() ? "that start with " + display(*prefix, 0) : "all";
 }
@@ -117,11 +125,15 @@ Result<int> inspect(const Common& common) {
     return exit_code;
   }
   const std::string until = date(document.value("not_after_unix_ns", int64_t{0}));
+  const Json tags = document.value("tags", Json());
   print_fields({{"id", document.value("id", "")},
                 {"network", text_of(document.value("network_id", Json("")))},
                 {"roles", text_of(document.value("roles", Json("")))},
                 {"keys", keys_of(document)},
-                {"allow", permissions_of(document)},
+                {"allow", words_of(document.value("allow", Json::array()))},
+                {"tags", tags.is_null() ? "any"
+                         : tags.empty() ? "none"
+                                        : words_of(tags)},
                 {"valid until", until + (expired ? ", which has passed" : "")}});
   fmt::print("\n");
   Table table({"MEMBER TO DIAL", "ADDRESS"});
@@ -156,6 +168,15 @@ void add_ticket(Program& program) {
         // The option parser reads these as an empty list, which would allow everything.
         return entry.empty() || entry == "{}" ? "name a permission, such as kv-read:app/" : "";
       });
+  creation
+      ->add_option(
+          "--tag", wanted->tags,
+          "holders may claim only these tags; repeatable. PREFIX* allows all that\nstart so, and they "
+          "always have a +TAG")
+      ->option_text("TAG")
+      ->allow_extra_args(false)
+      ->check([](const std::string& rule) { return rule.empty() || rule == "{}" ? "name a tag" : ""; });
+  creation->add_flag("--no-tags", wanted->no_tags, "holders may claim no tags")->excludes("--tag");
   add_key_encoding(creation, wanted->encoding);
   Program::add_time(creation, "--valid", wanted->valid_ns,
                     "lifetime, such as 24h or 7d (default: until yours expires)");

@@ -107,14 +107,17 @@ aspen_go_started_t aspen_go_close(aspen_node_t* node, aspen_cq_t* queue, uint64_
 }
 
 aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_t roles,
-                                   const char* const* allow, size_t allow_count, const uint8_t* prefix,
-                                   size_t prefix_size, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
+                                   const char* const* allow, size_t allow_count, const char* const* tags,
+                                   size_t tags_count, const uint8_t* prefix, size_t prefix_size,
+                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
   aspen_ticket_options_t options;
   aspen_ticket_options_init(&options, sizeof options);
   options.valid_ns = valid_ns;
   options.roles = roles;
   options.allow = allow;
   options.allow_count = allow_count;
+  options.tags = tags;
+  options.tags_count = tags_count;
   options.prefix = prefix;
   options.prefix_size = prefix_size;
   options.timeout_ns = timeout_ns;

@@ -66,8 +66,9 @@ aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char
                                  const char* const* tags, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_t roles,
-                                   const char* const* allow, size_t allow_count, const uint8_t* prefix,
-                                   size_t prefix_size, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
+                                   const char* const* allow, size_t allow_count, const char* const* tags,
+                                   size_t tags_count, const uint8_t* prefix, size_t prefix_size,
+                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_status(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
 aspen_go_started_t aspen_go_get(aspen_node_t* node, const uint8_t* key, size_t key_size, int32_t consistency,

@@ -2,7 +2,10 @@
 
 package aspen
 
-import "context"
+import (
+	"context"
+	"encoding/json"
+)
 
 // A PeerState is what this node believes about a peer.
 type PeerState string
@@ -20,6 +23,18 @@ var peerStates = map[int32]PeerState{
 	apiPeerStateSuspect: PeerSuspect,
 	apiPeerStateFailed:  PeerFailed,
 	apiPeerStateLeft:    PeerLeft,
+}
+
+// Capabilities are typed facts about a node. A value is a bool, a number, a string or a slice of strings. Nested maps
+// become dotted names, and nil removes a capability. A peer's numbers are float64, and its lists []any.
+type Capabilities map[string]any
+
+func (c Capabilities) encode() (string, error) {
+	text, err := json.Marshal(c)
+	if err != nil {
+		return "", localError(ErrInvalidArgument, "the capabilities cannot be encoded: "+err.Error())
+	}
+	return string(text), nil
 }
 
 // A MeshPeer is a node of the mesh.

@@ -50,15 +50,30 @@ type NodeOptions struct {
 
 // MeshOptions are how a member or an embedded node appears in the mesh.
 type MeshOptions struct {
-	Tags []string // labels that Mesh.Find selects by
+	Tags         []string     // labels that Mesh.Find selects by
+	Capabilities Capabilities // typed facts that predicates select by
+	Network      NetworkOptions
+}
+
+// NetworkOptions are how a node reaches others and is reached.
+type NetworkOptions struct {
+	Relay               bool     // forwards encrypted packets between nodes that cannot dial each other
+	RelayBytesPerSecond uint64   // limits what the relay forwards; 0: the default
+	NAT                 string   // "open", "cone", "symmetric", or "off" (no hole punching); empty: detected
+	PortMapping         bool     // asks the router to forward the node's port, by NAT-PMP or UPnP
+	MDNS                bool     // finds members, and lets them be found, by multicast DNS on the local network
+	DHTBootstrap        []string // "host:port" of BitTorrent DHT nodes, through which members are found
+	PeersFile           string   // remembers peers' addresses across restarts; empty: in Dir, or beside KeyFile
 }
 
 // ClientOptions are how a client appears in the mesh.
 type ClientOptions struct {
-	Tags      []string // labels that Mesh.Find selects by
-	Listen    string   // "host:port" to accept peers on; empty: any port, at the address that members see
-	Advertise string   // "host:port" that peers dial; empty: the address listened on
-	KeyFile   string   // keeps the node id across restarts, created when absent; empty: a new id each time
+	Tags         []string     // labels that Mesh.Find selects by
+	Listen       string       // "host:port" to accept peers on; empty: any port, at the address that members see
+	Advertise    string       // "host:port" that peers dial; empty: the address listened on
+	KeyFile      string       // keeps the node id across restarts, created when absent; empty: a new id each time
+	Capabilities Capabilities // typed facts that predicates select by
+	Network      NetworkOptions
 }
 
 // MemberOptions are what Found and Join need.
@@ -105,7 +120,7 @@ func ConnectWith(ctx context.Context, ticket string, client ClientOptions) (*Nod
 		return nil, localError(ErrInvalidArgument, "Connect needs a ticket: pass one or set ASPEN_TICKET")
 	}
 	given := MemberOptions{Listen: client.Listen, Advertise: client.Advertise}
-	given.Mesh = &MeshOptions{Tags: client.Tags}
+	given.Mesh = &MeshOptions{Tags: client.Tags, Capabilities: client.Capabilities, Network: client.Network}
 	return open(ctx, C.ASPEN_MODE_CLIENT, given, ticket, client.KeyFile)
 }
 
@@ -129,25 +144,47 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	var in apiInputs
 	defer in.release(nil)
 	tags := in.textList("a tag", options.Mesh.Tags)
+	var described []string
+	if options.Mesh.Capabilities != nil {
+		text, err := options.Mesh.Capabilities.encode()
+		if err != nil {
+			return nil, err
+		}
+		described = append(described, text)
+	}
+	capabilities := in.textList("the capabilities", described)
+	network := options.Mesh.Network
+	nat, peersFile := in.optionalText("NAT", network.NAT), in.optionalText("PeersFile", network.PeersFile)
+	dhtBootstrap := in.textList("an address", network.DHTBootstrap)
 	if in.err != nil {
 		return nil, in.err
 	}
 	op, err := run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		numbers := C.aspen_node_options_t{
-			mode:                  mode,
-			open_timeout_ns:       timeout(ctx),
-			heartbeat_ns:          C.int64_t(options.Heartbeat),
-			election_ns:           C.int64_t(options.Election),
-			history_revisions:     C.uint64_t(options.HistoryRevisions),
-			history_ns:            C.int64_t(options.History),
-			dead_voter_ns:         C.int64_t(options.DeadVoter),
-			journal_segment_bytes: C.uint64_t(options.JournalSegmentBytes),
-			cache_bytes:           C.uint64_t(options.CacheBytes),
-			clock_drift_ppm_max:   C.uint32_t(options.ClockDriftPPM),
-			lease_reads:           flag(options.LeaseReads),
-			member_reads:          flag(options.MemberReads),
-			tags_count:            C.size_t(len(options.Mesh.Tags)),
-			key_file:              texts[5],
+			mode:                   mode,
+			open_timeout_ns:        timeout(ctx),
+			heartbeat_ns:           C.int64_t(options.Heartbeat),
+			election_ns:            C.int64_t(options.Election),
+			history_revisions:      C.uint64_t(options.HistoryRevisions),
+			history_ns:             C.int64_t(options.History),
+			dead_voter_ns:          C.int64_t(options.DeadVoter),
+			journal_segment_bytes:  C.uint64_t(options.JournalSegmentBytes),
+			cache_bytes:            C.uint64_t(options.CacheBytes),
+			clock_drift_ppm_max:    C.uint32_t(options.ClockDriftPPM),
+			lease_reads:            flag(options.LeaseReads),
+			member_reads:           flag(options.MemberReads),
+			tags_count:             C.size_t(len(options.Mesh.Tags)),
+			key_file:               texts[5],
+			capabilities:           capabilities,
+			capabilities_count:     C.size_t(len(described)),
+			relay:                  flag(network.Relay),
+			port_mapping:           flag(network.PortMapping),
+			mdns:                   flag(network.MDNS),
+			relay_bytes_per_second: C.uint64_t(network.RelayBytesPerSecond),
+			nat:                    nat,
+			dht_bootstrap:          dhtBootstrap,
+			dht_bootstrap_count:    C.size_t(len(network.DHTBootstrap)),
+			peers_file:             peersFile,
 		}
 		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], tags, queue, tag)
 	})

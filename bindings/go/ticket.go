@@ -20,6 +20,7 @@ type ticketOptions struct {
 	roles  []string
 	prefix []byte   // nil: not given
 	allow  []string // likewise
+	tags   []string // likewise
 }
 
 // WithRoles says what a ticket's holders may become: "client" (use the store), "member" (hold its data, vote, and change
@@ -38,6 +39,14 @@ func WithPrefix(prefix []byte) TicketOption {
 func WithAllow(permissions ...string) TicketOption {
 	return func(options *ticketOptions) {
 		options.allow = append(append([]string{}, options.allow...), permissions...)
+	}
+}
+
+// WithTags lets a ticket's holders claim only these tags, or none. "role=*" allows a prefix, and they always have a
+// "+tenant=acme".
+func WithTags(rules ...string) TicketOption {
+	return func(options *ticketOptions) {
+		options.tags = append(append([]string{}, options.tags...), rules...)
 	}
 }
 
@@ -71,12 +80,14 @@ func (n *Node) Ticket(ctx context.Context, valid time.Duration, options ...Ticke
 	if given.allow != nil {
 		allow = in.textList("a permission", given.allow)
 	}
+	tags := in.textList("a tag", given.tags)
 	if in.err != nil {
 		return "", in.err
 	}
 	p := lend(given.prefix)
 	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
 		return C.aspen_go_ticket(n.pointer, C.int64_t(valid), roles, allow, C.size_t(len(given.allow)),
+			tags, C.size_t(len(given.tags)),
 			(*C.uint8_t)(unsafe.Pointer(&p[0])), C.size_t(len(given.prefix)), timeout(ctx), queue, tag)
 	})
 	if err != nil {
@@ -101,6 +112,7 @@ type TicketInfo struct {
 	Prefix         []byte   `json:"-"`                 // of the keys it allows; empty: all
 	NotAfterUnixNs uint64   `json:"not_after_unix_ns"` // when it expires; 0: never
 	Allow          []string `json:"allow"`             // all its permissions, such as "kv-read:app/"
+	Tags           []string `json:"tags"`              // the rules for the tags that its holders may claim; nil: any
 }
 
 // InspectTicket checks a ticket without using it. Errors: ErrTicketInvalid, ErrGrantExpired.

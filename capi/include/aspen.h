@@ -278,6 +278,18 @@ typedef struct aspen_node_options {
   /* CLIENT only: a file that keeps the node's identity across restarts, created when absent. NULL: a new
    * identity each time. */
   const char* key_file;
+  /* Typed facts about this node (docs/capabilities.md). Each is NAME=VALUE or a JSON object. */
+  const char* const* capabilities;
+  size_t capabilities_count;
+  /* The rest is explained in docs/networking.md. */
+  uint8_t relay;        /* 1: forwards encrypted packets between nodes that cannot dial each other */
+  uint8_t port_mapping; /* 1: asks the router to forward the node's port, by NAT-PMP or UPnP */
+  uint8_t mdns;         /* 1: finds members, and lets them be found, by multicast DNS */
+  uint64_t relay_bytes_per_second; /* limits what the relay forwards; 0: the default */
+  const char* nat;                 /* "open", "cone", "symmetric", "off" (no hole punching); NULL: detected */
+  const char* const* dht_bootstrap; /* "host:port" of BitTorrent DHT nodes; none: no DHT */
+  size_t dht_bootstrap_count;
+  const char* peers_file; /* remembers peers' addresses; NULL: in `dir`, or beside `key_file` */
 } aspen_node_options_t;
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
@@ -317,6 +329,10 @@ typedef struct aspen_ticket_options {
    * `prefix`. NULL: all that can be. An empty list is INVALID_ARGUMENT. */
   const char* const* allow;
   size_t allow_count; /* at most 32 */
+  /* The only tags that holders may claim, each TAG, PREFIX* or +TAG, which they always have
+   * (docs/capabilities.md). NULL: as this node's ticket. An empty list allows none. */
+  const char* const* tags;
+  size_t tags_count; /* at most 16 */
 } aspen_ticket_options_t;
 
 ASPEN_API void aspen_ticket_options_init(aspen_ticket_options_t* options, size_t struct_size);

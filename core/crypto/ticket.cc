@@ -14,18 +14,13 @@ namespace {
 constexpr std::string_view kPrefix = "aspen1";
 constexpr size_t kChecksumBytes = 4;
 
-// The format's version: 2 when a link lists permissions.
-uint64_t ticket_kind(const Ticket& ticket) {
-  return std::ranges::all_of(ticket.chain, [](const Grant& link) { return link.allow.empty(); }) ? 1 : 2;
-}
-
 Bytes checksum(BytesView encoding) {
   return Bytes(hash_view(hash("aspen/ticket/1", {encoding})).substr(0, kChecksumBytes));
 }
 
 Bytes encode_ticket(const Ticket& ticket) {
   wire::Writer writer;
-  writer.begin(ticket_kind(ticket));
+  writer.begin(format_version(ticket));
   writer.fixed(ticket.network.view());
   writer.u64(ticket.peers.size());
   for (const TicketPeer& peer : ticket.peers) {
@@ -46,7 +41,7 @@ Result<Ticket> decode_ticket(BytesView encoding) {
     std::copy(bytes.begin(), bytes.end(), out.begin());
   };
   const uint64_t kind = reader.begin();
-  if (kind != 1 && kind != 2) {
+  if (kind < 1 || kind > 3) {
     reader.refuse(fmt::format("kind {} is not known to this build", kind));
   }
   fixed(ticket.network.key);
@@ -58,7 +53,7 @@ Result<Ticket> decode_ticket(BytesView encoding) {
   }
   fixed(ticket.invitation_seed);
   ticket.chain = decode_chain(reader);
-  if (kind != ticket_kind(ticket)) reader.refuse(fmt::format("kind {} does not match its chain", kind));
+  if (kind != format_version(ticket)) reader.refuse(fmt::format("kind {} does not match its chain", kind));
   reader.end();
   ASPEN_CHECK(reader.finish("ticket"));
   return ticket;
@@ -80,6 +75,11 @@ Result<> check_invitation(const Ticket& ticket) {
 }
 
 }  // namespace
+
+uint64_t format_version(const Ticket& ticket) {
+  if (std::ranges::any_of(ticket.chain, [](const Grant& link) { return link.tags.has_value(); })) return 3;
+  return std::ranges::all_of(ticket.chain, [](const Grant& link) { return link.allow.empty(); }) ? 1 : 2;
+}
 
 std::string format_ticket(const Ticket& ticket) {
   Bytes encoding = encode_ticket(ticket);
@@ -164,7 +164,8 @@ Result<GrantChain> admit(const Ticket& ticket, const NodeId& node, Roles roles) 
               .roles = roles,
               .scope = invitation.scope,
               .not_after = invitation.not_after,
-              .allow = invitation.allow};
+              .allow = invitation.allow,
+              .tags = invitation.tags};
   Result<Grant> link =
       issue(ticket.network, ticket.chain, KeyPair::from_seed(ticket.invitation_seed), std::move(grant));
   if (!link) return fail(Code::TICKET_INVALID, "{}", link.error().message);

@@ -10,7 +10,7 @@ namespace aspen::module {
 struct NetworkOptions {
   bool relay = false;                   // forwards packets between other nodes
   uint64_t relay_bytes_per_second = 0;  // 0: the default
-  std::string nat = {};                 // "open", "cone" or "symmetric"; empty: detected
+  std::string nat = {};                 // "open", "cone", "symmetric" or "off"; empty: detected
   bool port_mapping = false;
   bool mdns = false;
   std::vector<std::string> dht_bootstrap = {};  // each is host:port; empty: no DHT

@@ -16,10 +16,14 @@ namespace aspen::node {
 
 Result<> add_modules(module::ModuleSet& modules, const module::Context& context, const NodeOptions& options,
                      bool reopened) {
-  const bool wants_to_be_found =
-      !options.tags.empty() || !options.listen.empty() || !options.advertise.empty();
-  ASPEN_TRY(auto made,
-            mesh::Mesh::make(context, {options.tags, wants_to_be_found, options.mode != Mode::client}));
+  const bool wants_to_be_found = !options.tags.empty() || !options.capabilities.empty() ||
+                                 options.network.relay || !options.listen.empty() ||
+                                 !options.advertise.empty();
+  mesh::Options described{options.tags, wants_to_be_found, options.mode != Mode::client,
+                          options.capabilities};
+  if (!options.hardware.empty())
+    described.capabilities.insert(described.capabilities.begin(), options.hardware);
+  ASPEN_TRY(auto made, mesh::Mesh::make(context, described));
   mesh::Mesh& mesh = modules.add(std::move(made));
   channel::Channels& channels = modules.add(channel::Channels::make(
       context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));

@@ -69,6 +69,7 @@ struct NodeOptions {
   std::vector<std::string> tags = {};  // in its mesh record
   std::string key_file = {};           // of a client: keeps its identity across restarts; empty: a new one
   std::vector<std::string> capabilities = {};  // as in mesh::Options
+  std::string hardware = {};                   // detected capabilities, which those override
   module::NetworkOptions network = {};
 };
 

@@ -20,13 +20,14 @@ using Settings = std::map<const CLI::Option*, Setting>;
 
 std::string flag_for(std::string key) {
   std::ranges::replace(key, '_', '-');
+  if (key == "capabilities") return "--capability";
   return "--" + (key == "tags" ? "tag" : key == "log-level" ? "log" : key);
 }
 
 std::string key_for(std::string flag) {
   if (const size_t dashes = flag.find("--"); dashes != std::string::npos) flag.erase(dashes, 2);
   std::ranges::replace(flag, '-', '_');
-  return flag == "tag" ? "tags" : flag;
+  return flag == "tag" ? "tags" : flag == "capability" ? "capabilities" : flag;
 }
 
 const CLI::Option* option_for(const CLI::App& command, const std::string& key) {

@@ -33,6 +33,7 @@ function inspectTicket(ticket) {
     roles: parsed.roles,
     prefix: Buffer.from(parsed.prefix_hex, 'hex'),
     allow: parsed.allow,
+    tags: parsed.tags,
     notAfterUnixNs: BigInt(parsed.not_after_unix_ns),
   };
 }

@@ -27,7 +27,7 @@ import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type * as collections from './types/collections.js';
 import type { Registry } from './types/registry.js';
-import type { Mesh } from './types/mesh.js';
+import type { Capabilities, Mesh, NetworkOptions } from './types/mesh.js';
 import type { MonitorMethods } from './types/monitor.js';
 import type { QueueMethods } from './types/queue.js';
 import type { FenceOptions, LockMethods } from './types/lock.js';
@@ -367,6 +367,8 @@ export interface TicketOptions extends CallOptions {
   prefix?: Bytes | undefined;
   /** Makes a client's ticket with only these permissions, such as 'kv-read:app/'. Not together with `prefix`. */
   allow?: readonly string[] | undefined;
+  /** The only tags that holders may claim; 'role=*' allows a prefix, and they always have a '+tenant=acme'. */
+  tags?: readonly string[] | undefined;
 }
 
 /** An open node. */
@@ -443,7 +445,9 @@ export interface Node
 }
 
 /** How a client appears in the mesh. */
-export interface ClientOptions extends CallOptions {
+export interface ClientOptions extends CallOptions, NetworkOptions {
+  /** Typed facts that predicates select by. */
+  capabilities?: Capabilities | undefined;
   /** Labels that `mesh.find` selects by. */
   tags?: readonly string[] | undefined;
   /** "host:port" to accept peers on; port 0: any. Default: any port, at the address that members see. */
@@ -456,6 +460,8 @@ export interface ClientOptions extends CallOptions {
 
 /** How a node goes about its work. */
 export interface NodeOptions extends CallOptions {
+  /** Typed facts that predicates select by. */
+  capabilities?: Capabilities | undefined;
   /** The leader forgets earlier revisions when more than so many are kept and ... Default: 10,000. */
   historyRevisions?: number | undefined;
   /** ... what it forgets is older than this. Default: 60,000; Infinity: never. */
@@ -474,7 +480,7 @@ export interface RestoreOptions {
   restoreFrom?: string | undefined;
 }
 
-export interface MemberOptions extends NodeOptions {
+export interface MemberOptions extends NodeOptions, NetworkOptions {
   /** The data directory, created when absent. One that holds a node is reopened as that node. */
   dir: string;
   /** "host:port" to listen on; port 0: any. */
@@ -609,6 +615,8 @@ export interface TicketInfo {
   readonly prefix: Buffer;
   /** All its permissions, such as 'kv-read:app/'. */
   readonly allow: readonly string[];
+  /** The rules for the tags that its holders may claim; null: any. */
+  readonly tags: readonly string[] | null;
   /** When it expires, in nanoseconds since 1970; 0n: never. */
   readonly notAfterUnixNs: bigint;
 }

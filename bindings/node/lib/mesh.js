@@ -18,6 +18,20 @@ const STATES = {
 /** @type {(peers: api.Peer[]) => aspen.Peer[]} */
 const withStateNames = (peers) => peers.map((peer) => ({ ...peer, state: STATES[peer.state] }));
 
+/** @param {unknown} capabilities */
+function capabilityJson(capabilities) {
+  if (Object.prototype.toString.call(capabilities) !== '[object Object]') {
+    throw new TypeError('capabilities must be a plain object');
+  }
+  // JSON would turn these into null, which removes a capability, or into an empty object.
+  return JSON.stringify(capabilities, (name, value) => {
+    if ((typeof value === 'number' && !Number.isFinite(value)) || value instanceof Set || value instanceof Map) {
+      throw new TypeError(`capability ${JSON.stringify(name)} must be a boolean, a finite number, a string or an array`);
+    }
+    return value;
+  });
+}
+
 /** @implements {aspen.Mesh} */
 class Mesh {
   #owner;
@@ -49,4 +63,4 @@ class Mesh {
   }
 }
 
-module.exports = { Mesh };
+module.exports = { Mesh, capabilityJson };

@@ -13,7 +13,7 @@ const { KV } = require('./kv.js');
 const { collections } = require('./collections.js');
 const { Registry } = require('./registry.js');
 const locks = require('./lock.js');
-const { Mesh } = require('./mesh.js');
+const { Mesh, capabilityJson } = require('./mesh.js');
 const numbers = require('./number.js');
 const { knownOptions, tagList } = require('./operation.js');
 const monitor = require('./monitor.js');
@@ -127,13 +127,15 @@ class Node {
   }
 
   async ticket(options) {
-    const { validMs, roles, prefix, allow } = knownOptions(options, 'validMs', 'roles', 'prefix', 'allow');
+    const { validMs, roles, prefix, allow, tags } = knownOptions(
+      options, 'validMs', 'roles', 'prefix', 'allow', 'tags');
     if (allow !== undefined && !Array.isArray(allow)) throw new TypeError('allow must be an array of strings');
     const rest = [
       nanoseconds(validMs, 'validMs'),
       roleMask(roles === undefined && prefix !== undefined ? ['client'] : roles),
       bytes(prefix === undefined ? '' : prefix, 'prefix'),
       allow && Array.from(allow, (entry) => text(entry, 'a permission')),
+      tags === undefined ? undefined : tagList(tags),
     ];
     return this.#run(options, (...call) => native.ticket(...call, ...rest));
   }
@@ -346,7 +348,17 @@ async function openNode(mode, names, options) {
     leaseReads: options.leaseReads === true,
     memberReads: options.memberReads === true,
     tags: tagList(options.tags),
+    capabilities: options.capabilities === undefined ? [] : [capabilityJson(options.capabilities)],
+    relay: options.relay === true,
+    relayBytesPerSecond: count(options.relayBytesPerSecond, 'relayBytesPerSecond'),
+    portMapping: options.portMapping === true,
+    mdns: options.mdns === true,
   });
+  const { dhtBootstrap = [] } = options;
+  if (!Array.isArray(dhtBootstrap)) throw new TypeError('dhtBootstrap must be an array of strings');
+  request.dhtBootstrap = Array.from(dhtBootstrap, (address) => text(address, 'an address'));
+  if (options.nat !== undefined) request.nat = text(options.nat, 'nat');
+  if (options.peersFile !== undefined) request.peersFile = text(options.peersFile, 'peersFile');
   for (const name of names) request[name] = text(options[name], name);
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');
   if (options.keyFile !== undefined) request.keyFile = text(options.keyFile, 'keyFile');

@@ -34,7 +34,8 @@ const KNOWN = {
   node: [
     ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',
-    'leaseReads', 'memberReads',
+    'leaseReads', 'memberReads', 'capabilities', 'relay', 'relayBytesPerSecond', 'nat', 'portMapping', 'mdns',
+    'dhtBootstrap', 'peersFile',
   ],
 };
 

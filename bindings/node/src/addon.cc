@@ -42,7 +42,8 @@ struct TextList {
 
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
-// memberReads, tags, keyFile}, tag)
+// memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
+// peersFile}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -73,10 +74,26 @@ Napi::Value open(Info info) {
   options.member_reads = get_flag(object.Get("memberReads")) ? 1 : 0;
   auto key_file = get_text(object.Get("keyFile"));
   options.key_file = key_file ? key_file->c_str() : nullptr;
-  if (!object.Get("tags").IsArray()) return type_error(env, "open: tags");
+  for (const char* list : {"tags", "capabilities", "dhtBootstrap"}) {
+    if (!object.Get(list).IsArray()) return type_error(env, "open: lists");
+  }
   const TextList tags(object.Get("tags").As<Napi::Array>());
   options.tags = tags.pointers.data();
   options.tags_count = tags.texts.size();
+  const TextList capabilities(object.Get("capabilities").As<Napi::Array>());
+  options.capabilities = capabilities.pointers.data();
+  options.capabilities_count = capabilities.texts.size();
+  options.relay = get_flag(object.Get("relay")) ? 1 : 0;
+  options.port_mapping = get_flag(object.Get("portMapping")) ? 1 : 0;
+  options.mdns = get_flag(object.Get("mdns")) ? 1 : 0;
+  options.relay_bytes_per_second = static_cast<uint64_t>(get_integer(object.Get("relayBytesPerSecond")));
+  auto nat = get_text(object.Get("nat"));
+  options.nat = nat ? nat->c_str() : nullptr;
+  const TextList dht_bootstrap(object.Get("dhtBootstrap").As<Napi::Array>());
+  options.dht_bootstrap = dht_bootstrap.pointers.data();
+  options.dht_bootstrap_count = dht_bootstrap.texts.size();
+  auto peers_file = get_text(object.Get("peersFile"));
+  options.peers_file = peers_file ? peers_file->c_str() : nullptr;
   return Instance::of(env).promise(static_cast<uint64_t>(get_integer(info[1])), convert_node,
                                    [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
                                      return aspen_node_open(&options, queue, tag, op);
@@ -109,18 +126,23 @@ Napi::Value identity(Info info) {
   return both;
 }
 
-// ticket(node, tag, timeoutNs, consistency, validNs, roles, prefix, allow)
+// ticket(node, tag, timeoutNs, consistency, validNs, roles, prefix, allow, tags)
 Napi::Value ticket(Info info) {
   auto call = Call::from(info);
   auto prefix = get_bytes(info[6]);
   if (!call || !prefix) return type_error(info.Env(), "ticket: arguments");
   aspen_ticket_options_t options;
   aspen_ticket_options_init(&options, sizeof options);
-  std::optional<TextList> allow;
+  std::optional<TextList> allow, tags;
   if (info[7].IsArray()) {
     allow.emplace(info[7].As<Napi::Array>());
     options.allow = allow->pointers.data();
     options.allow_count = allow->texts.size();
+  }
+  if (info[8].IsArray()) {
+    tags.emplace(info[8].As<Napi::Array>());
+    options.tags = tags->pointers.data();
+    options.tags_count = tags->texts.size();
   }
   options.valid_ns = get_integer(info[4]);
   options.roles = static_cast<uint32_t>(get_integer(info[5]));

@@ -63,6 +63,7 @@ from ._log import log_to_logging
 from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
+from ._network import NetworkOptions
 from ._monitor import Finding, Health
 from ._pubsub import Consumer, Producer, Subscription
 from ._queue import Queue, QueueItem, Worker
@@ -374,6 +375,7 @@ __all__ = [
     "Mesh",
     "MeshPeer",
     "MeshWatch",
+    "NetworkOptions",
     "Message",
     "Migration",
     "NestedBatch",

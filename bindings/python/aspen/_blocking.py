@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
-from typing import Self, TypeVar
+from typing import Self, TypeVar, Unpack
 from typing import Any
 
 from . import _batch, _calls, _keeping, _lifetime, _native
@@ -13,6 +13,7 @@ from . import _directory, _index
 from . import _leases
 from ._changes import watch_call
 from ._calls import NodeOptions
+from ._network import Capabilities, NetworkOptions
 from ._collections import Collections
 from ._coord import Coordination
 from ._directory import Directory, Path
@@ -379,6 +380,7 @@ class Node(Collections, Coordination, Messaging):
         roles: Role | Collection[Role] | None = None,
         prefix: Bytes | None = None,
         allow: Collection[str] | None = None,
+        tags: Iterable[str] | None = None,
         timeout: float | None = None,
     ) -> str:
         """A new ticket with which others can `join` or `connect`, for `valid` seconds (None: as long as can be).
@@ -387,12 +389,13 @@ class Node(Collections, Coordination, Messaging):
         (hold its data, vote, and change who the members are), and never more than this node's own ticket; None is all
         that can be. With a `prefix`, of at most 255 bytes, it is for clients, and only for the keys that begin with it.
         With `allow`, such as ["kv-read:app/", "subscribe:news/"], it is for clients and has only those permissions.
+        With `tags` its holders may claim only those; "role=*" allows a prefix, and they always have a "+tenant=acme".
         It names the members there are now; one of them has to be there when it is used. Any node but an embedded one
         can make tickets, a client too. `timeout` is in seconds (10 when None). Errors: Unsupported on an embedded node,
         PermissionDenied (more than this node may itself), InvalidArgument (also when its own ticket was handed on twice
         before), LimitExceeded (the prefix).
         """
-        return run(_calls.ticket(self._native, valid, roles, prefix, allow, timeout))
+        return run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
     def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
         """Takes a node out of the members: one that is gone for good, or that is not to be a member any more.
@@ -467,6 +470,7 @@ def open(
     *,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -483,6 +487,7 @@ def open(
         dir=dir,
         restore_from=restore_from,
         tags=tags,
+        capabilities=capabilities,
         options=options,
         timeout=timeout,
     )
@@ -498,8 +503,10 @@ def found(
     election: float | None = None,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """The first member of a new network; `node.ticket()` admits the others.
 
@@ -516,7 +523,9 @@ def found(
         election=election,
         restore_from=restore_from,
         tags=tags,
+        capabilities=capabilities,
         options=options,
+        network=network,
         timeout=timeout,
     )
     return Node(run(call))
@@ -531,8 +540,10 @@ def join(
     heartbeat: float | None = None,
     election: float | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """A further member of the network that `ticket` is for; returns when it is one and has caught up.
 
@@ -548,7 +559,9 @@ def join(
         heartbeat=heartbeat,
         election=election,
         tags=tags,
+        capabilities=capabilities,
         options=options,
+        network=network,
         timeout=timeout,
     )
     return Node(run(call))
@@ -558,18 +571,21 @@ def connect(
     ticket: str | None = None,
     *,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     listen: str | None = None,
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """A client: uses the network that `ticket` is for, stores nothing. `timeout` is in seconds (30 when None).
 
     Without a ticket it reads $ASPEN_TICKET. Peers can find the node by its `tags`. `listen` is the "host:port" to bind,
     and `advertise` the one that peers dial. `key_file` keeps the node's id across restarts and is created if absent.
+    `capabilities` are typed facts for `mesh.find`; the other keyword arguments are those of `NetworkOptions`.
     Errors: TicketInvalid, GrantExpired, Unavailable or DeadlineExceeded (no member answered).
     """
-    return Node(run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout)))
+    return Node(run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network)))
 
 
 

@@ -19,6 +19,7 @@ from . import _native
 from ._arguments import require_list, to_name, to_tags
 from ._fence import Fence, to_fence
 from ._keys import to_bounds, to_bytes, to_deleted
+from ._network import Capabilities, NetworkOptions, check_network, to_addresses, to_capabilities
 from ._types import (
     Bytes,
     CasResult,
@@ -252,6 +253,17 @@ class NodeOptions:
         options.member_reads = self.member_reads
 
 
+def _set_network(given: _native.NodeOptions, network: NetworkOptions) -> None:
+    check_network(network)
+    given.relay = network.get("relay", False)
+    given.relay_bytes_per_second = to_optional_number(network.get("relay_bytes_per_second"), "relay_bytes_per_second")
+    given.nat = to_optional_text(network.get("nat"), "nat")
+    given.port_mapping = network.get("port_mapping", False)
+    given.mdns = network.get("mdns", False)
+    given.dht_bootstrap = to_addresses(network.get("dht_bootstrap"), "dht_bootstrap")
+    given.peers_file = to_optional_text(network.get("peers_file"), "peers_file")
+
+
 def open_node(
     mode: int,
     *,
@@ -266,6 +278,8 @@ def open_node(
     key_file: str | os.PathLike[str] | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
+    capabilities: Capabilities | None = None,
+    network: NetworkOptions | None = None,
 ) -> Call[_native.Node]:
     given = _native.NodeOptions()
     given.mode = mode
@@ -278,6 +292,9 @@ def open_node(
     given.restore_from = to_optional_text(restore_from, "restore_from")
     given.tags = to_tags(tags)
     given.key_file = to_optional_text(key_file, "key_file")
+    given.capabilities = [] if capabilities is None else [to_capabilities(capabilities)]
+    if network:
+        _set_network(given, network)
     given.open_timeout_ns = to_nanoseconds(timeout)
     given.heartbeat_ns = to_nanoseconds(heartbeat, "heartbeat")
     given.election_ns = to_nanoseconds(election, "election")
@@ -293,6 +310,8 @@ def connect(
     advertise: str | None,
     key_file: str | os.PathLike[str] | None,
     timeout: float | None,
+    capabilities: Capabilities | None,
+    network: NetworkOptions,
 ) -> Call[_native.Node]:
     if ticket is None and not (ticket := os.environ.get("ASPEN_TICKET", "").strip()):
         raise InvalidArgument("no ticket: pass one to connect() or set ASPEN_TICKET")
@@ -303,6 +322,8 @@ def connect(
         listen=listen,
         advertise=advertise,
         key_file=key_file,
+        capabilities=capabilities,
+        network=network,
         timeout=timeout,
     )
 
@@ -317,6 +338,7 @@ def ticket(
     roles: Role | Collection[Role] | None,
     prefix: Bytes | None,
     allow: Collection[str] | None,
+    tags: Iterable[str] | None,
     timeout: float | None,
 ) -> Call[str]:
     mask = to_roles("client" if roles is None and prefix is not None else roles)
@@ -326,7 +348,10 @@ def ticket(
         require_list(allow, "allow")
         entries = [to_name(entry, "permission") for entry in allow]
     valid_ns, timeout_ns = to_nanoseconds(valid, "valid"), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: node.ticket(mask, valid_ns, p, entries, timeout_ns, queue, tag), _native.Op.text)
+    rules = None if tags is None else to_tags(tags)
+    return Call(
+        lambda queue, tag: node.ticket(mask, valid_ns, p, entries, rules, timeout_ns, queue, tag), _native.Op.text
+    )
 
 
 def status(node: _native.Node, timeout: float | None) -> Call[Status]:
@@ -347,6 +372,7 @@ def inspect_ticket(text: str) -> TicketInfo:
         prefix=bytes.fromhex(document["prefix_hex"]),
         not_after=not_after_ns / 1e9 if not_after_ns else None,
         allow=tuple(document["allow"]),
+        tags=None if document["tags"] is None else tuple(document["tags"]),
     )
 
 

@@ -135,6 +135,7 @@ class Node:
         valid_ns: int,
         prefix: bytes,
         allow: list[str] | None,
+        tags: list[str] | None,
         timeout_ns: int,
         queue: Queue | None,
         tag: int,
@@ -358,6 +359,14 @@ class NodeOptions:
     restore_from: str | None
     tags: list[str]
     key_file: str | None
+    capabilities: list[str]
+    relay: bool
+    relay_bytes_per_second: int
+    nat: str | None
+    port_mapping: bool
+    mdns: bool
+    dht_bootstrap: list[str]
+    peers_file: str | None
     open_timeout_ns: int
     heartbeat_ns: int
     election_ns: int

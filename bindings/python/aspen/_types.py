@@ -235,3 +235,5 @@ class TicketInfo:
     """All its permissions, such as "kv-read:app/"."""
     id: str = ""
     """Names the ticket to `Node.revoke`; not a secret."""
+    tags: tuple[str, ...] | None = None
+    """The rules for the tags that its holders may claim; None: any."""

@@ -13,7 +13,7 @@ from __future__ import annotations
 import os
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
-from typing import Self, TypeVar
+from typing import Self, TypeVar, Unpack
 from typing import Any
 
 from . import _batch, _calls, _keeping, _lifetime, _native
@@ -56,6 +56,7 @@ from ._aio_transaction import Branch, Transaction, open_branch, transact
 from ._aio_watch import Watch
 from ._changes import watch_call
 from ._calls import NodeOptions
+from ._network import Capabilities, NetworkOptions
 from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
 from ._fence import Fence
@@ -324,10 +325,11 @@ class Node(Collections, Coordination, Messaging):
         roles: Role | Collection[Role] | None = None,
         prefix: Bytes | None = None,
         allow: Collection[str] | None = None,
+        tags: Iterable[str] | None = None,
         timeout: float | None = None,
     ) -> str:
         """As `aspen.Node.ticket`."""
-        return await run(_calls.ticket(self._native, valid, roles, prefix, allow, timeout))
+        return await run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
     async def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Node.remove_member`."""
@@ -376,6 +378,7 @@ async def open(
     *,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
 ) -> Node:
@@ -385,6 +388,7 @@ async def open(
         dir=dir,
         restore_from=restore_from,
         tags=tags,
+        capabilities=capabilities,
         options=options,
         timeout=timeout,
     )
@@ -400,8 +404,10 @@ async def found(
     election: float | None = None,
     restore_from: str | os.PathLike[str] | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.found`."""
     call = _calls.open_node(
@@ -413,7 +419,9 @@ async def found(
         election=election,
         restore_from=restore_from,
         tags=tags,
+        capabilities=capabilities,
         options=options,
+        network=network,
         timeout=timeout,
     )
     return Node(await run(call))
@@ -428,8 +436,10 @@ async def join(
     heartbeat: float | None = None,
     election: float | None = None,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     options: NodeOptions | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.join`."""
     call = _calls.open_node(
@@ -441,7 +451,9 @@ async def join(
         heartbeat=heartbeat,
         election=election,
         tags=tags,
+        capabilities=capabilities,
         options=options,
+        network=network,
         timeout=timeout,
     )
     return Node(await run(call))
@@ -451,13 +463,15 @@ async def connect(
     ticket: str | None = None,
     *,
     tags: Iterable[str] | None = None,
+    capabilities: Capabilities | None = None,
     listen: str | None = None,
     advertise: str | None = None,
     key_file: str | os.PathLike[str] | None = None,
     timeout: float | None = None,
+    **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.connect`."""
-    return Node(await run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout)))
+    return Node(await run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network)))
 
 
 async def verify(dir: str | os.PathLike[str]) -> Verification:

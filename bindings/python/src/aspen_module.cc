@@ -254,8 +254,11 @@ py::class_<Node> bind_node(py::module_& module) {
       .def("close", [](Node& n, OptionalQueue queue, uint64_t tag) { return n.close({queue, tag}); })
       .def("ticket",
            [](Node& n, uint32_t roles, int64_t valid_ns, const py::bytes& prefix,
-              const std::optional<std::vector<std::string>>& allow, int64_t timeout_ns, OptionalQueue queue,
-              uint64_t tag) { return n.ticket({roles, valid_ns, prefix, allow, timeout_ns}, {queue, tag}); })
+              const std::optional<std::vector<std::string>>& allow,
+              const std::optional<std::vector<std::string>>& tags, int64_t timeout_ns, OptionalQueue queue,
+              uint64_t tag) {
+             return n.ticket({roles, valid_ns, prefix, allow, tags, timeout_ns}, {queue, tag});
+           })
       .def("status", [](Node& n, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
         return n.status(timeout_ns, {queue, tag});
       });
@@ -271,6 +274,14 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("restore_from", &NodeOptions::restore_from)
       .def_readwrite("tags", &NodeOptions::tags)
       .def_readwrite("key_file", &NodeOptions::key_file)
+      .def_readwrite("capabilities", &NodeOptions::capabilities)
+      .def_readwrite("relay", &NodeOptions::relay)
+      .def_readwrite("relay_bytes_per_second", &NodeOptions::relay_bytes_per_second)
+      .def_readwrite("nat", &NodeOptions::nat)
+      .def_readwrite("port_mapping", &NodeOptions::port_mapping)
+      .def_readwrite("mdns", &NodeOptions::mdns)
+      .def_readwrite("dht_bootstrap", &NodeOptions::dht_bootstrap)
+      .def_readwrite("peers_file", &NodeOptions::peers_file)
       .def_readwrite("open_timeout_ns", &NodeOptions::open_timeout_ns)
       .def_readwrite("heartbeat_ns", &NodeOptions::heartbeat_ns)
       .def_readwrite("election_ns", &NodeOptions::election_ns)

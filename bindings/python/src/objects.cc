@@ -214,6 +214,14 @@ Node::~Node() {
   [[maybe_unused]] Handle<aspen_node_t, aspen_node_free> closing(std::move(handle_));
 }
 
+// Ends in a null pointer, so that an empty list does not become NULL.
+static std::vector<const char*> pointers_to(const std::vector<std::string>& texts) {
+  std::vector<const char*> pointers;
+  for (const std::string& text : texts) pointers.push_back(text.c_str());
+  pointers.push_back(nullptr);
+  return pointers;
+}
+
 Op Node::open(const NodeOptions& options, Completion to) {
   refuse_store_after_fork(options.mode);
   aspen_node_options_t out;
@@ -228,10 +236,20 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.election_ns = options.election_ns;
   if (options.restore_from) out.restore_from = options.restore_from->c_str();
   if (options.key_file) out.key_file = options.key_file->c_str();
-  std::vector<const char*> tags;
-  for (const std::string& tag : options.tags) tags.push_back(tag.c_str());
+  const auto tags = pointers_to(options.tags), capabilities = pointers_to(options.capabilities),
+             dht_bootstrap = pointers_to(options.dht_bootstrap);
   out.tags = tags.data();
-  out.tags_count = tags.size();
+  out.tags_count = options.tags.size();
+  out.capabilities = capabilities.data();
+  out.capabilities_count = options.capabilities.size();
+  out.relay = options.relay ? 1 : 0;
+  out.port_mapping = options.port_mapping ? 1 : 0;
+  out.mdns = options.mdns ? 1 : 0;
+  out.relay_bytes_per_second = options.relay_bytes_per_second;
+  if (options.nat) out.nat = options.nat->c_str();
+  out.dht_bootstrap = dht_bootstrap.data();
+  out.dht_bootstrap_count = options.dht_bootstrap.size();
+  if (options.peers_file) out.peers_file = options.peers_file->c_str();
   out.history_revisions = options.history_revisions;
   out.history_ns = options.history_ns;
   out.dead_voter_ns = options.dead_voter_ns;
@@ -255,12 +273,16 @@ Op Node::ticket(const TicketOptions& options, Completion to) {
   aspen_ticket_options_init(&out, sizeof out);
   out.roles = options.roles;
   out.valid_ns = options.valid_ns;
-  std::vector<const char*> allow;
+  std::vector<const char*> allow, tags;
   if (options.allow) {
-    for (const std::string& entry : *options.allow) allow.push_back(entry.c_str());
-    out.allow_count = allow.size();
-    allow.push_back(nullptr);  // an empty list must not become NULL, which allows everything
+    allow = pointers_to(*options.allow);
     out.allow = allow.data();
+    out.allow_count = options.allow->size();
+  }
+  if (options.tags) {
+    tags = pointers_to(*options.tags);
+    out.tags = tags.data();
+    out.tags_count = options.tags->size();
   }
   out.prefix = p.data;
   out.prefix_size = p.size;

@@ -63,8 +63,10 @@ class Op {
 struct NodeOptions {
   int32_t mode = ASPEN_MODE_EMBEDDED;
   std::optional<std::string> dir, listen, advertise, ticket;
-  std::optional<std::string> restore_from, key_file;
-  std::vector<std::string> tags;
+  std::optional<std::string> restore_from, key_file, nat, peers_file;
+  std::vector<std::string> tags, capabilities, dht_bootstrap;
+  bool relay = false, port_mapping = false, mdns = false;
+  uint64_t relay_bytes_per_second = 0;
   int64_t open_timeout_ns = 0, heartbeat_ns = 0, election_ns = 0;
   uint64_t history_revisions = 0;
   int64_t history_ns = 0, dead_voter_ns = 0;
@@ -77,7 +79,7 @@ struct TicketOptions {
   uint32_t roles;  // ROLE_*, added up; 0: all that can be
   int64_t valid_ns;
   py::bytes prefix;
-  std::optional<std::vector<std::string>> allow;
+  std::optional<std::vector<std::string>> allow, tags;
   int64_t timeout_ns;
 };
 

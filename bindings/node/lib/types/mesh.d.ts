@@ -4,6 +4,29 @@ import type { Reader } from './handle.js';
 /** A suspect peer missed a probe and still counts as live. */
 export type PeerState = 'alive' | 'suspect' | 'failed' | 'left';
 
+/** Typed facts about a node. Nested objects become dotted names, and null removes a capability. */
+export interface Capabilities {
+  readonly [name: string]: boolean | number | string | readonly string[] | Capabilities | null;
+}
+
+/** How a node reaches others and is reached. */
+export interface NetworkOptions {
+  /** Forwards encrypted packets between nodes that cannot dial each other. */
+  relay?: boolean | undefined;
+  /** Limits what the relay forwards. */
+  relayBytesPerSecond?: number | undefined;
+  /** Overrides the detected class; 'off' disables hole punching. */
+  nat?: 'open' | 'cone' | 'symmetric' | 'off' | undefined;
+  /** Asks the router to forward the node's port, by NAT-PMP or UPnP. */
+  portMapping?: boolean | undefined;
+  /** Finds members, and lets them be found, by multicast DNS on the local network. */
+  mdns?: boolean | undefined;
+  /** "host:port" of BitTorrent DHT nodes, through which members are found. */
+  dhtBootstrap?: readonly string[] | undefined;
+  /** Remembers peers' addresses across restarts. Default: in `dir`, or beside `keyFile`. */
+  peersFile?: string | undefined;
+}
+
 /** A node of the mesh. */
 export interface Peer {
   readonly id: string;
