@@ -78,6 +78,7 @@ Group::Group(const Ground& ground, raft::StateMachine& machine, GroupOptions opt
   driver.core.random = [this] { return executor_.env().random_u64(); };
   driver.on_state = [this](const raft::Status& status) { state_changed(status, executor_.now()); };
   driver.on_failure = options_.on_failure;
+  driver.lazy_sync = options_.lazy_sync;
   if (options_.log_entries_max > 0) driver.log_entries_max = options_.log_entries_max;
   if (options_.log_bytes_max > 0) driver.log_bytes_max = options_.log_bytes_max;
   driver_ = std::make_unique<raft::Driver>(executor_, ground.background, log_, machine_, transport_,

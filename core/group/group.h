@@ -26,6 +26,7 @@ struct GroupOptions {
   DurationNs election = 0;
   size_t log_entries_max = 0;  // 0, and of the next: limits::kLogEntriesMax and kLogBytesMax
   size_t log_bytes_max = 0;
+  bool lazy_sync = false;    // as raft::DriverOptions say
   bool lease_reads = false;  // as NodeOptions say
   uint32_t clock_drift_ppm_max = 0;
   DurationNs dead_voter_after = 0;

@@ -89,13 +89,18 @@ Result<> Groups::check_new(const GroupSpec& spec) const {
 // One after the other: who waits for the lane otherwise must not find it full.
 rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
   ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
+  if (spec.in_memory && memory_logs_ == nullptr) {
+    ASPEN_CO_TRY(memory_logs_, LogHost::open_in_memory(platform_));
+  }
+  raft::LogWriter& writer = spec.in_memory ? memory_logs_->writer() : logs_.writer();
   auto open = [&, fresh = fresh_peer(cx.env())]() -> Result<Opened> {
-    raft::LogWriter& writer = logs_.writer();
     std::unique_ptr<raft::StateMachine> machine = std::move(spec.machine);
     if (spec.make) {
       ASPEN_TRY(machine, spec.make(!writer.logs().peer(spec.id)));
     }
-    ASPEN_TRY(Group::Log log, Group::open_log(writer, spec.id, fresh, *machine));
+    const raft::PeerId first = spec.first_peer ? spec.first_peer() : raft::kNobody;
+    ASPEN_TRY(Group::Log log,
+              Group::open_log(writer, spec.id, first != raft::kNobody ? first : fresh, *machine));
     return Opened{std::move(machine), std::move(log)};
   };
   co_return co_await background_->run(cx, std::move(open));
@@ -107,6 +112,10 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   GroupOptions options = defaults_;
   options.id = spec.id;
   options.log_entries_max = spec.log_entries_max;
+  if (spec.log_bytes_max > 0 && (options.log_bytes_max == 0 || spec.log_bytes_max < options.log_bytes_max)) {
+    options.log_bytes_max = spec.log_bytes_max;
+  }
+  options.lazy_sync = spec.lazy_sync;
   options.on_state = [this](const raft::Status&) { changed_.notify_all(); };
   options.on_failure = [this, id = spec.id](const Error& error) {
     changed_.notify_all();
@@ -265,7 +274,8 @@ rt::Task<Result<>> Groups::leave(rt::Cx& cx, raft::GroupId id, Erase erase) {
 rt::Task<Result<>> Groups::erase_log(rt::Cx& cx, raft::GroupId id, Erase erase) {
   ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
   auto run = [&]() -> Result<> {
-    raft::LogJournal& logs = logs_.writer().logs();
+    const bool in_memory = memory_logs_ != nullptr && memory_logs_->writer().logs().peer(id);
+    raft::LogJournal& logs = (in_memory ? *memory_logs_ : logs_).writer().logs();
     if (id <= kStoreGroup || !logs.peer(id)) {
       return fail(Code::NOT_FOUND, "this node has no part in group {} that it could leave", id);
     }

@@ -47,6 +47,12 @@ struct GroupSpec {
   Make make = {};
   bool found = false;
   size_t log_entries_max = 0;  // 0: limits::kLogEntriesMax
+  size_t log_bytes_max = 0;    // lowers the node's limit; 0: it does not
+  // The incarnation of a log that is created now, for a machine whose restored() names the first members.
+  // Read after `make` has run. Nobody, or no function: a random one.
+  std::function<raft::PeerId()> first_peer = {};
+  bool lazy_sync = false;  // as raft::DriverOptions say
+  bool in_memory = false;  // the log ends with the process; the node then joins as a new incarnation
 };
 
 class Groups {
@@ -104,6 +110,8 @@ class Groups {
   rt::Task<Result<>> keep(rt::Cx& cx, Store store);
   // Asks others to lead the groups that this node leads; returns when they do, or after a while.
   rt::Task<Result<>> hand_over(rt::Cx& cx);
+  // Makes the writes of groups with `lazy_sync` durable. Blocks on the disk; on any thread.
+  Result<> sync_journal() { return logs_.writer().logs().sync(); }
   // The journal was found damaged.
   void storage_failed(const Error& error);
 
@@ -144,6 +152,7 @@ class Groups {
   rt::Region ending_;  // of closes, which outlast the tasks that asked for them
   GroupOptions defaults_;
   rt::Notify changed_;
+  std::unique_ptr<LogHost> memory_logs_;  // from the first group that is `in_memory` on
   std::unique_ptr<rt::Lane> background_;
   std::map<raft::GroupId, std::unique_ptr<Part>> parts_;
   std::set<raft::GroupId> logs_changing_;  // of which the log is being opened or erased

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/mutant.h"
+#include "core/journal/volatile_directory.h"
 
 namespace aspen::node {
 namespace {
@@ -25,14 +26,26 @@ size_t LogHost::log_bytes_max(const Home& home) {
 }
 
 Result<std::unique_ptr<LogHost>> LogHost::open(Platform& platform, Home& home, size_t segment_bytes) {
+  if (segment_bytes == 0) {
+    segment_bytes =
+        part_of_disk(home, kSegmentsOfDisk, kSegmentBytesMin, limits::kJournalSegmentBytes) >> 20 << 20;
+  }
+  ASPEN_TRY(auto directory, home.open_journal());
+  return open(platform, std::move(directory), segment_bytes);
+}
+
+Result<std::unique_ptr<LogHost>> LogHost::open_in_memory(Platform& platform) {
+  return open(platform, std::make_unique<journal::VolatileDirectory>(), kSegmentBytesMin);
+}
+
+Result<std::unique_ptr<LogHost>> LogHost::open(Platform& platform,
+                                               std::unique_ptr<journal::Directory> directory,
+                                               size_t segment_bytes) {
   std::unique_ptr<LogHost> host(new LogHost);
   rt::Executor& executor = platform.executor();
   raft::LogJournalOptions options{.random = [&env = executor.env()] { return env.random_u64(); }};
-  options.segment_bytes =
-      segment_bytes > 0
-          ? segment_bytes
-          : part_of_disk(home, kSegmentsOfDisk, kSegmentBytesMin, limits::kJournalSegmentBytes) >> 20 << 20;
-  ASPEN_TRY(host->directory_, home.open_journal());
+  options.segment_bytes = segment_bytes;
+  host->directory_ = std::move(directory);
   ASPEN_TRY(host->logs_, raft::LogJournal::open(*host->directory_, std::move(options)));
   host->lane_ = platform.open_lane(LaneUse::log);
   host->writer_ = std::make_unique<raft::LogWriter>(executor, *host->lane_, *host->logs_);

@@ -245,7 +245,7 @@ rt::Task<Result<>> RaftTransport::take_chunks(rt::Cx& cx, FrameInbox& inbox,
       if (!untouched || attempt == kRoomAttempts) co_return written;
       ASPEN_CO_CHECK(co_await cx.sleep(limits::kLogRoomPeriod));
     }
-    ++incoming.chunks;
+    incoming.chunks = std::max(incoming.chunks + 1, incoming.sink->chunks());  // numbers may have gaps
   }
   if (!inbox.complete()) co_return fail(Code::CONNECTION_LOST, "the snapshot stream broke");
   co_return Result<>();

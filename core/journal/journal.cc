@@ -89,6 +89,11 @@ Result<> Journal::sync() {
   return {};
 }
 
+Result<> Journal::flush() {
+  ASPEN_CHECK(check_alive());
+  return pending_.empty() ? Result<>() : write_pending();
+}
+
 Result<> Journal::check_alive() const {
   if (!poison_) return {};
   return fail(Code::IO, "the journal stopped at a failure and is to be opened again: {}", poison_->message);

@@ -127,6 +127,8 @@ class Journal {
   Result<> secure(uint64_t bytes, size_t append_max);
   // Makes all that was appended durable; nothing is done when it is. Errors: IO.
   Result<> sync();
+  // Writes all that was appended without a sync: it survives the process, but not a power cut. Errors: IO.
+  Result<> flush();
 
   // The first record that is kept, or next_sequence() when there is none.
   uint64_t first_sequence() const { return segments_.front().first_sequence; }

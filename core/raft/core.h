@@ -171,6 +171,8 @@ class Core {
   // the same). Proposals are refused meanwhile; gives up after one election timeout. Errors: NOT_LEADER,
   // NOT_FOUND.
   Result<> transfer_leadership(PeerId to, TimeNs now);
+  // Begins a pre-vote without waiting for the election timeout, if no leader is known: for a new group.
+  void campaign_early(TimeNs now);
 
   void synced(uint64_t token, TimeNs now);
   void applied(Index index);

@@ -68,6 +68,12 @@ void Core::tick_follower() {
   }
 }
 
+void Core::campaign_early(TimeNs now) {
+  advance(now);
+  if (leader_ == kNobody && role_ != Role::candidate && now_ >= promised_until_ && may_campaign())
+    start_pre_vote();
+}
+
 // Asks whether an election could be won before the term is raised, so that a peer that cannot reach a
 // majority, or is behind, disturbs nobody when it comes back.
 void Core::start_pre_vote() {

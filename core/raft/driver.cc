@@ -28,6 +28,12 @@ constexpr int kStallElections = 10;
 constexpr int kStateStallElections = 20;  // of the state, which catches up more easily than it is copied
 constexpr int kHandOverElections = 10;
 
+bool only_commands(const LogWrite& write) {
+  return !write.hard_state && write.truncate_from == 0 &&
+         std::ranges::all_of(write.entries,
+                             [](const EntryPtr& entry) { return entry->kind == EntryKind::command; });
+}
+
 }  // namespace
 
 Error Driver::not_leader(Applied applied) {
@@ -254,6 +260,12 @@ Result<> Driver::transfer_leadership(PeerId to) {
   return result;
 }
 
+void Driver::campaign_early() {
+  if (frozen()) return;
+  core_.campaign_early(executor_.now());
+  wake();
+}
+
 // What keeps this member from doing a leader's work.
 std::string Driver::find_trouble() const {
   if (auto room = check_room(); !room) return room.error().message;
@@ -466,6 +478,7 @@ void Driver::start_write() {
   }
   std::vector<LogWrite> log;
   for (Write& write : *batch) {
+    write.log.lazy = options_.lazy_sync && only_commands(write.log);
     if (write.token != 0) log.push_back(std::move(write.log));
   }
   log_.write(std::move(log), [this, batch](Result<> result) { write_done(std::move(*batch), result); });

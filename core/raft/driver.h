@@ -70,6 +70,9 @@ struct DriverOptions {
   Options core;
   size_t log_bytes_max = limits::kLogBytesMax;  // compaction starts here and keeps half
   size_t log_entries_max = limits::kLogEntriesMax;
+  // Commands count as stored once written, before LogJournal::sync, so a power cut may lose committed ones.
+  // The state machine's flush() must sync the journal first.
+  bool lazy_sync = false;
   std::function<void(const Status&)> on_state;  // role, term, leader or configuration changed
   std::function<void(const Error&)> on_failure;
 };
@@ -112,6 +115,7 @@ class Driver {
   void change_members(std::vector<Member> members, ReadReady done, ChangeVia via = ChangeVia::least);
   uint64_t ask_members();  // as Core::ask_members
   Result<> transfer_leadership(PeerId to);
+  void campaign_early();  // as Core::campaign_early
   void not_sent(const Message& append) { core_.not_sent(append); }
   void unreachable(PeerId peer) { core_.unreachable(peer); }
   // What send_snapshot() was given, and what became of it.

@@ -139,6 +139,7 @@ Result<Durable> LogJournal::load(GroupId group) {
   std::lock_guard lock(mutex_);
   Group& known = groups_.at(group);
   if (known.recovered) return *std::exchange(known.recovered, std::nullopt);
+  ASPEN_CHECK(sync_lazy());
   ASPEN_TRY(LogReplay::Log log, read(group));
   return std::move(log).durable();
 }
@@ -178,6 +179,19 @@ Result<> LogJournal::write(std::span<Batch> batches) {
   return or_stop(moved ? Result<>() : std::unexpected(moved.error()));
 }
 
+Result<> LogJournal::sync() {
+  std::lock_guard lock(mutex_);
+  return sync_lazy();
+}
+
+Result<> LogJournal::sync_lazy() {
+  if (!unsynced_) return {};
+  ASPEN_CHECK(check_usable());
+  ASPEN_CHECK(or_stop(journal_->sync()));
+  unsynced_ = false;
+  return {};
+}
+
 // Not a failure: who is refused may try again.
 Result<> LogJournal::find_room(uint64_t record_bytes) {
   if (ASPEN_MUTANT("raft-log-room-not-secured")) return {};
@@ -213,7 +227,12 @@ Result<> LogJournal::append(std::span<const Batch> batches) {
   }
   ASPEN_CHECK(out.flush());
   if (ASPEN_MUTANT("raft-log-not-synced") || ASPEN_MUTANT("raft-log-first-group-synced")) return {};
-  return journal_->sync();
+  const bool lazy = std::ranges::all_of(batches, [](const Batch& batch) {
+    return !batch.writes.empty() && std::ranges::all_of(batch.writes, &LogWrite::lazy);
+  });
+  ASPEN_CHECK(lazy ? journal_->flush() : journal_->sync());
+  unsynced_ = lazy;
+  return {};
 }
 
 Result<> LogJournal::append(LogAppender& out, GroupId group, const LogWrite& write) {
@@ -292,6 +311,7 @@ Result<bool> LogJournal::move_slowest(size_t bytes) {
   if (ASPEN_BUGGIFY("raft-log-moves-little")) bytes = 1;
   for (size_t enough = weigh(); journal_->segments() > enough && !groups_.empty(); enough = weigh()) {
     if (ASPEN_MUTANT("raft-log-idle-group-pins")) return false;
+    ASPEN_CHECK(sync_lazy());
     auto all = move_some(that_need_before(journal_->first_after(journal_->segments() - enough)), bytes);
     if (!all) {
       move_.reset();  // what was copied counts for nothing without its end

@@ -48,6 +48,7 @@ struct LogWrite {
   std::vector<EntryPtr> entries = {};
   std::optional<SnapshotMeta> compact = {};  // the entries up to its index are removed
   std::optional<SnapshotMeta> reset = {};    // every entry is, and the log starts after its index
+  bool lazy = false;                         // only entries, which need not be durable before the next sync()
 };
 
 struct LogJournalOptions {
@@ -84,6 +85,8 @@ class LogJournal {
   // In order, and durable when it returns, but for those that are refused. Errors: IO; OVERLOADED when the
   // journal is full.
   Result<> write(std::span<Batch> batches);
+  // Makes the lazy writes durable. Errors: IO.
+  Result<> sync();
 
   // A slice of what is better done before it is needed; returns whether more is to be done. Errors: IO, when
   // the journal takes no more records.
@@ -134,6 +137,7 @@ class LogJournal {
   Result<> recover();
   Result<LogReplay::Log> read(GroupId group) const;
   Result<> check_usable() const;
+  Result<> sync_lazy();
   Result<> or_stop(Result<> result);
   Result<> find_room(uint64_t record_bytes);
   Result<> find_room(std::span<Batch> batches);
@@ -160,7 +164,8 @@ class LogJournal {
   std::map<GroupId, Group> groups_;
   std::optional<Verification> verification_;
   std::optional<Move> move_;
-  int moves_broken_ = 0;  // since one was finished
+  int moves_broken_ = 0;   // since one was finished
+  bool unsynced_ = false;  // there are lazy writes, which cursors do not see
   std::optional<Error> failure_;
   std::atomic<bool> short_of_room_{false};
   std::atomic<size_t> group_count_{0};
