@@ -52,6 +52,8 @@ struct NodeOptions {
   // limits::kJournalSegmentBytes. Smaller ones make the first start faster, and are changed more often.
   size_t journal_segment_bytes = 0;
   size_t cache_bytes = 0;  // of memory, for what is read from the store's files; 0: store::RocksOptions'
+  // For simulations, which want small blobs of many chunks. The same on all nodes; 0: blob::kChunkBytes.
+  size_t blob_chunk_bytes = 0;
   // Makes this member promise not to vote for another while it hears the leader, so that the leader has a
   // lease when enough do, and reads may use it (Freshness::Kind::lease); safe as long as no member's
   // monotonic clock gains or loses more than this; 0: raft::Options' default.
