@@ -14,8 +14,7 @@ namespace aspen::capi {
 
 bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns) {
   thread_local rt::Spinner spinner;
-  if (timeout_ns >= 0 && timeout_ns < rt::Spinner::kSpin) return flag;
-  return spinner.spin([&flag] { return flag.load(); });
+  return spinner.spin([&flag] { return flag.load(); }, timeout_ns < 0 ? kSecond : timeout_ns);
 }
 
 std::unique_lock<std::mutex> lock_eagerly(std::mutex& mutex) {

@@ -20,6 +20,7 @@
 #include "core/kv/read.h"
 #include "core/kv/reply.h"
 #include "core/node/node.h"
+#include "core/rt/spinner.h"
 
 namespace aspen::capi {
 
@@ -115,7 +116,7 @@ class OpState : public std::enable_shared_from_this<OpState> {
   void complete(OpResult result);
   bool wait(int64_t timeout_ns);
   bool done() const;
-  bool spin() const { return forked() || set_in_a_moment(settled_, -1); }
+  bool spin() const { return forked() || set_in_a_moment(settled_, rt::Spinner::kSpin); }
   // False if it has a queue already.
   bool set_queue(std::shared_ptr<CompletionQueue> queue, uint64_t tag);
   // True in a forked child. There a pending operation has failed, and the lock is never taken.

@@ -146,11 +146,13 @@ void Loop::dispatch() {
 
 bool Loop::spin_for_input() {
   // The first look is only at the door: without a spin, the wait that follows reports descriptors.
-  return spinner_.spin([this, first = true]() mutable {
+  auto has_input = [this, first = true]() mutable {
     if (posted_.load(std::memory_order_relaxed) != nullptr) return true;
     if (!std::exchange(first, false)) poll(0);
     return !due_.empty();
-  });
+  };
+  // A timer is late by at most kSpin.
+  return spinner_.spin(has_input, std::max(executor_.next_timer() - executor_.now(), Spinner::kSpin));
 }
 
 void Loop::run() {

@@ -8,9 +8,13 @@
 // It yields between looks, because the thread that it waits for may need this processor. On a busy machine a
 // yield can last a whole time slice; that counts as a failed spin, so the thread goes back to sleeping.
 //
+// A thread that handles batches waits about as long as it works, and one late batch would put all threads of
+// a pipeline to sleep. So work between two spins earns extra time: kEarnedPerWork times as much.
+//
 //   if (!spinner.spin([&] { return ready.load(); })) sleep_until_ready();
 //
-// Bounds: a spin lasts kSpin; where none pays, there is one after every kSkipsMax waits.
+// Bounds: a spin lasts kSpin plus at most kEarnedMax; where none pays, there is one after every kSkipsMax
+// waits.
 // Thread safety: none.
 #pragma once
 
@@ -21,15 +25,17 @@ namespace aspen::rt {
 class Spinner {
  public:
   static const DurationNs kSpin;
+  static const DurationNs kEarnedMax;
+  static const int64_t kEarnedPerWork;
   static const uint32_t kSkipsMax;
 
   explicit Spinner(Env& clock = system_env()) : clock_(clock) {}
 
-  // Whether `ready` came true.
+  // Whether `ready` came true, within `longest`.
   template <typename Ready>
-  bool spin(Ready ready) {
+  bool spin(Ready ready, DurationNs longest = kSecond) {
     if (ready()) return true;
-    if (!begin()) return false;
+    if (!begin(longest)) return false;
     while (pause()) {
       if (!ready()) continue;
       succeeded();
@@ -40,13 +46,17 @@ class Spinner {
 
  private:
   // False if this wait is to be without a spin.
-  bool begin();
+  bool begin(DurationNs longest);
   // False when the time is over.
   bool pause();
   void succeeded();
 
   Env& clock_;
+  TimeNs began_ = 0;
+  TimeNs looked_ = 0;
   TimeNs end_ = 0;
+  DurationNs earned_ = 0;
+  bool awake_ = false;  // since looked_
   uint32_t skips_ = 0;  // waits between two spins
   uint32_t skipped_ = 0;
 };

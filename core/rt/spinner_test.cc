@@ -32,6 +32,18 @@ TEST_F(SpinnerTest, LongWaitsCostHardlyAnything) {
   EXPECT_LT(spun / 10'000, Spinner::kSpin / 100);
 }
 
+TEST_F(SpinnerTest, WorkEarnsALongerSpinOnce) {
+  wait(1, Spinner::kSpin / 2);
+  spun += Spinner::kSpin;
+  EXPECT_EQ(wait(2, 3 * Spinner::kSpin), 1u);
+}
+
+TEST_F(SpinnerTest, AShortLimitShortensTheSpin) {
+  EXPECT_TRUE(spinner.spin([this] { return spun >= Spinner::kSpin / 4; }, Spinner::kSpin / 2));
+  EXPECT_FALSE(spinner.spin([] { return false; }, Spinner::kSpin / 2));
+  EXPECT_LT(spun, Spinner::kSpin);
+}
+
 TEST_F(SpinnerTest, BeginsAgainWhenWaitsGetShort) {
   wait(10'000, kMillisecond);
   wait(3 * Spinner::kSkipsMax, Spinner::kSpin / 2);
