@@ -1,8 +1,8 @@
 // aspen's side of bench/vs_grpc, through aspen.h with one application thread. grpc_load.cc does the same
 // work.
 //
-//   rpc_load serve --dir DIR --nodes N --services N      service i is named si, on node i modulo N
-//   rpc_load echo|count --target TICKET --services N --bytes N --in-flight N --seconds S
+//   rpc_load serve --dir DIR
+//   rpc_load echo|count --target TICKET --bytes N --in-flight N --seconds S
 //   rpc_load upload --target TICKET --bytes N --parts N --seconds S
 #include <array>
 #include <deque>
@@ -16,7 +16,6 @@ namespace aspen::bench::ours {
 namespace {
 
 constexpr size_t kPartsInFlight = 8;
-constexpr int64_t kSetUpTimeoutNs = 60'000'000'000;
 
 aspen_op_t* checked(aspen_op_t* op) {
   aspen_op_wait(op, -1);
@@ -91,50 +90,34 @@ void answer(aspen_service_t* service, const aspen_rpc_request_t& request) {
 }
 
 [[noreturn]] void serve(const LoadOptions& options) {
-  std::vector<aspen_node_t*> nodes{open_node(options.text("--dir").c_str(), nullptr)};
-  const char* ticket = aspen_op_text(await(aspen_ticket_new, nodes[0], nullptr));
-  while (nodes.size() < options.count("--nodes")) nodes.push_back(open_node(nullptr, ticket));
-
+  aspen_node_t* node = open_node(options.text("--dir").c_str(), nullptr);
+  const char* ticket = aspen_op_text(await(aspen_ticket_new, node, nullptr));
   const std::array methods{"echo", "count", "upload"};
-  aspen_serve_options_t patient;
-  aspen_serve_options_init(&patient, sizeof patient);
-  patient.timeout_ns = kSetUpTimeoutNs;
-  std::vector<aspen_op_t*> starting;
-  for (size_t i = 0; i < options.count("--services"); ++i) {
-    starting.push_back(begin(nullptr, 0, aspen_rpc_serve, nodes[i % nodes.size()],
-                             ("s" + std::to_string(i)).c_str(), methods.data(), methods.size(), &patient));
-  }
+  aspen_service_t* service =
+      aspen_op_take_service(await(aspen_rpc_serve, node, "s0", methods.data(), methods.size(), nullptr));
   aspen_cq_t* queue = new_queue();
-  std::vector<aspen_service_t*> services;
-  for (aspen_op_t* op : starting) {
-    services.push_back(aspen_op_take_service(checked(op)));
-    aspen_op_free(op);
-    begin(queue, services.size() - 1, aspen_service_next, services.back(), nullptr);
-  }
+  begin(queue, 0, aspen_service_next, service, nullptr);
   std::printf("{\"target\": \"%s\"}\n", ticket);
   std::fflush(stdout);
 
   for_each_event(queue, [&](uint64_t tag, aspen_op_t* op) {
     size_t count = 0;
     const aspen_rpc_request_t* const* requests = aspen_op_rpc_request_list(op, &count);
-    for (const aspen_rpc_request_t* request : std::span(requests, count)) answer(services[tag], *request);
-    begin(queue, tag, aspen_service_next, services[tag], nullptr);
+    for (const aspen_rpc_request_t* request : std::span(requests, count)) answer(service, *request);
+    begin(queue, tag, aspen_service_next, service, nullptr);
   });
 }
 
 [[noreturn]] void call(aspen_node_t* node, const LoadOptions& options) {
   const std::string request(options.count("--bytes"), 'x');
   const std::string expected = options.command == "echo" ? request : receipt(request.size());
-  std::vector<std::string> targets;
-  for (size_t i = 0; i < options.count("--services"); ++i) {
-    targets.push_back("s" + std::to_string(i) + "." + options.command);
-  }
+  const std::string target = "s0." + options.command;
   aspen_cq_t* queue = new_queue();
   Meter meter(options);
   std::vector<Meter::Clock::time_point> started(options.count("--in-flight"), Meter::Clock::now());
-  auto next = [&, calls = size_t{0}](uint64_t slot) mutable {
-    begin(queue, slot, aspen_rpc_call, node, targets[calls++ % targets.size()].c_str(), request.data(),
-          request.size(), ASPEN_ENCODING_RAW, nullptr);
+  auto next = [&](uint64_t slot) {
+    begin(queue, slot, aspen_rpc_call, node, target.c_str(), request.data(), request.size(),
+          ASPEN_ENCODING_RAW, nullptr);
   };
   for (size_t slot = 0; slot < started.size(); ++slot) next(slot);
   for_each_event(queue, [&](uint64_t slot, aspen_op_t* op) {
