@@ -16,6 +16,10 @@ DurationNs keep_time(State state) {
   return state == State::left ? kKeepLeft : kKeepFailed;
 }
 
+uint64_t checksum_of(const Peer& peer) {
+  return peer.live() ? (peer.record.session | 1) * peer.record.version : 0;
+}
+
 // The offers that `entry`, whose record lists `given`, adds to `present` or removes from it.
 std::vector<Offer> changed_offers(const std::set<Offer>& present, const std::set<Offer>& given,
                                   const Entry& entry) {
@@ -200,7 +204,10 @@ void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
   std::set<Offer> offers = std::move(row.peer.record.offers);
   Change change{row.peer, {}, {}};
   if (!continues && row.peer.live()) change.removed.assign(offers.begin(), offers.end());
+  others_checksum_ += checksum_of(peer) - checksum_of(row.peer);
   row.peer = std::move(peer);
+  absent_.erase(row.peer.id());
+  if (row.peer.state != State::alive) absent_.insert(row.peer.id());
   if (!continues) row.log = OfferLog(row.peer.record.version);
   for (const Offer& offer : changed) {
     const bool added = offers.insert(offer).second;
@@ -216,7 +223,10 @@ void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
 }
 
 void Catalog::set_state(Row& row, State state, TimeNs now) {
+  others_checksum_ -= checksum_of(row.peer);
   row.peer.state = state;
+  others_checksum_ += checksum_of(row.peer);
+  absent_.insert(row.peer.id());
   row.since = now;
   Change change{row.peer, {}, {}};
   if (state == State::failed) {
@@ -282,16 +292,16 @@ bool Catalog::make_space(const NodeId& node, size_t bytes) {
 void Catalog::forget(NodeId node) {
   bytes_ -= rows_.extract(node).mapped().bytes;
   news_.erase(node);
+  absent_.erase(node);
   listener_.forgotten(node);
 }
 
 void Catalog::expire(TimeNs now) {
-  for (auto next = rows_.begin(); next != rows_.end();) {
-    Row& row = (next++)->second;
+  for (auto next = absent_.begin(); next != absent_.end();) {
+    Row& row = rows_.at(*next++);
     if (row.peer.state == State::suspect && now - row.since >= kSuspicionTime)
       set_state(row, State::failed, now);
-    if (!row.peer.live() && &row != self_ && now - row.since >= keep_time(row.peer.state))
-      forget(row.peer.id());
+    if (!row.peer.live() && now - row.since >= keep_time(row.peer.state)) forget(row.peer.id());
   }
 }
 
@@ -327,6 +337,7 @@ std::vector<const Peer*> Catalog::providers(OfferKind kind, const std::string& n
 }
 
 const Peer* Catalog::successor(const NodeId& from, State state) const {
+  if (state != State::alive && absent_.empty()) return nullptr;
   auto row = rows_.upper_bound(from);
   for (size_t left = rows_.size(); left > 0; --left, ++row) {
     if (row == rows_.end()) row = rows_.begin();
@@ -364,11 +375,7 @@ Entry Catalog::entry(const NodeId& node, size_t record_bytes_max, TimeNs now, ui
 }
 
 uint64_t Catalog::checksum() const {
-  uint64_t sum = 0;
-  for (const auto& [id, row] : rows_) {
-    if (row.peer.live()) sum += (row.peer.record.session | 1) * row.peer.record.version;
-  }
-  return sum;
+  return others_checksum_ + checksum_of(self());
 }
 
 }  // namespace aspen::mesh

@@ -60,6 +60,7 @@ class Catalog {
   Entry entry(const NodeId& node, size_t record_bytes_max, TimeNs now, uint64_t base = 0);
   // Equal in catalogs that have the same versions of the same live nodes.
   uint64_t checksum() const;
+  size_t size() const { return rows_.size(); }
 
  private:
   struct Row {
@@ -93,6 +94,8 @@ class Catalog {
   std::map<std::pair<OfferKind, std::string>, std::map<NodeId, size_t>> providers_;
   std::map<std::string, std::vector<std::string>> addresses_;  // by source
   std::set<NodeId> news_;
+  std::set<NodeId> absent_;  // other nodes that are not alive
+  uint64_t others_checksum_ = 0;
   TimeNs overtake_at_ = 0;
 };
 

@@ -76,7 +76,7 @@ void Gossip::handle(const NodeId& from, const Want& message) {
 void Gossip::spread() {
   std::vector<Status> changed;
   for (const NodeId& node : catalog_.take_news()) changed.push_back({node});
-  const Update news = update(changed, kEagerRecordBytesMax);
+  const Update news = update(changed, changed.size() > kEagerRecordsMax ? 0 : kEagerRecordBytesMax);
   if (news.entries.empty()) return;
   const std::vector<NodeId> near = neighbours();
   std::set<NodeId> targets(near.begin(), near.end());

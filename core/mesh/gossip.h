@@ -89,6 +89,7 @@ class Gossip {
   void correct(const NodeId& from, const Status& belief);
   void observe(const NodeId& member, const std::string& address);
   void probe(const NodeId& node);
+  void probe_neighbours();
   void advance_probes();
   void ping_absent();
   void ping(const NodeId& node, uint64_t id = 0) { send(node, Ping{id, catalog_.status(node)}); }

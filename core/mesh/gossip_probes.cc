@@ -51,13 +51,23 @@ void Gossip::tick() {
   for (const NodeId& node : std::exchange(disconnected_, {})) probe(node);
   if (now_ >= probe_at_) {
     probe_at_ = next_multiple(now_, kProbePeriod);
-    if (const auto near = neighbours(); !near.empty()) probe(near[probe_round_++ % near.size()]);
+    probe_neighbours();
   }
   if (now_ >= ping_absent_at_) {
     ping_absent_at_ = next_multiple(now_, kRepairPeriod);
     ping_absent();
     std::erase_if(contacts_, [this](const auto& one) { return now_ - one.second.used_at > kContactTime; });
   }
+}
+
+// The successor is probed every time, so no node goes unprobed for longer than a period.
+void Gossip::probe_neighbours() {
+  const Peer* next = catalog_.successor(self(), State::alive);
+  if (next == nullptr) return;
+  std::vector<NodeId> others = neighbours();
+  std::erase(others, next->id());
+  probe(next->id());
+  if (!others.empty()) probe(others[probe_round_++ % others.size()]);
 }
 
 void Gossip::ping_absent() {
@@ -116,7 +126,8 @@ void Gossip::handle(const NodeId& from, const Ack& message) {
   probes_.erase(message.id);
   if (auto relayed = relayed_.extract(message.id)) ack(relayed.mapped().requester, relayed.mapped().id);
   if (now_ < repair_at_ || message.checksum == catalog_.checksum() || !catalog_.self().live()) return;
-  repair_at_ = now_ + kRepairPeriod;
+  // A sync lists the whole catalog, and in a large mesh some change is nearly always under way.
+  repair_at_ = now_ + kRepairPeriod * static_cast<int64_t>(1 + catalog_.size() / kPeersPerRepairPeriod);
   sync(from);
 }
 

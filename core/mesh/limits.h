@@ -38,9 +38,12 @@ inline constexpr size_t kWatchesMax = 256;
 inline constexpr DurationNs kTickPeriod = 100 * kMillisecond;
 inline constexpr DurationNs kGossipDelay = 10 * kMillisecond;  // changes within it share a message
 inline constexpr size_t kEagerRecordBytesMax = 2u << 10;       // a larger record is sent only on request
-inline constexpr size_t kUpdateBytes = 2u << 20;               // of records in a message, plus one record
-inline constexpr size_t kQueuedBytesMax = 8u << 20;            // for one peer; further messages are dropped
+inline constexpr size_t kEagerRecordsMax = 16;        // of more changes at once, all are sent only on request
+inline constexpr size_t kUpdateBytes = 2u << 20;      // of records in a message, plus one record
+inline constexpr size_t kQueuedBytesMax = 8u << 20;   // for one peer; further messages are dropped
 inline constexpr DurationNs kRepairPeriod = kSecond;  // of anti-entropy, and of pings to failed nodes
+inline constexpr size_t kPeersPerRepairPeriod = 100;  // a larger catalog is repaired less often
+inline constexpr DurationNs kUnusedTime = 15 * kSecond;  // after which a stream is closed
 
 // Failure detection.
 inline constexpr DurationNs kProbePeriod = 500 * kMillisecond;

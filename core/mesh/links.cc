@@ -19,20 +19,33 @@ void Links::send(const NodeId& node, Bytes frame) {
 Result<> Links::send_on(net::Connection& connection, Bytes frame) {
   const NodeId node = connection.peer();
   auto link = streams_.find(node);
-  if (link == streams_.end() || &link->second->connection() != &connection) {
+  if (link == streams_.end() || &link->second.stream->connection() != &connection) {
     ASPEN_TRY(net::Stream * stream, connection.open_stream(module::kMesh));
     stream->on_frame(
         [stream](const Bytes&) { stream->reset(Code::PROTOCOL, "a mesh stream has one direction"); });
     stream->on_close([this, node, stream](const Error&) {
       const auto current = streams_.find(node);
-      if (current == streams_.end() || current->second != stream) return;
+      if (current == streams_.end() || current->second.stream != stream) return;
       streams_.erase(current);
       lost_(node, true);
     });
-    link = streams_.insert_or_assign(node, stream).first;
+    link = streams_.insert_or_assign(node, Link{stream}).first;
   }
-  if (link->second->buffered() > kQueuedBytesMax) return fail(Code::OVERLOADED, "the peer does not read");
-  return link->second->send(std::move(frame));
+  link->second.used_at = now_;
+  if (link->second.stream->buffered() > kQueuedBytesMax)
+    return fail(Code::OVERLOADED, "the peer does not read");
+  return link->second.stream->send(std::move(frame));
+}
+
+void Links::expire(TimeNs now) {
+  now_ = now;
+  if (now < expire_at_) return;
+  expire_at_ = now + kRepairPeriod;
+  std::erase_if(streams_, [now](const auto& link) {
+    if (now - link.second.used_at < kUnusedTime) return false;
+    link.second.stream->finish();
+    return true;
+  });
 }
 
 void Links::dial_ended(const NodeId& node) {

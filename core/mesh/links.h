@@ -17,6 +17,8 @@ class Links {
   void send(const NodeId& node, Bytes frame);
   // A dial has succeeded or failed.
   void dial_ended(const NodeId& node);
+  // Every tick. Finishes the streams that carried nothing for kUnusedTime.
+  void expire(TimeNs now);
 
  private:
   struct Waiting {
@@ -24,11 +26,18 @@ class Links {
     size_t bytes = 0;
   };
 
+  struct Link {
+    net::Stream* stream = nullptr;
+    TimeNs used_at = 0;
+  };
+
   Result<> send_on(net::Connection& connection, Bytes frame);
 
   module::PeerTable& peers_;
   Lost lost_;
-  std::map<NodeId, net::Stream*> streams_;
+  TimeNs now_ = 0;
+  TimeNs expire_at_ = 0;
+  std::map<NodeId, Link> streams_;
   std::map<NodeId, Waiting> dialing_;
 };
 

@@ -4,6 +4,7 @@
 #include "core/mesh/gossip.h"
 #include "core/mesh/links.h"
 #include "core/mesh/record.h"
+#include "core/mesh/unused_connections.h"
 #include "core/mesh/watches.h"
 
 namespace aspen::mesh {
@@ -120,6 +121,7 @@ class MeshDriver final : public Mesh {
   Catalog catalog_;
   Gossip gossip_{catalog_};
   Links links_;
+  UnusedConnections unused_{context_.peers};
   Watches watches_;
   std::vector<std::function<void(const Change&)>> listeners_;
   rt::Timer tick_;
@@ -201,7 +203,9 @@ std::vector<NodeId> MeshDriver::refresh_members() {
 
 void MeshDriver::tick() {
   tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
-  refresh_members();
+  const std::vector<NodeId> members = refresh_members();
+  links_.expire(context_.executor.now());
+  if (!is_member_) unused_.close(context_.executor.now(), members);
   gossip().tick();
   flush();
   progress_.notify_all();
@@ -216,6 +220,7 @@ void MeshDriver::flush() {
 void MeshDriver::request_round() {
   if (phase_ == Phase::outside) {
     phase_ = Phase::inside;
+    links_.expire(context_.executor.now());
     tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
   }
   const bool idle = rounds_wanted_ == rounds_finished_;

@@ -21,6 +21,9 @@ namespace aspen::net {
 
 class Endpoint;
 
+// The code with which a connection without streams is closed. No stream that ends with it was seen.
+inline constexpr Code kClosedUnused = Code::SESSION_EXPIRED;
+
 enum class ConnectionPhase : uint8_t { connecting, connected, closed };
 
 class Connection {
@@ -46,6 +49,8 @@ class Connection {
   // Errors: UNSUPPORTED (not registered here, or not offered by the peer in a common version),
   // CONNECTION_LOST (not connected), OVERLOADED (limits::kStreamsPerPeerMax are open).
   virtual Result<Stream*> open_stream(uint64_t subprotocol) = 0;
+  // Whether a stream is open, whoever opened it.
+  virtual bool has_streams() const { return true; }
   // May be lost, reordered or duplicated, never corrupted. Errors: as open_stream; LIMIT_EXCEEDED over
   // datagram_bytes_max(subprotocol); OVERLOADED (limits::kDatagramsQueuedMax wait).
   virtual Result<> send_datagram(uint64_t subprotocol, BytesView datagram) = 0;

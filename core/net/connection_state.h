@@ -46,6 +46,7 @@ struct ConnectionState final : Connection {
   DurationNs round_trip() const override { return connected() ? link->round_trip() : 0; }
   std::optional<uint32_t> version(uint64_t subprotocol) const override;
   Result<Stream*> open_stream(uint64_t subprotocol) override;
+  bool has_streams() const override { return connected() && link->has_streams(); }
   Result<> send_datagram(uint64_t subprotocol, BytesView datagram) override;
   size_t datagram_bytes_max(uint64_t subprotocol) const override;
   void close(Code code, std::string_view reason) override;

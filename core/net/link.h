@@ -103,6 +103,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   const std::optional<NodeId>& peer() const { return tls_->peer(); }
   TimeNs created_at() const { return created_at_; }
   Address remote() const;
+  bool has_streams() const { return !streams_.empty(); }
   DurationNs round_trip() const;
   size_t packet_bytes(TimeNs now) const;
   // Why it closed.

@@ -256,7 +256,7 @@ Result<> Engine::open_endpoint() {
   };
   options.on_disconnected = [this](net::Connection& connection, const Error& why) {
     // The mesh keeps dialing failed storeless nodes, which would fill the log.
-    const bool notable = connection.membership().roles != 0 ||
+    const bool notable = (connection.membership().roles != 0 && why.code != net::kClosedUnused) ||
                          std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
     log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
         connection.peer().short_string(), why.to_string());

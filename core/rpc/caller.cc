@@ -1,6 +1,7 @@
 #include "core/rpc/caller.h"
 
 #include "core/base/mutant.h"
+#include "core/net/connection.h"
 
 namespace aspen::rpc {
 
@@ -204,7 +205,7 @@ void Caller::lost(const NodeId& node, const Error& why) {
   set_down(link, why);
   while (!link.sent.empty()) {
     OutgoingCall& call = *link.sent.begin()->second;
-    if (ASPEN_MUTANT("rpc-repeats-lost-call") && !call.accepted) {
+    if ((why.code == net::kClosedUnused || ASPEN_MUTANT("rpc-repeats-lost-call")) && !call.accepted) {
       refused(call, why);
       continue;
     }

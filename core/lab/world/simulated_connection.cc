@@ -18,6 +18,10 @@ std::string SimulatedConnection::remote_address() const {
   return address;
 }
 
+bool SimulatedConnection::has_streams() const {
+  return connected() && link->has_streams();
+}
+
 DurationNs SimulatedConnection::round_trip() const {
   return connected() ? link->round_trip() : 0;
 }

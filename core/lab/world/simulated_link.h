@@ -58,6 +58,7 @@ class SimulatedLink final : public rt::ListNode<LinkReadyTag>, public rt::ListNo
   TimeNs created_at() const { return created_at_; }
   DurationNs round_trip() const { return round_trip_; }
   const Error& why() const { return *why_; }
+  bool has_streams() const { return !streams_.empty(); }
   bool gave_way() const { return gave_way_; }
 
   void send_hello();
