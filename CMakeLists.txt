@@ -54,6 +54,6 @@ if(ASPEN_TOOLS AND ASPEN_EXAMPLES)
   add_subdirectory(torture)
   # What `make build` makes: everything but the tests.
   add_custom_target(product DEPENDS
-    aspen aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads rpc_load example_c example_cpp)
+    aspen aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads mesh_sim rpc_load example_c example_cpp)
 endif()
 include(cmake/install.cmake)

@@ -33,6 +33,11 @@ endif()
 add_executable(groups_bench groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_json)
 
+# bench/mesh runs it.
+add_executable(mesh_sim mesh_sim.cc)
+target_link_libraries(mesh_sim PRIVATE aspen_lab ${CMAKE_DL_LIBS})
+aspen_use_pch(mesh_sim aspen_engine_pch)
+
 # bench/rt builds and runs these: the kernel, and what it is compared with.
 add_library(bench_micro STATIC micro.cc)
 target_link_libraries(bench_micro PUBLIC aspen_options nlohmann_json::nlohmann_json)
@@ -51,5 +56,6 @@ if(ASPEN_TESTS)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME bench COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/bench_test.py ${CMAKE_BINARY_DIR})
   set_tests_properties(bench PROPERTIES TIMEOUT 300)
+  add_test(NAME bench_mesh COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/mesh --quick --build ${CMAKE_BINARY_DIR})
   add_test(NAME bench_harness COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/harness_test.py)
 endif()
