@@ -77,6 +77,14 @@ Result<Node> open_client(const Common& common, const Deadline& deadline, Kind ki
   std::ranges::transform(common.tags, tags.begin(), &std::string::c_str);
   options.tags = tags.data();
   options.tags_count = tags.size();
+  std::vector<const char*> dht_bootstrap(common.dht_bootstrap.size());
+  std::ranges::transform(common.dht_bootstrap, dht_bootstrap.begin(), &std::string::c_str);
+  options.dht_bootstrap = dht_bootstrap.data();
+  options.dht_bootstrap_count = dht_bootstrap.size();
+  options.mdns = common.mdns;
+  options.port_mapping = common.port_mapping;
+  options.peers_file = common.peers_file.c_str();
+  options.nat = common.nat.c_str();
   options.open_timeout_ns = deadline.left_ns();
   Result<Op> op =
       call(Kind::READ, [&](aspen_op_t** out) { return aspen_node_open(&options, nullptr, 0, out); });

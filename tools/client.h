@@ -60,6 +60,12 @@ struct Common {
   std::vector<std::string> tags = {};  // of the command's own node
   std::optional<std::string> fence_name = {};
   uint64_t fence_token = 0;
+  // Network options of the command's own node.
+  bool mdns = false;
+  bool port_mapping = false;
+  std::vector<std::string> dht_bootstrap = {};
+  std::string peers_file = {};
+  std::string nat = {};
 };
 
 // The time a command may take altogether.

@@ -29,6 +29,8 @@ constexpr const char* kFooter = R"(First steps:
   aspen status
 
 --ticket, --timeout and -o may come before the command. `aspen help COMMAND` shows examples.
+Commands with --ticket also take --mdns, --dht-bootstrap, --peers-file, --port-mapping and --nat,
+which `aspen help node` describes.
 Results go to stdout, everything else to stderr. Exit codes:
   0  success
   1  failed; stderr says why, whether a write may have happened, and what to do
@@ -168,6 +170,16 @@ void Program::add_time(CLI::App* command, const std::string& name, int64_t& time
 void Program::add_network(CLI::App* command, const std::string& timeout) {
   command->add_option("--ticket", common_.ticket, "the network's ticket, or @FILE (default: $ASPEN_TICKET)")
       ->option_text("TICKET");
+  // The main help describes these once, so they are hidden here.
+  command->add_flag("--mdns", common_.mdns)->envname("ASPEN_MDNS")->group("");
+  command->add_option("--dht-bootstrap", common_.dht_bootstrap)
+      ->envname("ASPEN_DHT_BOOTSTRAP")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->group("");
+  command->add_option("--peers-file", common_.peers_file)->group("");
+  command->add_flag("--port-mapping", common_.port_mapping)->group("");
+  command->add_option("--nat", common_.nat)->group("");
   add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
   add_output(command);
 }
