@@ -48,7 +48,7 @@ struct MeshNode {
 
   lab::Host host;
   crypto::KeyPair key = crypto::KeyPair::generate();
-  module::Identity identity{key};
+  module::Identity identity{.key = key};
   rt::Region background{host.executor()};
   std::unique_ptr<module::PeerTable> peers;
   module::ModuleSet modules;
