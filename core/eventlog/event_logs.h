@@ -1,6 +1,6 @@
 // Named, append-only logs of records, each replicated by a Raft group of its own.
 //
-// The first append, followed read or saved cursor creates a log with the default options. Every call works
+// The first append creates a log with the default options. Every call works
 // on every kind of node, is linearizable, and retries until the task's deadline. A retried append is stored
 // once. All calls may fail with INVALID_ARGUMENT, PERMISSION_DENIED, and UNSUPPORTED while a member is too
 // old.
@@ -47,7 +47,7 @@ class EventLogs : public module::Module {
   virtual void close_reader(uint64_t reader) = 0;
 
   // Saves a consumer's position, as durably as the log's records. Needs only the permission to read.
-  // Errors: INVALID_ARGUMENT beyond the end of the log; LIMIT_EXCEEDED.
+  // Errors: NOT_FOUND; INVALID_ARGUMENT beyond the end of the log; LIMIT_EXCEEDED.
   virtual rt::Task<Result<>> save_cursor(rt::Cx& cx, std::string name, std::string cursor,
                                          uint64_t offset) = 0;
   // All cursors of the log, by name.

@@ -23,6 +23,37 @@ inline constexpr size_t kPendingBytesMax = 64u << 20;
 
 inline constexpr DurationNs kSyncInterval = kSecond;  // the default of Durability::interval
 inline constexpr DurationNs kSyncIntervalMax = 3600 * kSecond;
+inline constexpr uint64_t kMemoryBytesDefault = 256u << 20;  // the retention of Durability::memory
+
+// Writes of one node to one log travel in batches, one at a time.
+inline constexpr size_t kWriteBytes = 1u << 20;  // unless a single append is larger
+inline constexpr size_t kWriteItemsMax = 128;    // appends without options share an item
+inline constexpr size_t kSessionsMax = 1024;  // writing nodes per log; the least recently used is forgotten
+inline constexpr size_t kListPage = 64;
+
+// Of one peer's stream. Further requests are refused, and retried.
+inline constexpr size_t kRequestsMax = 2 * kReadersMax;
+inline constexpr size_t kRequestBytesMax = 64u << 20;
+
+// Of one replica.
+inline constexpr uint32_t kPageBytes = 16u << 10;
+inline constexpr uint32_t kSegmentPages = 512;
+inline constexpr uint64_t kChunkPages = 16;              // in a chunk of a snapshot or a backup
+inline constexpr size_t kRecentPages = 16;               // stay in memory, for followers of the log's end
+inline constexpr size_t kUnwrittenBytesMax = 32u << 20;  // then applying waits for the disk
+inline constexpr size_t kRaftLogBytesMax = 8u << 20;
+inline constexpr size_t kRaftLogEntriesMax = 16'384;
+inline constexpr size_t kStateBytesMax = 8u << 20;
+inline constexpr size_t kDamagedPagesMax = 1024;  // noted for repair; the scrubber finds the rest later
+
+inline constexpr DurationNs kFollowTime = 5 * kSecond;   // that a leader holds a read at the log's end
+inline constexpr DurationNs kAttemptTime = 2 * kSecond;  // for a reply; doubles with each miss
+inline constexpr DurationNs kOverloadTime = kSecond;     // of retries, before OVERLOADED is returned
+inline constexpr DurationNs kForceEraseTime =
+    5 * kSecond;  // without a leader, before a log is deleted anyway
+inline constexpr DurationNs kScrubPeriod = 250 * kMillisecond;
+inline constexpr uint64_t kScrubPages = 64;              // per period and node
+inline constexpr DurationNs kScrubPause = 10 * kSecond;  // between passes over a log
 
 // A retention limit of this or more means no limit. It fits a JavaScript number.
 inline constexpr uint64_t kUnlimited = (uint64_t{1} << 53) - 1;

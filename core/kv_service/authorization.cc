@@ -101,6 +101,8 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_quarantine, kDaemonRule, kDaemonRule},
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
     {module::Area::daemon_group, kDaemonRule, kDaemonRule},
+    {module::Area::event_log, {Need::admin}, {Need::admin}},
+    {module::Area::fold, {Need::named_keys, Permission::log_read}, {Need::named_keys, Permission::log_write}},
     {module::Area::placement, {Need::ticket}, {Need::admin}},
     {module::Area::audit, {Need::admin}, {Need::leader}},
     {module::Area::revocation, {Need::leader}, {Need::leader}},

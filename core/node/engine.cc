@@ -9,6 +9,7 @@
 #include "core/coord/extension.h"
 #include "core/daemon/fleet/fleet.h"
 #include "core/daemon/row_access.h"
+#include "core/eventlog/hosting.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/monitor/monitor.h"
@@ -206,6 +207,14 @@ Result<> Engine::make_modules() {
                                 system_store_.get(),  module_disk_.get()};
   revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
   modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
+  modules_->add(eventlog::make_event_logs(
+      context,
+      {.groups = [this]() -> Groups& { return *groups_; },
+       .journal_groups = [this] { return logs_->writer().logs().groups(); },
+       .members = [this]() -> const raft::Config& { return replica_->driver().core().config(); },
+       .incarnation = [this] { return replica_->group().peer(); },
+       .log_entries_max = options_.log_entries_max,
+       .small_files = options_.journal_segment_bytes > 0 && options_.journal_segment_bytes < (1u << 20)}));
   router_->may_retry = [this] { return check_grant(); };
   ASPEN_CHECK(add_modules(*modules_, context, options_, identity_->has_log));
   modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),

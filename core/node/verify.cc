@@ -7,6 +7,7 @@
 #include "core/backup/backup_reader.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/eventlog/files.h"
 #include "core/group/program_machine.h"
 #include "core/group/protocol.h"
 #include "core/journal/overlay_directory.h"
@@ -144,6 +145,16 @@ Result<> check_present(bool present, const std::string& path) {
               path);
 }
 
+Result<> check_event_logs(const std::string& path, Problems& problems, Json& found,
+                          const std::function<bool()>& stop) {
+  auto directory = journal::PosixDirectory::existing(path + "/" + eventlog::kFolder);
+  if (!directory && directory.error().code == Code::NOT_FOUND) return {};
+  if (!directory) return forward_error(std::move(directory));
+  const auto report = [&problems](const Error& problem) { problems.add(problem); };
+  ASPEN_TRY(found["event_logs"], eventlog::verify_files(*std::move(directory), report, stop));
+  return {};
+}
+
 Result<VerifyReport> verify_node(const std::string& path, Json head, const std::function<bool()>& stop) {
   Problems problems;
   Json found = Json::object();
@@ -182,6 +193,7 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
       problems.add(groups.error());
     }
   }
+  ASPEN_CHECK(problems.passed(check_event_logs(path, problems, found, stop)));
   if (log) found["log"] = log->json;
   if (state) found["state"] = describe(state->state);
   if (state) {

@@ -12,6 +12,7 @@ namespace {
 constexpr const char* kDir = "node";
 constexpr const char* kJournal = "/journal";
 constexpr const char* kState = "/state";
+constexpr const char* kEventLogs = "/logs";
 
 class DiskHome final : public node::Home {
  public:
@@ -230,7 +231,7 @@ void Machine::wipe() {
   incarnation_.reset();
   if (disk_.mounted()) disk_.crash(DiskCrash::process_kill);
   std::shared_ptr<Mount> mount = disk_.mount();
-  for (const char* path : {kJournal, kState}) {
+  for (const char* path : {kJournal, kState, kEventLogs}) {
     ASPEN_ASSERT(mount->remove(kDir + std::string(path)));
   }
   disk_.crash(DiskCrash::process_kill);

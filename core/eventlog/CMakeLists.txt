@@ -1,0 +1,1 @@
+aspen_module(eventlog aspen_module aspen_group TEST_LINKS aspen_node)

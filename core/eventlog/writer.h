@@ -1,0 +1,64 @@
+// A node's writes to one log, in order.
+//
+// One batch is under way at a time, and whatever arrives meanwhile forms the next, so concurrent appends
+// share a round trip, a Raft entry and a sync. A batch whose outcome is unknown is sent again unchanged,
+// under the same sequence number, until it is answered or nobody waits for it.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/eventlog/router.h"
+#include "core/rt/oneshot.h"
+
+namespace aspen::eventlog {
+
+class Writer : public std::enable_shared_from_this<Writer> {
+ public:
+  // Sends from tasks in `region`, and counts the records that are stored in `appended`.
+  Writer(rt::Region& region, Router& router, std::string name, uint64_t& appended)
+      : region_(region),
+        router_(router),
+        appended_(appended),
+        name_(std::move(name)),
+        session_(region.executor().env().random_u64()) {}
+
+  // Completes when the item has been applied; a verdict other than `done` is an error.
+  module::Ordered<Appended> submit(Item item);
+  bool idle() const { return !running_; }
+
+ private:
+  struct Pending {
+    Item item;
+    size_t place = 0;     // of its outcome
+    uint64_t before = 0;  // records of others that share that
+    bool maybe_applied = false;
+    bool abandoned = false;
+    rt::Oneshot<Result<Appended>> done = {};
+  };
+  using PendingPtr = std::shared_ptr<Pending>;
+  class Place;
+
+  rt::Task<Result<Appended>> wait(rt::Cx& cx, PendingPtr pending);
+  rt::Task<Result<>> run(rt::Cx& cx);
+  Write take_batch();
+  // False if the batch has to be sent again.
+  bool conclude(const Result<Written>& written);
+  void finish(Pending& pending, Result<Appended> result);
+  Result<Appended> judge(const Pending& pending, const Outcome& outcome) const;
+
+  rt::Region& region_;
+  Router& router_;
+  uint64_t& appended_;
+  const std::string name_;
+  const uint64_t session_;
+  uint64_t sequence_ = 0;
+  uint64_t seen_id_ = 0;
+  uint64_t seen_index_ = 0;
+  std::deque<PendingPtr> queue_;
+  std::vector<PendingPtr> batch_;
+  size_t bytes_ = 0;  // of both
+  Search search_;
+  bool running_ = false;
+};
+
+}  // namespace aspen::eventlog
