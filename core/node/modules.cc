@@ -1,5 +1,6 @@
 #include "core/node/modules.h"
 
+#include "core/bus/buses.h"
 #include "core/channel/channels.h"
 #include "core/coord/collections/collections.h"
 #include "core/coord/collections/registry.h"
@@ -8,6 +9,7 @@
 #include "core/coord/queue/queues.h"
 #include "core/daemon/daemons.h"
 #include "core/daemon/fleet/fleet.h"
+#include "core/eventlog/event_logs.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
 #include "core/rpc/rpc.h"
@@ -27,6 +29,7 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   mesh::Mesh& mesh = modules.add(std::move(made));
   channel::Channels& channels = modules.add(channel::Channels::make(
       context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));
+  modules.add(std::make_unique<bus::Buses>(context, modules.get<eventlog::EventLogs>()));
   modules.add(rpc::Rpc::make(context, mesh));
   coord::Client& steps = modules.add(coord::Client::make(context));
   modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
