@@ -7,6 +7,7 @@ import "C"
 
 // ModuleLimits is the part of LimitTable that is not about the store.
 type ModuleLimits struct {
+	BusEventBytes        uint64 // size of one event
 	ChannelMessageBytes  uint64 // size of one message
 	ChannelPublishBytes  uint64 // size of one batch, with a small overhead per message
 	ChannelWindowBytes   uint64 // unread bytes per subscription and publisher
@@ -44,6 +45,7 @@ type ModuleLimits struct {
 }
 
 func moduleLimits() (limits ModuleLimits) {
+	limits.BusEventBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BUS_EVENT_BYTES))
 	limits.ChannelMessageBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES))
 	limits.ChannelPublishBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES))
 	limits.ChannelWindowBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_WINDOW_BYTES))

@@ -1413,6 +1413,138 @@ ASPEN_API int32_t aspen_operator_list(aspen_node_t* node, const aspen_admin_opti
 ASPEN_API int32_t aspen_audit_list(aspen_node_t* node, const aspen_admin_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Event bus -------------------------------------------------------------------------------------- */
+
+/* JSON events in shards, kept in memory, event logs, Redis Streams or NATS JetStream. A shard keeps each
+ * producer's events in order. Closing a bus ends its subscriptions, and leaves 5 s to store its buffered
+ * events. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_BUS_EVENT_BYTES = 67 /* size of one event */
+};
+
+/* What an emit does when the buffer is full. */
+enum {
+  ASPEN_BUS_OVERFLOW_BLOCK = 0,       /* wait for space; BACKPRESSURE at the timeout */
+  ASPEN_BUS_OVERFLOW_FAIL = 1,        /* fail with BACKPRESSURE */
+  ASPEN_BUS_OVERFLOW_DROP_OLDEST = 2, /* drop the oldest events that were not sent yet */
+  ASPEN_BUS_OVERFLOW_DROP_NEWEST = 3  /* drop the new events */
+};
+
+/* An event that was read. */
+typedef struct aspen_bus_event {
+  const void* data; /* JSON */
+  size_t data_size;
+  uint32_t shard;
+  uint64_t offset;    /* counts the shard's events, from 0 */
+  uint64_t time_ms;   /* Unix time at which the back end stored it */
+  const char* cursor; /* resumes after this event */
+  uint8_t more;       /* in the last record of a poll: it stopped before the end */
+} aspen_bus_event_t;
+ASPEN_API const aspen_bus_event_t* const* aspen_op_bus_event_list(const aspen_op_t* op, size_t* count);
+
+/* The counters of one handle. emitted = stored + duplicates + dropped + buffered. */
+typedef struct aspen_bus_counters {
+  uint32_t shards;
+  uint64_t emitted;
+  uint64_t stored;
+  uint64_t duplicates; /* the back end had them from an earlier run or attempt */
+  uint64_t dropped;    /* by the overflow policy */
+  uint64_t buffered;   /* not acknowledged yet */
+  uint64_t buffered_bytes;
+  uint64_t retries;   /* failed attempts to store a batch */
+  uint64_t delivered; /* to polls and subscriptions */
+  uint64_t missed;    /* removed by retention, and skipped */
+  const char* error;  /* why storing fails now; otherwise empty */
+} aspen_bus_counters_t;
+ASPEN_API const aspen_bus_counters_t* aspen_op_bus_counters(const aspen_op_t* op);
+
+/* A producer and reader of one bus. */
+typedef struct aspen_bus aspen_bus_t;
+ASPEN_API aspen_bus_t* aspen_op_take_bus(aspen_op_t* op);
+ASPEN_API void aspen_bus_close(aspen_bus_t* bus);
+ASPEN_API void aspen_bus_free(aspen_bus_t* bus);
+
+/* Follows a bus from a cursor. */
+typedef struct aspen_bus_subscription aspen_bus_subscription_t;
+ASPEN_API aspen_bus_subscription_t* aspen_op_take_bus_subscription(aspen_op_t* op);
+ASPEN_API void aspen_bus_subscription_close(aspen_bus_subscription_t* bus_subscription);
+ASPEN_API void aspen_bus_subscription_free(aspen_bus_subscription_t* bus_subscription);
+
+typedef struct aspen_bus_open_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;     /* 0: the default */
+  const char* url;        /* memory:// (the default), log://, redis://HOST or nats://HOST */
+  uint32_t shards;        /* 0: those of the existing bus, or 1 */
+  uint64_t events_max;    /* retention of each shard, stored with the bus; 0: unchanged */
+  int32_t overflow;       /* ASPEN_BUS_OVERFLOW_* */
+  uint64_t buffer_bytes;  /* of unacknowledged events; 0: 16 MiB */
+  const char* nonce_file; /* identifies the producer across restarts; created if absent */
+} aspen_bus_open_options_t;
+ASPEN_API void aspen_bus_open_options_init(aspen_bus_open_options_t* options, size_t struct_size);
+
+/* Connects to the back end, and creates the bus if it does not exist. Result: aspen_op_take_bus. Errors:
+ * UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED, IN_USE, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_bus_open(aspen_node_t* node, const char* name,
+                                 const aspen_bus_open_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
+
+typedef struct aspen_bus_emit_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const char* key;    /* events with the same key go to the same shard */
+  uint64_t sequence;  /* with a nonce file: the first event's number in every run, from 1 */
+} aspen_bus_emit_options_t;
+ASPEN_API void aspen_bus_emit_options_init(aspen_bus_emit_options_t* options, size_t struct_size);
+
+/* Emits JSON events in order, all or none. Completes when they are buffered. `events`: at most
+ * ASPEN_LIMIT_BUS_EVENT_BYTES each. Errors: BACKPRESSURE, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_bus_emit(aspen_bus_t* bus, const aspen_bytes_t* events, size_t events_count,
+                                 const aspen_bus_emit_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
+
+typedef struct aspen_bus_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_bus_options_t;
+ASPEN_API void aspen_bus_options_init(aspen_bus_options_t* options, size_t struct_size);
+
+/* Completes when the back end has acknowledged all earlier events. After an error they stay buffered.
+ * Errors: UNAVAILABLE, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_bus_flush(aspen_bus_t* bus, const aspen_bus_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_bus_read_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;   /* 0: the default */
+  const char* cursor;   /* empty: the oldest event; end: only new events */
+  const char* filter;   /* a JSON object; empty: all events */
+  uint32_t count_max;   /* events per batch; 0: 100 in a poll, 1000 in a subscription */
+  uint8_t skip_removed; /* continue after events that retention has removed */
+} aspen_bus_read_options_t;
+ASPEN_API void aspen_bus_read_options_init(aspen_bus_read_options_t* options, size_t struct_size);
+
+/* Reads stored events without waiting for new ones. The last record has no data: it holds the next
+ * cursor. Result: aspen_op_bus_event_list. Errors: UNAVAILABLE, COMPACTED, NOT_FOUND. */
+ASPEN_API int32_t aspen_bus_poll(aspen_bus_t* bus, const aspen_bus_read_options_t* options, aspen_cq_t* queue,
+                                 uint64_t tag, aspen_op_t** op);
+
+/* Reads the counters. Result: aspen_op_bus_counters. */
+ASPEN_API int32_t aspen_bus_statistics(aspen_bus_t* bus, const aspen_bus_options_t* options,
+                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Opens a subscription at a cursor. Result: aspen_op_take_bus_subscription. Errors: UNAVAILABLE,
+ * NOT_FOUND, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_bus_subscribe(aspen_bus_t* bus, const aspen_bus_read_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Waits for events, also through outages of the back end. An empty batch is the end of the stream.
+ * Result: aspen_op_bus_event_list. Errors: COMPACTED, NOT_FOUND. */
+ASPEN_API int32_t aspen_bus_subscription_next(aspen_bus_subscription_t* bus_subscription,
+                                              const aspen_bus_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
+
 /* ---- Channels --------------------------------------------------------------------------------------- */
 
 /* Publish and subscribe, directly between peers. A channel name is segments joined by `/`. In a pattern,

@@ -102,6 +102,99 @@ export function auditList(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<AuditEntry[]>;
 
+/** wait for space; BACKPRESSURE at the timeout */
+export const BUS_OVERFLOW_BLOCK: 0;
+
+/** fail with BACKPRESSURE */
+export const BUS_OVERFLOW_FAIL: 1;
+
+/** drop the oldest events that were not sent yet */
+export const BUS_OVERFLOW_DROP_OLDEST: 2;
+
+/** drop the new events */
+export const BUS_OVERFLOW_DROP_NEWEST: 3;
+
+/** A producer and reader of one bus. */
+export interface BusHandle { readonly opaque: 'bus' }
+export function busClose(handle: BusHandle): void;
+
+/** Follows a bus from a cursor. */
+export interface BusSubscriptionHandle { readonly opaque: 'bus_subscription' }
+export function busSubscriptionClose(handle: BusSubscriptionHandle): void;
+
+/** An event that was read. */
+export interface BusEvent {
+  /** JSON */
+  data: Buffer;
+  shard: number;
+  /** counts the shard's events, from 0 */
+  offset: bigint;
+  /** Unix time at which the back end stored it */
+  timeMs: bigint;
+  /** resumes after this event */
+  cursor: string;
+  /** in the last record of a poll: it stopped before the end */
+  more: boolean;
+}
+
+/** The counters of one handle. emitted = stored + duplicates + dropped + buffered. */
+export interface BusCounters {
+  shards: number;
+  emitted: bigint;
+  stored: bigint;
+  /** the back end had them from an earlier run or attempt */
+  duplicates: bigint;
+  /** by the overflow policy */
+  dropped: bigint;
+  /** not acknowledged yet */
+  buffered: bigint;
+  bufferedBytes: bigint;
+  /** failed attempts to store a batch */
+  retries: bigint;
+  /** to polls and subscriptions */
+  delivered: bigint;
+  /** removed by retention, and skipped */
+  missed: bigint;
+  /** why storing fails now; otherwise empty */
+  error: string;
+}
+
+/** Connects to the back end, and creates the bus if it does not exist. */
+export function busOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, url: string, shards: number, eventsMax: bigint, overflow: number, bufferBytes: bigint, nonceFile: string,
+): Promise<BusHandle>;
+
+/** Emits JSON events in order, all or none. Completes when they are buffered. */
+export function busEmit(
+  bus: BusHandle, tag: number, timeoutNs: number, events: readonly Uint8Array[], key: string, sequence: bigint,
+): Promise<void>;
+
+/** Completes when the back end has acknowledged all earlier events. After an error they stay buffered. */
+export function busFlush(
+  bus: BusHandle, tag: number, timeoutNs: number,
+): Promise<void>;
+
+/** Reads stored events without waiting for new ones. The last record has no data: it holds the next
+ * cursor. */
+export function busPoll(
+  bus: BusHandle, tag: number, timeoutNs: number, cursor: string, filter: string, countMax: number, skipRemoved: boolean,
+): Promise<BusEvent[]>;
+
+/** Reads the counters. */
+export function busStatistics(
+  bus: BusHandle, tag: number, timeoutNs: number,
+): Promise<BusCounters>;
+
+/** Opens a subscription at a cursor. */
+export function busSubscribe(
+  bus: BusHandle, tag: number, timeoutNs: number, cursor: string, filter: string, countMax: number, skipRemoved: boolean,
+): Promise<BusSubscriptionHandle>;
+
+/** Waits for events, also through outages of the back end. An empty batch is the end of the stream. */
+export function busSubscriptionNext(
+  busSubscription: BusSubscriptionHandle, tag: number, timeoutNs: number,
+): Promise<BusEvent[]>;
+
 /** as the policy says, or else ordered */
 export const DELIVERY_AUTOMATIC: 0;
 

@@ -95,6 +95,60 @@ exports.operatorList = (...args) => native.operatorList(...args).then(readOperat
 exports.auditList = (...args) => native.auditList(...args).then(readAuditEntryList);
 
 /** @param {unknown[]} flat */
+function readBusEventList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      data: flat[at + 0],
+      shard: flat[at + 1],
+      offset: flat[at + 2],
+      timeMs: flat[at + 3],
+      cursor: flat[at + 4],
+      more: flat[at + 5],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readBusCounters(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 11) {
+    records.push({
+      shards: flat[at + 0],
+      emitted: flat[at + 1],
+      stored: flat[at + 2],
+      duplicates: flat[at + 3],
+      dropped: flat[at + 4],
+      buffered: flat[at + 5],
+      bufferedBytes: flat[at + 6],
+      retries: flat[at + 7],
+      delivered: flat[at + 8],
+      missed: flat[at + 9],
+      error: flat[at + 10],
+    });
+  }
+  return records[0];
+}
+
+exports.BUS_OVERFLOW_BLOCK = 0;
+exports.BUS_OVERFLOW_FAIL = 1;
+exports.BUS_OVERFLOW_DROP_OLDEST = 2;
+exports.BUS_OVERFLOW_DROP_NEWEST = 3;
+exports.busClose = native.busClose;
+exports.busSubscriptionClose = native.busSubscriptionClose;
+exports.busOpen = native.busOpen;
+exports.busEmit = native.busEmit;
+exports.busFlush = native.busFlush;
+/** @param {unknown[]} args */
+exports.busPoll = (...args) => native.busPoll(...args).then(readBusEventList);
+/** @param {unknown[]} args */
+exports.busStatistics = (...args) => native.busStatistics(...args).then(readBusCounters);
+exports.busSubscribe = native.busSubscribe;
+/** @param {unknown[]} args */
+exports.busSubscriptionNext = (...args) => native.busSubscriptionNext(...args).then(readBusEventList);
+
+/** @param {unknown[]} flat */
 function readChannelMessageList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 10) {

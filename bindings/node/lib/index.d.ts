@@ -23,6 +23,7 @@ import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
 import type { Branch, TransactOptions, Transaction } from './transaction.js';
 import type { Admin } from './types/admin.js';
+import type { Bus, BusOptions } from './types/bus.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type * as collections from './types/collections.js';
@@ -49,6 +50,7 @@ export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
 export { Branch, type Draft, type TransactOptions, Transaction } from './transaction.js';
 export * from './types/admin.js';
+export * from './types/bus.js';
 export * from './types/channel.js';
 export * from './types/daemon.js';
 export * from './types/supervision.js';
@@ -440,6 +442,8 @@ export interface Node
   cell(name: string): collections.Cell;
   once(name: string): collections.OnceCell;
   priorityQueue(name: string): collections.PriorityQueue;
+  /** Opens an event bus, and creates it if it does not exist. */
+  bus<T = unknown>(name: string, options?: BusOptions): Promise<Bus<T>>;
   readonly daemons: Daemons;
   readonly admin: Admin;
 }

@@ -5,6 +5,7 @@ const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('.
 const { Admin } = require('./admin.js');
 const channels = require('./channel.js');
 const typedStreams = require('./typed_stream.js');
+const { openBus } = require('./bus.js');
 const { Daemons } = require('./daemon.js');
 const { handOver } = require('./supervision.js');
 const { openGroup } = require('./group.js');
@@ -226,6 +227,10 @@ class Node {
 
   queues(options) {
     return listQueues(this.#owner, options);
+  }
+
+  bus(name, options) {
+    return openBus(this.#owner, name, options);
   }
 
   publish(channel, data, options) {

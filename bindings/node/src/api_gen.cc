@@ -180,6 +180,173 @@ Napi::Value audit_list(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_audit_entry_list, flatten_audit_entry>, start);
 }
 
+void flatten_bus_event(FlatArray& to, const aspen_bus_event_t& from) {
+  to.add(from.data, from.data_size);
+  to.add(from.shard);
+  to.add(from.offset);
+  to.add(from.time_ms);
+  to.add(from.cursor);
+  to.add(from.more);
+}
+
+void flatten_bus_counters(FlatArray& to, const aspen_bus_counters_t& from) {
+  to.add(from.shards);
+  to.add(from.emitted);
+  to.add(from.stored);
+  to.add(from.duplicates);
+  to.add(from.dropped);
+  to.add(from.buffered);
+  to.add(from.buffered_bytes);
+  to.add(from.retries);
+  to.add(from.delivered);
+  to.add(from.missed);
+  to.add(from.error);
+}
+
+Napi::Value bus_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_url = in.text("url");
+  const auto c_shards = in.number<uint32_t>("shards");
+  const auto c_events_max = in.bigint("eventsMax");
+  const auto c_overflow = in.number<int32_t>("overflow");
+  const auto c_buffer_bytes = in.bigint("bufferBytes");
+  const auto c_nonce_file = in.text("nonceFile");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_open_options_t options;
+  aspen_bus_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.url = c_url;
+  options.shards = c_shards;
+  options.events_max = c_events_max;
+  options.overflow = c_overflow;
+  options.buffer_bytes = c_buffer_bytes;
+  options.nonce_file = c_nonce_file;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_open(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_bus, aspen_bus_free>, start);
+}
+
+Napi::Value bus_emit(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_t>("bus");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_events = in.bytes_list("events");
+  const auto c_key = in.text("key");
+  const auto c_sequence = in.bigint("sequence");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_emit_options_t options;
+  aspen_bus_emit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key;
+  options.sequence = c_sequence;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_emit(handle, c_events.data(), c_events.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value bus_flush(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_t>("bus");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_flush(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value bus_poll(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_t>("bus");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_cursor = in.text("cursor");
+  const auto c_filter = in.text("filter");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_skip_removed = in.flag("skipRemoved");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_read_options_t options;
+  aspen_bus_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cursor = c_cursor;
+  options.filter = c_filter;
+  options.count_max = c_count_max;
+  options.skip_removed = c_skip_removed;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_poll(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_bus_event_list, flatten_bus_event>, start);
+}
+
+Napi::Value bus_statistics(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_t>("bus");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_statistics(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_bus_counters, flatten_bus_counters>, start);
+}
+
+Napi::Value bus_subscribe(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_t>("bus");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_cursor = in.text("cursor");
+  const auto c_filter = in.text("filter");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_skip_removed = in.flag("skipRemoved");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_read_options_t options;
+  aspen_bus_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cursor = c_cursor;
+  options.filter = c_filter;
+  options.count_max = c_count_max;
+  options.skip_removed = c_skip_removed;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_subscribe(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_handle<aspen_op_take_bus_subscription, aspen_bus_subscription_free>, start);
+}
+
+Napi::Value bus_subscription_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_bus_subscription_t>("busSubscription");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_bus_subscription_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_bus_event_list, flatten_bus_event>, start);
+}
+
 void flatten_channel_message(FlatArray& to, const aspen_channel_message_t& from) {
   to.add(from.channel);
   to.add(from.data, from.data_size);
@@ -3129,6 +3296,16 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "operatorKeygen", operator_keygen);
   add_function(exports, "operatorList", operator_list);
   add_function(exports, "auditList", audit_list);
+  add_function(exports, "busOpen", bus_open);
+  add_function(exports, "busEmit", bus_emit);
+  add_function(exports, "busFlush", bus_flush);
+  add_function(exports, "busPoll", bus_poll);
+  add_function(exports, "busStatistics", bus_statistics);
+  add_function(exports, "busSubscribe", bus_subscribe);
+  add_function(exports, "busSubscriptionNext", bus_subscription_next);
+  add_function(exports, "busClose", close_handle<aspen_bus_t, aspen_bus_close>);
+  add_function(exports, "busSubscriptionClose",
+               close_handle<aspen_bus_subscription_t, aspen_bus_subscription_close>);
   add_function(exports, "channelPublish", channel_publish);
   add_function(exports, "channelPublishMany", channel_publish_many);
   add_function(exports, "channelFlush", channel_flush);

@@ -31,6 +31,8 @@ from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
 from ._calls import NodeOptions, inspect_ticket
 from ._changes import Event, WatchBatch
+from ._bus import Bus, BusSubscription
+from ._bus_calls import BusEvent, BusPage, BusStatistics
 from ._channels import ChannelPolicy, Message, PublishReport, SubscriptionStatistics
 from ._collection_calls import CollectionChange, Endpoint, PriorityItem
 from ._collections import (
@@ -191,6 +193,11 @@ _MESSAGING: Collection[type] = (
     OperatorKey,
     Operators,
     Barrier,
+    Bus,
+    BusEvent,
+    BusPage,
+    BusStatistics,
+    BusSubscription,
     CallContext,
     CallOptions,
     Duplex,
@@ -298,6 +305,11 @@ __all__ = [
     "BatchResult",
     "Branch",
     "Bytes",
+    "Bus",
+    "BusEvent",
+    "BusPage",
+    "BusStatistics",
+    "BusSubscription",
     "CallContext",
     "CallOptions",
     "Cancelled",

@@ -7,6 +7,7 @@ from typing import BinaryIO, Unpack
 
 from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
 from ._admin import Admin
+from ._bus import Buses
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import Serving
@@ -150,7 +151,7 @@ class Daemons(Supervising):
         return list(walk(_daemons.Listing(self._node, timeout)))
 
 
-class Messaging(PubSub, Queues, RpcMethods):
+class Messaging(Buses, PubSub, Queues, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property

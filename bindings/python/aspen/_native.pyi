@@ -455,6 +455,70 @@ def audit_list(
     """Lists the administrative actions, oldest first: the latest 1,000 of each kind. Result:
     read_audit_entry_list."""
 
+BUS_OVERFLOW_BLOCK: int
+BUS_OVERFLOW_FAIL: int
+BUS_OVERFLOW_DROP_OLDEST: int
+BUS_OVERFLOW_DROP_NEWEST: int
+
+class Bus:
+    """A producer and reader of one bus."""
+
+    def close(self) -> None: ...
+
+def take_bus(op: Op, /) -> Bus: ...
+
+class BusSubscription:
+    """Follows a bus from a cursor."""
+
+    def close(self) -> None: ...
+
+def take_bus_subscription(op: Op, /) -> BusSubscription: ...
+
+def read_bus_event_list(op: Op, /) -> list[tuple[bytes, int, int, int, str, bool]]:
+    """(data, shard, offset, time_ms, cursor, more)"""
+
+def read_bus_counters(op: Op, /) -> tuple[int, int, int, int, int, int, int, int, int, int, str]:
+    """(shards, emitted, stored, duplicates, dropped, buffered, buffered_bytes, retries, delivered,
+    missed, error)"""
+
+def bus_open(
+    node: Node, name: str, url: str, shards: int, events_max: int, overflow: int, buffer_bytes: int, nonce_file: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Connects to the back end, and creates the bus if it does not exist. Result: take_bus."""
+
+def bus_emit(
+    bus: Bus, events: list[bytes], key: str, sequence: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Emits JSON events in order, all or none. Completes when they are buffered."""
+
+def bus_flush(
+    bus: Bus, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Completes when the back end has acknowledged all earlier events. After an error they stay
+    buffered."""
+
+def bus_poll(
+    bus: Bus, cursor: str, filter: str, count_max: int, skip_removed: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads stored events without waiting for new ones. The last record has no data: it holds the next
+    cursor. Result: read_bus_event_list."""
+
+def bus_statistics(
+    bus: Bus, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the counters. Result: read_bus_counters."""
+
+def bus_subscribe(
+    bus: Bus, cursor: str, filter: str, count_max: int, skip_removed: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Opens a subscription at a cursor. Result: take_bus_subscription."""
+
+def bus_subscription_next(
+    bus_subscription: BusSubscription, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for events, also through outages of the back end. An empty batch is the end of the stream.
+    Result: read_bus_event_list."""
+
 DELIVERY_AUTOMATIC: int
 DELIVERY_LOSSY: int
 DELIVERY_ORDERED: int

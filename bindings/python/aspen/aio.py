@@ -20,6 +20,7 @@ from . import _batch, _calls, _keeping, _lifetime, _native
 from . import _directory, _index
 from . import _leases
 from ._aio_admin import Admin
+from ._aio_bus import Bus, BusSubscription
 from ._aio_collections import (
     Cell,
     Collections,
@@ -484,6 +485,8 @@ __all__ = [
     "Barrier",
     "Batch",
     "Branch",
+    "Bus",
+    "BusSubscription",
     "Cell",
     "CollectionWatch",
     "Consumer",
@@ -536,6 +539,8 @@ for _class in (
     Admin,
     Barrier,
     Branch,
+    Bus,
+    BusSubscription,
     DaemonExits,
     DaemonGroup,
     Counter,

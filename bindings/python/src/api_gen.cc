@@ -130,6 +130,133 @@ Op audit_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_audit_list");
 }
 
+using Bus = Handle<aspen_bus_t, aspen_bus_free>;
+
+using BusSubscription = Handle<aspen_bus_subscription_t, aspen_bus_subscription_free>;
+
+py::tuple bus_event_tuple(const aspen_bus_event_t& from) {
+  return py::make_tuple(to_python(from.data, from.data_size), to_python(from.shard), to_python(from.offset),
+                        to_python(from.time_ms), to_python(from.cursor), to_python(from.more));
+}
+
+py::tuple bus_counters_tuple(const aspen_bus_counters_t& from) {
+  return py::make_tuple(to_python(from.shards), to_python(from.emitted), to_python(from.stored),
+                        to_python(from.duplicates), to_python(from.dropped), to_python(from.buffered),
+                        to_python(from.buffered_bytes), to_python(from.retries), to_python(from.delivered),
+                        to_python(from.missed), to_python(from.error));
+}
+
+Op bus_open(Node& node, const py::str& name, const py::str& url, uint32_t shards, uint64_t events_max,
+            int32_t overflow, uint64_t buffer_bytes, const py::str& nonce_file, int64_t timeout_ns,
+            Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_url = c_text("url", url);
+  const auto c_shards = shards;
+  const auto c_events_max = events_max;
+  const auto c_overflow = overflow;
+  const auto c_buffer_bytes = buffer_bytes;
+  const auto c_nonce_file = c_text("nonce_file", nonce_file);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_open_options_t options;
+  aspen_bus_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.url = c_url;
+  options.shards = c_shards;
+  options.events_max = c_events_max;
+  options.overflow = c_overflow;
+  options.buffer_bytes = c_buffer_bytes;
+  options.nonce_file = c_nonce_file;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_bus_open(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_open");
+}
+
+Op bus_emit(Bus& bus, const std::vector<py::bytes>& events, const py::str& key, uint64_t sequence,
+            int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_events = c_bytes_list(events);
+  const auto c_key = c_text("key", key);
+  const auto c_sequence = sequence;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_emit_options_t options;
+  aspen_bus_emit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.key = c_key;
+  options.sequence = c_sequence;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_bus_emit(bus.get(), c_events.data(), c_events.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_emit");
+}
+
+Op bus_flush(Bus& bus, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_bus_flush(bus.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_flush");
+}
+
+Op bus_poll(Bus& bus, const py::str& cursor, const py::str& filter, uint32_t count_max, bool skip_removed,
+            int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_cursor = c_text("cursor", cursor);
+  const auto c_filter = c_text("filter", filter);
+  const auto c_count_max = count_max;
+  const auto c_skip_removed = static_cast<uint8_t>(skip_removed);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_read_options_t options;
+  aspen_bus_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cursor = c_cursor;
+  options.filter = c_filter;
+  options.count_max = c_count_max;
+  options.skip_removed = c_skip_removed;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_bus_poll(bus.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_poll");
+}
+
+Op bus_statistics(Bus& bus, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_bus_statistics(bus.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_statistics");
+}
+
+Op bus_subscribe(Bus& bus, const py::str& cursor, const py::str& filter, uint32_t count_max,
+                 bool skip_removed, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_cursor = c_text("cursor", cursor);
+  const auto c_filter = c_text("filter", filter);
+  const auto c_count_max = count_max;
+  const auto c_skip_removed = static_cast<uint8_t>(skip_removed);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_read_options_t options;
+  aspen_bus_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.cursor = c_cursor;
+  options.filter = c_filter;
+  options.count_max = c_count_max;
+  options.skip_removed = c_skip_removed;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_bus_subscribe(bus.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_subscribe");
+}
+
+Op bus_subscription_next(BusSubscription& bus_subscription, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_bus_options_t options;
+  aspen_bus_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_bus_subscription_next(bus_subscription.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_bus_subscription_next");
+}
+
 using Producer = Handle<aspen_producer_t, aspen_producer_free>;
 
 using Subscription = Handle<aspen_subscription_t, aspen_subscription_free>;
@@ -2429,6 +2556,22 @@ void bind_api(py::module_& module) {
   module.def("operator_keygen", &operator_keygen);
   module.def("operator_list", &operator_list);
   module.def("audit_list", &audit_list);
+  module.attr("BUS_OVERFLOW_BLOCK") = 0;
+  module.attr("BUS_OVERFLOW_FAIL") = 1;
+  module.attr("BUS_OVERFLOW_DROP_OLDEST") = 2;
+  module.attr("BUS_OVERFLOW_DROP_NEWEST") = 3;
+  bind_handle<Bus, aspen_op_take_bus, aspen_bus_close>(module, "Bus", "take_bus");
+  bind_handle<BusSubscription, aspen_op_take_bus_subscription, aspen_bus_subscription_close>(
+      module, "BusSubscription", "take_bus_subscription");
+  module.def("read_bus_event_list", &read_records<aspen_op_bus_event_list, bus_event_tuple>);
+  module.def("read_bus_counters", &read_record<aspen_op_bus_counters, bus_counters_tuple>);
+  module.def("bus_open", &bus_open);
+  module.def("bus_emit", &bus_emit);
+  module.def("bus_flush", &bus_flush);
+  module.def("bus_poll", &bus_poll);
+  module.def("bus_statistics", &bus_statistics);
+  module.def("bus_subscribe", &bus_subscribe);
+  module.def("bus_subscription_next", &bus_subscription_next);
   module.attr("DELIVERY_AUTOMATIC") = 0;
   module.attr("DELIVERY_LOSSY") = 1;
   module.attr("DELIVERY_ORDERED") = 2;
