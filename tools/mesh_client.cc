@@ -10,12 +10,14 @@
 namespace aspen::tools {
 
 Result<> MeshClient::connect(Kind kind) {
-  if (node_) return {};
+  if (signals_) return {};
   aspen_cq_t* queue = nullptr;
   if (const int32_t status = aspen_cq_new(&queue); status != ASPEN_OK)
     return std::unexpected(refused(status));
   queue_.reset(queue);
-  TOOLS_TRY(node_, open_client(common_, deadline_, kind));
+  if (!node_) {
+    TOOLS_TRY(node_, open_client(common_, deadline_, kind));
+  }
   // Only now, so that Ctrl-C ends a slow connect at once. The engine's threads block all signals.
   signals_.emplace();
   return {};

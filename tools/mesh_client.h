@@ -22,6 +22,8 @@ class MeshClient {
     made.timeout_ns = deadline_.left_ns();
     return made;
   }
+  // Uses this node instead of connecting. Requires: no operation has run.
+  void adopt(Node node) { node_ = std::move(node); }
   // Gives the next step the whole --timeout again.
   void restart_deadline() { deadline_ = Deadline(common_.timeout_ns); }
 

@@ -98,6 +98,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_member(*this);
   add_peers(*this);
   add_channel(*this);
+  add_bus(*this);
   add_rpc(*this);
   add_queue(*this);
   add_daemon(*this);

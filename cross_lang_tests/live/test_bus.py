@@ -1,0 +1,198 @@
+"""The event bus on its four back ends, with real redis-server, nats-server and `aspen node` processes."""
+
+import json
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import time
+
+import aspen
+import pytest
+from conftest import ROOT, Programs
+from demo_support import ASPEN, Node
+
+BROKERS = ["redis", "nats"]
+BACK_ENDS = ["memory", "log", *BROKERS]
+PASSWORD = "s3cr@t/word"
+
+
+class BackEnd:
+    """The memory back end has no server, so `start` and `send` do nothing."""
+
+    def __init__(self, kind, directory):
+        self.kind, self.directory, self.process, self.ticket = kind, directory / kind, None, ""
+        with socket.create_server(("127.0.0.1", 0)) as probe:
+            self.port = probe.getsockname()[1]
+        self.url = f"{kind}://default:{PASSWORD}@127.0.0.1:{self.port}" if kind in BROKERS else f"{kind}://"
+        self.member = Node("member", str(self.directory))
+        self.start()
+
+    def start(self):
+        if self.kind == "log":
+            self.ticket = self.member.start(["--bootstrap"])["ticket"]
+            self.process = self.member.process
+        elif self.kind in BROKERS:
+            self.directory.mkdir(exist_ok=True)
+            program = shutil.which(f"{self.kind}-server", path=f"{ROOT}/build/venv/bin:{os.environ['PATH']}")
+            assert program, "run scripts/setup --lint"
+            flags = {
+                "redis": f"--bind 127.0.0.1 --appendonly yes --appendfsync always --dir . --requirepass {PASSWORD}",
+                "nats": f"--addr 127.0.0.1 --jetstream --store_dir . --user default --pass {PASSWORD}",
+            }
+            command = [program, "--port", str(self.port), *flags[self.kind].split()]
+            pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+            self.process = subprocess.Popen(command, cwd=self.directory, text=True, **pipes)
+            assert any("Ready to accept" in line or "Server is ready" in line for line in self.process.stdout)
+
+    def send(self, number):
+        if self.process:
+            self.process.send_signal(number)
+            if number == signal.SIGKILL:
+                self.process.wait()
+                self.process.stdout.close()
+
+    def stop(self):
+        self.send(signal.SIGKILL)
+        self.member.log.close()
+
+
+@pytest.fixture(scope="module")
+def back_ends(tmp_path_factory):
+    started = {}
+
+    def get(kind):
+        if kind not in started:
+            started[kind] = BackEnd(kind, tmp_path_factory.mktemp(kind))
+        return started[kind]
+
+    yield get
+    for back_end in started.values():
+        back_end.stop()
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with aspen.open(tmp_path_factory.mktemp("embedded") / "node") as opened:
+        yield opened
+
+
+def ask(producer, *command):
+    print(json.dumps(command), file=producer.stdin, flush=True)
+    return json.loads(producer.stdout.readline())
+
+
+@pytest.mark.parametrize("kind", BACK_ENDS)
+def test_contract(kind, back_ends, tmp_path, request):
+    """A producer is killed in a batch, and replays it while the broker is killed: every event is stored once.
+
+    A memory bus dies with its producer. Its old cursors are refused, and the replay stores everything anew.
+    """
+    back_end, durable = back_ends(kind), kind != "memory"
+    programs = Programs(back_end.ticket)
+    request.addfinalizer(lambda: [(process.kill(), process.wait()) for process in programs.started])
+
+    first = programs.start("python", "bus_producer", back_end.url, tmp_path)
+    ask(first, "emit", 1, 500)
+    assert ask(first, "flush", 60)["stored"] == 500
+    before = ask(first, "poll", None)
+    # The paused server has the start of the batch in its socket when the producer dies.
+    back_end.send(signal.SIGSTOP)
+    ask(first, "emit", 501, 4000)
+    assert ("failure" in ask(first, "flush", 0.2)) == durable
+    first.kill()
+    first.wait()
+    back_end.send(signal.SIGCONT)
+
+    second = programs.start("python", "bus_producer", back_end.url, tmp_path)
+    ask(second, "emit", 1, 4000)
+    replay = ask(second, "flush", 60)
+    assert 500 <= replay["duplicates"] < 4000 if durable else replay["duplicates"] == 0
+    followed = ask(second, "follow", 40)
+
+    back_end.send(signal.SIGSTOP)
+    ask(second, "emit", 4001, 4500)
+    back_end.send(signal.SIGKILL)
+    ask(second, "emit", 4501, 5000)
+    outage = ask(second, "flush", 0.2)
+    assert "1000 events are not stored yet" in outage["message"] if durable else outage["buffered"] == 0
+    back_end.start()
+    counts = ask(second, "flush", 60)
+    assert (counts["emitted"], counts["stored"] + counts["duplicates"], counts["error"]) == (5000, 5000, "")
+
+    events = ask(second, "poll", None)["events"]
+    for shard in range(3):
+        assert [n for where, n in events if where == shard] == list(range(shard + 1, 5001, 3))
+    assert sorted(followed + ask(second, "follow", 10)) == list(range(100, 5001, 100))
+    resumed = ask(second, "poll", before["cursor"])
+    assert sorted(before["events"] + resumed["events"]) == sorted(events) if durable else resumed["failure"] == "NotFound"
+
+
+@pytest.mark.parametrize("kind", BACK_ENDS)
+def test_keys_sizes_and_retention(kind, back_ends, node):
+    url = back_ends(kind).url if kind in BROKERS else f"{kind}://"
+    with node.bus("app/v1.orders", url, shards=2) as bus:
+        bus.emit_batch([1, 2], key="k")
+        bus.flush()
+        cursor = bus.poll(limit=1).cursor
+        bus.emit_batch(["x" * 999_998, "y" * 999_998, {"é": None}], key="k")
+    with pytest.raises(aspen.InvalidArgument, match="has 2 shards, not 3"):
+        node.bus("app/v1.orders", url, shards=3)
+    with node.bus("app/v1.orders", url, events_max=4) as bus:
+        subscription = bus.subscribe("end")
+        bus.emit(6, key="k")
+        last = subscription.next(timeout=60)
+        assert (last.value, last.offset) == (6, 5) and abs(last.time - time.time()) < 600
+        with pytest.raises(aspen.Compacted, match="removed 1 unread events"):
+            bus.poll(cursor)
+        kept = ["x" * 999_998, "y" * 999_998, {"é": None}, 6]
+        assert [event.value for event in bus.poll(cursor, skip_removed=True)] == kept
+        assert [event.value for event in bus.poll()] == kept
+        assert bus.statistics().missed == 1
+    assert 'bus="app/v1.orders"' in node.metrics()
+
+
+@pytest.mark.parametrize("kind", BROKERS)
+def test_errors_name_the_broker_and_never_the_password(kind, back_ends, node):
+    back_end = back_ends(kind)
+    address = f"127.0.0.1:{back_end.port}"
+    for url in [f"{kind}://default:{PASSWORD}x@{address}", f"{kind}://{address}"]:
+        with pytest.raises(aspen.PermissionDenied, match=address) as denied:
+            node.bus("lost", url)
+        assert PASSWORD[:4] not in str(denied.value)
+    bus = node.bus("lost", back_end.url)
+    bus.emit(1)
+    bus.flush()
+    cursor = bus.poll().cursor
+    back_end.send(signal.SIGKILL)
+    for call in [bus.poll, lambda: node.bus("lost", back_end.url)]:
+        with pytest.raises(aspen.Unavailable, match=f"{address}: cannot connect") as unreachable:
+            call()
+        assert PASSWORD[:4] not in str(unreachable.value)
+
+    shutil.rmtree(back_end.directory)
+    back_end.start()
+    bus.emit_batch([2, 3])
+    bus.flush()
+    with pytest.raises(aspen.NotFound, match="has lost events"):
+        bus.poll(cursor)
+    assert [event.value for event in bus.poll()] == [2, 3]
+
+
+@pytest.mark.parametrize("kind", ["log", "redis"])
+def test_command(kind, back_ends, tmp_path):
+    back_end = back_ends(kind)
+    environment = {**os.environ, "ASPEN_TICKET": back_end.ticket, "ASPEN_BUS_URL": back_end.url}
+
+    def run(*words, lines=""):
+        return subprocess.run([ASPEN, "bus", *words], input=lines, env=environment, text=True, capture_output=True)
+
+    emit = "emit", "cli", "--nonce-file", tmp_path / "nonce", "--sequence", "1"
+    failed = run(*emit, lines='\ufeff{"n": 1}\r\n\r\n{"n": 2}\r\n{n: 3}\r\n')
+    assert failed.returncode != 0 and "line 4 is not JSON" in failed.stderr
+    assert run(*emit, lines='{"n": 1}\n{"n": 2}\n{"n": 3}').stdout == "stored 1, duplicates 2\n"
+    first = run("read", "cli", "--filter", '{"n": {"$ne": 1}}', "--count", "1")
+    assert json.loads(first.stdout) == {"n": 2}
+    rest = run("read", "cli", "--cursor", first.stderr.split()[-1], "--follow", "--count", "1", "-o", "json")
+    assert json.loads(rest.stdout).items() >= {"event": {"n": 3}, "offset": 2}.items()
