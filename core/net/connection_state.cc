@@ -23,7 +23,7 @@ Endpoint& ConnectionState::endpoint() {
 
 std::string ConnectionState::remote_address() const {
   if (current_phase == ConnectionPhase::connecting || link == nullptr) return address;
-  return link->remote().to_string();
+  return link->relayed() ? "" : link->where();
 }
 
 std::optional<uint32_t> ConnectionState::version(uint64_t subprotocol) const {

@@ -18,7 +18,10 @@ class EndpointImpl;
 
 // The handshakes of a dial until one has proved the peer's key.
 struct DialRace {
-  bool open() const { return !links.empty() || !resolving.empty(); }
+  // `awaited`: every address has failed, and the first handshake over a relay is yet to begin.
+  enum class Relays : uint8_t { untried, awaited, tried };
+
+  bool open() const { return !links.empty() || !resolving.empty() || relays == Relays::awaited; }
   // For an address that could not be dialed. The error of a handshake says more, and is kept.
   void note(const Error& why) {
     if (!failure) failure = why;
@@ -31,6 +34,7 @@ struct DialRace {
   std::set<std::string> dialed;     // numeric addresses
   std::vector<Link*> links;
   std::optional<Error> failure;
+  Relays relays = Relays::untried;
 };
 
 struct ConnectionState final : Connection {

@@ -18,6 +18,7 @@ class QuicEndpoint final : public Endpoint {
   }
   Connection* find(const NodeId& peer) override { return impl_->find(peer); }
   std::vector<Connection*> connections() override { return impl_->connections(); }
+  Paths* paths() override { return impl_.get(); }
   void set_membership(crypto::GrantChain chain) override { impl_->set_membership(std::move(chain)); }
   void close(Code code, std::string_view reason, std::function<void()> done) override {
     impl_->close(code, reason, std::move(done));

@@ -28,9 +28,15 @@ Result<Connection*> EndpointImpl::connect(const NodeId& peer, const std::string&
   state.was_dialed = true;
   state.wait.arm(executor_.env().now() + options_.handshake_timeout);
   if (Result<> added = add_to_race(state, address); !added) {
-    peers_.erase(peer);
-    return forward_error(std::move(added));
+    // A relay may speak the address family that this socket does not.
+    const Result<Address> numeric = Address::parse(address);
+    if (!numeric || socket_->reaches(*numeric) || !waits_for_relays(state)) {
+      peers_.erase(peer);
+      return forward_error(std::move(added));
+    }
+    state.race.note(added.error());
   }
+  if (path_owner_ != nullptr) path_owner_->dial_began(peer);
   return &state;
 }
 
@@ -90,9 +96,21 @@ void EndpointImpl::handshake_failed(ConnectionState& state, Link& link) {
   end_if_lost(state);
 }
 
+bool EndpointImpl::waits_for_relays(ConnectionState& state) {
+  if (state.race.relays != DialRace::Relays::untried || path_owner_ == nullptr) return false;
+  if (path_owner_->can_relay(state.peer_id)) state.race.relays = DialRace::Relays::awaited;
+  return state.race.open();
+}
+
 void EndpointImpl::end_if_lost(ConnectionState& state) {
-  if (state.race.open()) return;
-  end_state(state, state.race.failure.value_or(Error(Code::UNAVAILABLE, "the host name has no address")));
+  if (state.race.open() || waits_for_relays(state)) return;
+  Error why = state.race.failure.value_or(Error(Code::UNAVAILABLE, "the host name has no address"));
+  const bool relayed = state.race.relays == DialRace::Relays::tried;
+  if (why.code == Code::UNAVAILABLE || why.code == Code::CONNECTION_LOST) {
+    if (relayed) why.message = fmt::format("node {} did not answer", state.peer_id.short_string());
+    if (relayed || !state.race.dialed.empty()) why.message += describe_paths(state);
+  }
+  end_state(state, std::move(why));
 }
 
 void EndpointImpl::dial_timed_out(ConnectionState& state) {
@@ -100,7 +118,7 @@ void EndpointImpl::dial_timed_out(ConnectionState& state) {
                                     state.address, options_.handshake_timeout / kMillisecond);
   if (!state.race.resolving.empty()) message += "; its host name is still being resolved";
   if (state.race.failure) message += "; " + state.race.failure->message;
-  end_state(state, Error(Code::UNAVAILABLE, std::move(message)));
+  end_state(state, Error(Code::UNAVAILABLE, message + describe_paths(state)));
 }
 
 }  // namespace aspen::net

@@ -63,6 +63,7 @@ void EndpointImpl::start() {
 
 void EndpointImpl::stop() {
   stopped_ = true;
+  path_owner_ = nullptr;
   for (auto& [age, link] : links_) {
     link->close(Error(Code::SHUTDOWN, "the endpoint is closed"), to_wire(Code::SHUTDOWN),
                 "the node is closing");
@@ -98,8 +99,12 @@ void EndpointImpl::receive(const Address& from, BytesView packet, TimeNs now) {
   }
   if (status != 0) return;  // not QUIC
   if (auto found = cids_.find(as_bytes(header.dcid, header.dcidlen)); found != cids_.end()) {
-    found->second->receive(from, packet, now);
+    found->second->receive(arriving_ != nullptr ? found->second->remote() : from, packet, now);
     return;
+  }
+  if (packet.starts_with(kRawPrefix)) {
+    if (path_owner_ == nullptr || arriving_ != nullptr) return;
+    return path_owner_->received_raw(packet.substr(kRawPrefix.size()), from, socket_->arrived_at());
   }
   receive_unknown(from, packet, header, now);
 }
@@ -141,7 +146,7 @@ void EndpointImpl::accept(const Address& from, BytesView packet, const ngtcp2_pk
                                              &initial.dcid, NGTCP2_CONNECTION_REFUSED, nullptr, 0);
     return reply(answer, size > 0 ? static_cast<size_t>(size) : 0, from);
   }
-  Result<std::unique_ptr<Link>> made = Link::accept(context_, from, initial, original);
+  Result<std::unique_ptr<Link>> made = Link::accept(context_, from, initial, original, arriving_);
   if (!made) {
     log(LogLevel::error, "net: {}", made.error().to_string());
     return;
@@ -180,13 +185,19 @@ void EndpointImpl::link_ready(Link& link) {
 
 void EndpointImpl::flush() {
   if (socket_->blocked()) return;  // `writable` calls again
+  flush_links();
+  // Relayed packets now wait in the connections to their relays.
+  if (std::exchange(relayed_in_flush_, false)) flush_links();
+  socket_->flush();
+}
+
+void EndpointImpl::flush_links() {
   TimeNs now = executor_.env().now();
   rt::List<Link, LinkDirtyTag> batch;
   while (Link* link = dirty_.pop_front()) batch.push_back(*link);
   while (Link* link = batch.pop_front()) {
     if (ASPEN_BUGGIFY("net-flush-later") || link->flush(*socket_, now)) link_dirty(*link);
   }
-  socket_->flush();
 }
 
 void EndpointImpl::deliver() {
@@ -220,7 +231,11 @@ void EndpointImpl::link_closed(Link& link, Bytes packet) {
   Address remote = link.remote();
   std::vector<Bytes> cids = link.cids();
   for (const Bytes& cid : cids) remove_cid(cid);
-  send(byte_data(packet), packet.size(), remote, link.source);
+  if (link.route() != nullptr) {
+    send_routed(*link.route(), packet);
+  } else {
+    send(byte_data(packet), packet.size(), remote, link.source);
+  }
   closed_links_.add(std::move(cids), std::move(packet), executor_.env().now());
   ConnectionState* state = link.connection;
   if (state == nullptr) return;
@@ -242,7 +257,7 @@ void EndpointImpl::link_ended(Link& link) {
   bool told = link.dialed() || link.gave_way() || (state != nullptr && state->announced);
   // A client that races the members may exit before all of its dials are complete.
   if (told || link.why().code == Code::SHUTDOWN || !options_.on_refused) return;
-  executor_.contained([&] { options_.on_refused(link.remote().to_string(), link.why()); });
+  executor_.contained([&] { options_.on_refused(link.where(), link.why()); });
 }
 
 }  // namespace aspen::net

@@ -27,7 +27,7 @@
 
 namespace aspen::net {
 
-class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this<EndpointImpl> {
+class EndpointImpl final : public LinkOwner, public Paths, public std::enable_shared_from_this<EndpointImpl> {
  public:
   // `loop` is null when there is none to resolve names on.
   EndpointImpl(rt::Executor& executor, rt::Loop* loop, EndpointOptions options,
@@ -46,6 +46,21 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void close(Code code, std::string_view reason, std::function<void()> done);
   void close_connection(ConnectionState& state, Code code, std::string_view reason);
   void dial_timed_out(ConnectionState& state);
+
+  // Paths; endpoint_paths.cc.
+  void set_owner(PathOwner& owner) override { path_owner_ = &owner; }
+  std::vector<Address> local_addresses() const override { return socket_->local_addresses(); }
+  void dial_via(const Route& route) override;
+  void receive_via(const Route& route, BytesView packet) override;
+  void send_raw(BytesView packet, const Address& to, const Address& source) override;
+  const Route* route(const NodeId& peer) const override { return link_to(peer).route(); }
+  void set_route(Route route) override {
+    Link& link = link_to(route.peer);
+    link.set_route(std::move(route));
+  }
+  TimeNs heard_at(const NodeId& peer) const override { return link_to(peer).heard_at(); }
+  size_t datagrams_queued(const NodeId& peer) const override { return link_to(peer).datagrams_queued(); }
+  Hash secret(const NodeId& peer) const override { return link_to(peer).secret(); }
 
   Endpoint* face = nullptr;
   Resolver::LookUp look_up = Address::resolve_all;  // tests replace it
@@ -73,6 +88,8 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void link_ready(Link& link) override;
   void link_closed(Link& link, Bytes packet) override;
   void link_secured(Link& link) override;
+  void link_silent(Link& link) override;
+  void send_routed(const Route& route, BytesView packet) override;
   void link_hello(Link& link, Bytes frame) override;
   void link_confirmed(Link& link) override;
   void link_stream(Link& link, StreamState& stream) override;
@@ -87,11 +104,13 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void send(const uint8_t* packet, size_t size, const Address& to, const Address& source);
   // Answers the packet that is being received.
   void reply(const uint8_t* packet, size_t size, const Address& to) {
+    if (arriving_ != nullptr) return send_routed(*arriving_, as_bytes(packet, size));
     send(packet, size, to, socket_->arrived_at());
   }
   Link& adopt(std::unique_ptr<Link> link);
   void no_longer_half_open(Link& link);
   void flush();
+  void flush_links();
   void deliver();
   void reap();
 
@@ -101,7 +120,9 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void dial_all(ConnectionState& state, const std::vector<Address>& addresses);
   void resolved(const std::string& name, const Resolver::Addresses& addresses);
   void handshake_failed(ConnectionState& state, Link& link);
+  bool waits_for_relays(ConnectionState& state);
   void end_if_lost(ConnectionState& state);
+  std::string describe_paths(const ConnectionState& state);
 
   // Peers; endpoint_peers.cc.
   Hello own_hello(const Link& link) const;
@@ -114,6 +135,7 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   void end_state(ConnectionState& state, Error why);
   void tell_ends();
   const Subprotocol* subprotocol(uint64_t id) const;
+  Link& link_to(const NodeId& peer) const { return *peers_.at(peer)->link; }
 
   rt::Executor& executor_;
   rt::Loop* loop_;
@@ -137,6 +159,9 @@ class EndpointImpl final : public LinkOwner, public std::enable_shared_from_this
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;
   std::vector<std::unique_ptr<ConnectionState>> ended_;
   std::unique_ptr<Resolver> resolver_;
+  PathOwner* path_owner_ = nullptr;
+  const Route* arriving_ = nullptr;  // of the relayed packet that is being received
+  bool relayed_in_flush_ = false;
 
   rt::List<Link, LinkReadyTag> ready_;
   rt::List<Link, LinkDirtyTag> dirty_;

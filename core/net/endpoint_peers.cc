@@ -84,7 +84,7 @@ void EndpointImpl::refuse(Link& link, const Error& why) {
     failed_.add(link.remote().to_string(), executor_.now());
     if (why.code != Code::OVERLOADED) failed_.add(link.peer()->to_string(), executor_.now());
   }
-  log(LogLevel::info, "net: refused {}: {}", link.remote().to_string(), why.to_string());
+  log(LogLevel::info, "net: refused {}: {}", link.where(), why.to_string());
   link.close(why, to_wire(why.code), why.message);
 }
 
@@ -97,6 +97,9 @@ void EndpointImpl::link_secured(Link& link) {
 void EndpointImpl::link_hello(Link& link, Bytes frame) {
   if (!link.dialed() && !failed_.allows(link.peer()->to_string(), executor_.now())) {
     return refuse(link, Error(Code::OVERLOADED, "too many failed connection attempts; try again later"));
+  }
+  if (link.route() != nullptr && link.route()->peer != *link.peer()) {
+    return refuse(link, Error(Code::WRONG_PEER, "the relay named another node as the sender"));
   }
   Result<Hello> hello = decode_hello(frame);
   if (!hello) return refuse(link, hello.error());
@@ -138,8 +141,9 @@ void EndpointImpl::connected(ConnectionState& state) {
   state.connected_at = executor_.env().now();
   state.was_dialed = link.dialed();
   state.announced = true;
-  state.address = link.remote().to_string();
+  state.address = link.where();
   log(LogLevel::debug, "net: connected to node {} at {}", state.peer_id.short_string(), state.address);
+  if (path_owner_ != nullptr) path_owner_->connected(state.peer_id);
   if (options_.on_connected) executor_.contained([&] { options_.on_connected(state); });
 }
 
@@ -199,6 +203,7 @@ void EndpointImpl::end_state(ConnectionState& state, Error why) {
   auto own = peers_.find(state.peer_id);
   ended_.push_back(std::move(own->second));
   peers_.erase(own);
+  if (path_owner_ != nullptr) path_owner_->ended(state.peer_id);
   if (!stopped_) executor_.schedule(deliver_);
 }
 
@@ -230,6 +235,11 @@ void EndpointImpl::close(Code code, std::string_view reason, std::function<void(
   if (done) close_done_.push_back(std::move(done));
   if (!closing_) {
     closing_ = true;
+    // Relayed peers are told first, while the connections to their relays are open.
+    for (Connection* connection : connections()) {
+      if (link_to(connection->peer()).relayed()) connection->close(code, reason);
+    }
+    if (relayed_in_flush_) flush();
     while (!peers_.empty()) close_connection(*peers_.begin()->second, code, reason);
     for (auto& [age, link] : links_) link->close(Error(code, std::string(reason)), to_wire(code), reason);
     socket_->flush();

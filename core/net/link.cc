@@ -8,12 +8,13 @@
 
 namespace aspen::net {
 
-Link::Link(const LinkContext& context, bool dialed, const Address& remote)
+Link::Link(const LinkContext& context, bool dialed, const Address& remote, const Route* route)
     : context_(context),
       dialed_(dialed),
       remote_(remote),
       created_at_(context.executor.env().now()),
-      mtu_(context.socket.packet_bytes_max(remote)),
+      mtu_(route != nullptr ? kPacketBytesMax : context.socket.packet_bytes_max(remote)),
+      route_(route != nullptr ? std::make_unique<Route>(*route) : nullptr),
       timer_(context.executor, [this] { handle_timer(context_.executor.env().now()); }) {}
 
 Link::~Link() {
@@ -21,8 +22,8 @@ Link::~Link() {
 }
 
 Result<std::unique_ptr<Link>> Link::dial(const LinkContext& context, const Address& remote,
-                                         const NodeId& peer) {
-  std::unique_ptr<Link> link(new Link(context, true, remote));
+                                         const NodeId& peer, const Route* route) {
+  std::unique_ptr<Link> link(new Link(context, true, remote, route));
   ASPEN_CHECK(link->start(&peer, nullptr, std::nullopt));
   link->mark_dirty();
   return link;
@@ -30,8 +31,8 @@ Result<std::unique_ptr<Link>> Link::dial(const LinkContext& context, const Addre
 
 Result<std::unique_ptr<Link>> Link::accept(const LinkContext& context, const Address& remote,
                                            const ngtcp2_pkt_hd& initial,
-                                           const std::optional<ngtcp2_cid>& original) {
-  std::unique_ptr<Link> link(new Link(context, false, remote));
+                                           const std::optional<ngtcp2_cid>& original, const Route* route) {
+  std::unique_ptr<Link> link(new Link(context, false, remote, route));
   ASPEN_CHECK(link->start(nullptr, &initial, original));
   return link;
 }
@@ -41,8 +42,15 @@ Address Link::remote() const {
   return Address(ngtcp2_conn_get_path(quic_)->remote.addr);
 }
 
+void Link::set_route(Route route) {
+  route_ = std::make_unique<Route>(std::move(route));
+  // QUIC's next retransmission may be due only after the idle timeout. An acknowledgement ends its backoff.
+  context_.owner.send_routed(*route_, std::exchange(unanswered_packet_, {}));
+}
+
 size_t Link::packet_bytes(TimeNs now) const {
   if (closed()) return 0;
+  if (relayed()) return kRelayedPacketBytes;
   return std::min(ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_), mtu_.packet_bytes_max(now));
 }
 
@@ -61,21 +69,24 @@ ngtcp2_tstamp Link::quic_time(TimeNs now) {
 void Link::receive(const Address& from, BytesView packet, TimeNs now) {
   expire_pacing(now);
   if (closed()) return;
-  ngtcp2_path path = make_path(context_.local, from);
+  heard_at_ = now;
+  silence_told_ = false;
+  const Address seen = route_ ? remote() : from;
+  ngtcp2_path path = make_path(context_.local, seen);
   ngtcp2_pkt_info info{};
   if (unanswered_.packets++ == 0) unanswered_.since = now;
   unanswered_.data = false;
   unanswered_.bytes += packet.size();
   // A peer that sends larger packets has a congestion window of at least two of mtu_.route_bytes().
-  unanswered_.full = packet.size() >= NGTCP2_MAX_UDP_PAYLOAD_SIZE && packet.size() <= kPacketBytesMax;
+  const size_t full_bytes = relayed() ? kRelayedPacketBytes : NGTCP2_MAX_UDP_PAYLOAD_SIZE;
+  unanswered_.full = packet.size() >= full_bytes && packet.size() <= kPacketBytesMax;
   after_call(ngtcp2_conn_read_pkt(quic_, &path, &info, byte_data(packet), packet.size(), quic_time(now)));
   if (!closed()) context_.owner.link_dirty(*this);
 }
 
 void Link::reset_by_peer() {
-  end(Error(Code::CONNECTION_LOST,
-            fmt::format("node {} at {} has restarted and forgotten this connection",
-                        tls_->peer() ? tls_->peer()->short_string() : "?", remote().to_string())),
+  end(Error(Code::CONNECTION_LOST, fmt::format("node {} at {} has restarted and forgotten this connection",
+                                               tls_->peer() ? tls_->peer()->short_string() : "?", where())),
       {});
 }
 
@@ -83,7 +94,15 @@ TimeNs Link::next_timer() const {
   ngtcp2_tstamp expiry = ngtcp2_conn_get_expiry(quic_);
   TimeNs at = expiry >= static_cast<ngtcp2_tstamp>(kNever) ? kNever : static_cast<TimeNs>(expiry);
   if (phase_ < LinkPhase::established) at = std::min(at, created_at_ + context_.handshake_timeout);
+  if (silence_max_ != 0 && !silence_told_) at = std::min(at, heard_at_ + silence_max_);
   return at;
+}
+
+void Link::check_silence(TimeNs now) {
+  if (phase_ != LinkPhase::established || silence_told_) return;
+  silence_max_ = context_.keep_alive + 2 * round_trip() + kSilenceMargin;
+  silence_told_ = now >= heard_at_ + silence_max_;
+  if (silence_told_) context_.owner.link_silent(*this);
 }
 
 void Link::arm_timer(TimeNs now) {
@@ -95,12 +114,13 @@ void Link::handle_timer(TimeNs now) {
   if (closed()) return;
   if (phase_ < LinkPhase::established && now >= created_at_ + context_.handshake_timeout) {
     std::string what = fmt::format("{} at {} did not answer within {} ms",
-                                   phase_ == LinkPhase::secured ? "the node" : "nobody", remote().to_string(),
+                                   phase_ == LinkPhase::secured ? "the node" : "nobody", where(),
                                    context_.handshake_timeout / kMillisecond);
     return close(Error(Code::UNAVAILABLE, std::move(what)), to_wire(Code::UNAVAILABLE),
                  "the handshake took too long");
   }
   after_call(ngtcp2_conn_handle_expiry(quic_, quic_time(now)));
+  check_silence(now);
   if (!closed()) mark_dirty();
 }
 
@@ -156,6 +176,7 @@ void Link::establish() {
   if (closed()) return;
   phase_ = LinkPhase::established;
   was_established_ = true;
+  check_silence(heard_at_);
   mark_ready();
   mark_dirty();
 }

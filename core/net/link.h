@@ -30,6 +30,7 @@
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
 #include "core/net/mtu_guard.h"
+#include "core/net/paths.h"
 #include "core/net/quic_compat.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
@@ -55,6 +56,8 @@ class LinkOwner {
   // It has just closed; `packet` tells the peer (empty: nothing to tell).
   virtual void link_closed(Link& link, Bytes packet) = 0;
   virtual void link_secured(Link& link) = 0;
+  virtual void link_silent(Link& link) = 0;  // as PathOwner::silent
+  virtual void send_routed(const Route& route, BytesView packet) = 0;
 
   // The rest is called from deliver() only.
   virtual void link_hello(Link& link, Bytes frame) = 0;
@@ -82,6 +85,9 @@ struct LinkContext {
 // An acknowledgement that has no data to ride on waits this long; it bounds how late a loss is noticed.
 inline constexpr DurationNs kAckDelayMax = 2 * kMillisecond;
 
+// A peer is silent when the answer to a keep-alive is later than two round trips and this.
+inline constexpr DurationNs kSilenceMargin = 200 * kMillisecond;
+
 enum class LinkPhase : uint8_t { handshaking, secured, established, closed };
 
 struct LinkReadyTag;
@@ -90,11 +96,11 @@ struct LinkDirtyTag;
 class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag> {
  public:
   static Result<std::unique_ptr<Link>> dial(const LinkContext& context, const Address& remote,
-                                            const NodeId& peer);
+                                            const NodeId& peer, const Route* route = nullptr);
   // For a client's first packet. `original` is the id it used before a Retry, if there was one.
   static Result<std::unique_ptr<Link>> accept(const LinkContext& context, const Address& remote,
                                               const ngtcp2_pkt_hd& initial,
-                                              const std::optional<ngtcp2_cid>& original);
+                                              const std::optional<ngtcp2_cid>& original, const Route* route);
   ~Link();
 
   bool dialed() const { return dialed_; }
@@ -102,8 +108,16 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   bool closed() const { return phase_ == LinkPhase::closed; }
   const std::optional<NodeId>& peer() const { return tls_->peer(); }
   TimeNs created_at() const { return created_at_; }
+  // As QUIC sees it. Packets go there unless the link has a route.
   Address remote() const;
   bool has_streams() const { return !streams_.empty(); }
+  const Route* route() const { return route_.get(); }
+  bool relayed() const { return route_ && route_->relayed(); }
+  void set_route(Route route);
+  // Where packets go, for people.
+  std::string where() const { return route_ ? route_->to_string() : remote().to_string(); }
+  TimeNs heard_at() const { return heard_at_; }
+  Hash secret() const { return tls_->export_secret(); }
   DurationNs round_trip() const;
   size_t packet_bytes(TimeNs now) const;
   // Why it closed.
@@ -138,6 +152,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
 
   Result<Stream*> open_stream(uint64_t subprotocol, uint32_t version);
   Result<> send_datagram(uint64_t subprotocol, BytesView datagram);
+  size_t datagrams_queued() const { return datagrams_out_.size() - datagrams_begin_; }
   static size_t datagram_bytes_max(uint64_t subprotocol);
 
   // For streams.
@@ -159,7 +174,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
 
  private:
   friend struct LinkCallbacks;
-  Link(const LinkContext& context, bool dialed, const Address& remote);
+  Link(const LinkContext& context, bool dialed, const Address& remote, const Route* route);
   // In link_quic.cc: the settings and callbacks of the QUIC library.
   Result<> start(const NodeId* peer, const ngtcp2_pkt_hd* initial, const std::optional<ngtcp2_cid>& original);
 
@@ -196,6 +211,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   bool holds_ack(TimeNs now) const;
   void mark_ready() { context_.owner.link_ready(*this); }
   void arm_timer(TimeNs now);
+  void check_silence(TimeNs now);
   TimeNs next_timer() const;
   // A batch of packets shares one `now`, which may be older than a time that ngtcp2 has already seen.
   ngtcp2_tstamp quic_time(TimeNs now);
@@ -207,6 +223,11 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   TimeNs latest_time_ = created_at_;
   TimeNs pause_ends_ = kNever;  // a pacing pause that timer_ does not cover
   MtuGuard mtu_;
+  std::unique_ptr<Route> route_;
+  TimeNs heard_at_ = created_at_;
+  bool silence_told_ = false;
+  DurationNs silence_max_ = 0;  // 0 until established
+  Bytes unanswered_packet_;     // the last one sent into a silence
   LinkPhase phase_ = LinkPhase::handshaking;
   bool admitted_ = false;  // we accepted the peer's hello
   bool was_established_ = false;
@@ -242,6 +263,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
 
   std::vector<Bytes> datagrams_out_;  // live from datagrams_begin_ on
   size_t datagrams_begin_ = 0;
+  bool streams_turn_ = false;  // the last packet had a datagram
   std::vector<Bytes> datagrams_in_;
 
   // What came since packets were last written.
@@ -249,7 +271,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
     size_t packets = 0;
     size_t bytes = 0;
     TimeNs since = 0;
-    bool data = false;  // of a stream, in the last one
+    bool data = false;  // of a stream or a short datagram, in the last one
     bool full = false;  // the last one
   } unanswered_;
   bool must_write_ = false;  // there may be more to say than an acknowledgement

@@ -150,6 +150,7 @@ struct LinkCallbacks {
 
   static int datagram(ngtcp2_conn*, uint32_t, const uint8_t* data, size_t size, void* user) {
     Link& self = link(user);
+    self.unanswered_.data = size < kRelayedPacketBytes;
     // Datagrams may be lost: the ones that come too early or too many are.
     if (self.admitted_ && self.datagrams_in_.size() < limits::kDatagramsQueuedMax) {
       self.datagrams_in_.emplace_back(as_bytes(data, size));
@@ -306,10 +307,8 @@ void Link::fail(int status) {
     case NGTCP2_ERR_DRAINING:
       return peer_closed();
     case NGTCP2_ERR_IDLE_CLOSE:
-      if (!tls_->peer())
-        return end(Error(Code::CONNECTION_LOST, "no answer from " + remote().to_string()), {});
-      return end(Error(Code::CONNECTION_LOST,
-                       fmt::format("node {} at {} fell silent", peer_name, remote().to_string())),
+      if (!tls_->peer()) return end(Error(Code::CONNECTION_LOST, "no answer from " + where()), {});
+      return end(Error(Code::CONNECTION_LOST, fmt::format("node {} at {} fell silent", peer_name, where())),
                  {});
     case NGTCP2_ERR_DROP_CONN:
     case NGTCP2_ERR_RETRY:
@@ -328,8 +327,8 @@ void Link::fail(int status) {
       break;
   }
   quic::set_library_error(&error, status, nullptr, 0);
-  end(Error(Code::PROTOCOL, fmt::format("node {} at {} broke the protocol: {}", peer_name,
-                                        remote().to_string(), ngtcp2_strerror(status))),
+  end(Error(Code::PROTOCOL,
+            fmt::format("node {} at {} broke the protocol: {}", peer_name, where(), ngtcp2_strerror(status))),
       close_packet(error));
 }
 

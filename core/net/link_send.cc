@@ -1,4 +1,4 @@
-// The part of Link that fills packets: datagrams first, then the streams in turn.
+// The part of Link that fills packets: datagrams and streams alternate, and the streams take turns.
 //
 // ngtcp2 builds a packet over several calls: with the MORE flag it returns WRITE_MORE while there is room,
 // and until it has returned the packet no other of its functions may be called.
@@ -16,6 +16,7 @@ constexpr size_t kFlushBytesMax = 128 * kPacketBytesMax;
 // A paced burst carries at least this much time's worth of data: timers are not more precise.
 constexpr ngtcp2_duration kBurstTime = NGTCP2_MILLISECONDS;
 constexpr size_t kUnansweredPacketsMax = 32;
+constexpr DurationNs kQuietTime = 100 * kMillisecond;
 constexpr size_t kPiecesMax = 16;
 // QUIC's smallest packet less what stands before and after a datagram in it: a short header of at most 25
 // bytes with the packet number, the frame's type and length, the cipher's tag.
@@ -33,7 +34,7 @@ Result<> Link::send_datagram(uint64_t subprotocol, BytesView datagram) {
     return aspen::fail(Code::LIMIT_EXCEEDED, "datagram is {} bytes; at most {}", datagram.size(),
                        datagram_bytes_max(subprotocol));
   }
-  if (datagrams_out_.size() - datagrams_begin_ >= limits::kDatagramsQueuedMax) {
+  if (datagrams_queued() >= limits::kDatagramsQueuedMax) {
     return aspen::fail(Code::OVERLOADED, "{} datagrams wait to be sent", limits::kDatagramsQueuedMax);
   }
   if (ASPEN_BUGGIFY("net-datagram-dropped")) return {};
@@ -130,7 +131,8 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
       more = true;
       break;
     }
-    ngtcp2_ssize size = write_packet(socket.reserve(), path, now);
+    uint8_t* packet = socket.reserve();
+    ngtcp2_ssize size = write_packet(packet, path, now);
     if (size < 0) {
       fail(static_cast<int>(size));
       break;
@@ -140,7 +142,15 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
     written += bytes;
     const bool probe = bytes > ngtcp2_conn_get_path_max_tx_udp_payload_size(quic_);
     if (!probe) mtu_.sent(bytes);
-    socket.commit_from(bytes, Address(path.path.remote.addr), source);
+    if (now - heard_at_ > kQuietTime && bytes <= kPacketBytesMax)
+      unanswered_packet_ = as_bytes(packet, bytes);
+    if (!route_) {
+      socket.commit_from(bytes, Address(path.path.remote.addr), source);
+    } else if (route_->relayed()) {
+      context_.owner.send_routed(*route_, as_bytes(packet, bytes));
+    } else {
+      socket.commit_from(bytes, route_->address, route_->source);
+    }
   }
   unanswered_ = {};
   must_write_ = more;
@@ -154,10 +164,13 @@ bool Link::flush(DatagramSocket& socket, TimeNs now) {
 ngtcp2_ssize Link::write_packet(uint8_t* out, ngtcp2_path_storage& path, TimeNs now) {
   // The MTU check would not notice the loss of datagrams, so they travel in packets that always fit.
   // A handshake's packets do too, because ngtcp2 pads them to the space that it is given.
-  const bool small = !datagrams_out_.empty() || (mtu_.local() && phase_ != LinkPhase::established);
-  const std::span room(out, small ? MtuGuard::kSafeBytes : mtu_.packet_bytes_max(now));
+  const bool small =
+      !datagrams_out_.empty() || ((mtu_.local() || relayed()) && phase_ != LinkPhase::established);
+  const size_t usual_bytes = relayed() ? kRelayedPacketBytes : mtu_.packet_bytes_max(now);
+  const std::span room(out, small ? MtuGuard::kSafeBytes : usual_bytes);
+  const bool streams_first = std::exchange(streams_turn_, false);
   for (;;) {
-    bool datagrams = datagrams_begin_ < datagrams_out_.size() && admitted_;
+    bool datagrams = datagrams_queued() > 0 && admitted_ && !(streams_first && next_sender() != nullptr);
     ngtcp2_ssize size = datagrams ? write_datagram(room, path, now) : write_stream(room, path, now);
     switch (size) {
       case NGTCP2_ERR_WRITE_MORE:
@@ -181,8 +194,10 @@ ngtcp2_ssize Link::write_datagram(std::span<uint8_t> out, ngtcp2_path_storage& p
                                   NGTCP2_WRITE_DATAGRAM_FLAG_MORE, 0, &piece, 1, quic_time(now));
   if (accepted != 0) {
     next = Bytes();
-    if (++datagrams_begin_ == datagrams_out_.size()) {
-      datagrams_out_.clear();
+    streams_turn_ = true;
+    if (++datagrams_begin_ == datagrams_out_.size() || datagrams_begin_ == limits::kDatagramsQueuedMax) {
+      datagrams_out_.erase(datagrams_out_.begin(),
+                           datagrams_out_.begin() + static_cast<ptrdiff_t>(datagrams_begin_));
       datagrams_begin_ = 0;
     }
   }

@@ -170,4 +170,13 @@ int TlsSession::verify(gnutls_session_t session) {
   return 0;
 }
 
+Hash TlsSession::export_secret() const {
+  constexpr std::string_view kLabel = "EXPORTER-aspen-paths";
+  Hash secret{};
+  const int status = gnutls_prf_rfc5705(session_, kLabel.size(), kLabel.data(), 0, nullptr, secret.size(),
+                                        reinterpret_cast<char*>(secret.data()));
+  ASPEN_ASSERT(status == 0);
+  return secret;
+}
+
 }  // namespace aspen::net

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "core/base/error.h"
+#include "core/base/hash.h"
 #include "core/crypto/key.h"
 
 namespace aspen::net {
@@ -57,6 +58,8 @@ class TlsSession {
   const std::optional<NodeId>& peer() const { return peer_; }
   // Why the peer was refused, when it was this side that did so.
   const std::optional<Error>& refusal() const { return refusal_; }
+  // The same at both ends, and known to nobody else. Requires: the handshake is complete.
+  Hash export_secret() const;
 
  private:
   TlsSession() = default;

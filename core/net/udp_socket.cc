@@ -1,5 +1,6 @@
 #include "core/net/udp_socket.h"
 
+#include <ifaddrs.h>
 #include <netinet/udp.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -204,6 +205,25 @@ Result<> UdpSocket::bind(const Address& address, std::string_view text) {
   }
   local_ = Address(reinterpret_cast<const sockaddr*>(&bound));
   return {};
+}
+
+std::vector<Address> UdpSocket::local_addresses() const {
+  if (!local_.is_wildcard()) return {local_};
+  std::vector<Address> addresses;
+  ifaddrs* interfaces = nullptr;
+  if (getifaddrs(&interfaces) != 0) return addresses;
+  for (const ifaddrs* one = interfaces; one != nullptr; one = one->ifa_next) {
+    const int family = one->ifa_addr != nullptr ? one->ifa_addr->sa_family : AF_UNSPEC;
+    if (family != AF_INET && family != AF_INET6) continue;
+    sockaddr_in6 address{};  // the port has the same place in both families
+    std::memcpy(&address, one->ifa_addr, family == AF_INET ? sizeof(sockaddr_in) : sizeof address);
+    if (family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&address.sin6_addr)) continue;
+    address.sin6_port = htons(local_.port());
+    const Address found(reinterpret_cast<const sockaddr*>(&address));
+    if (reaches(found)) addresses.push_back(found);
+  }
+  freeifaddrs(interfaces);
+  return addresses;
 }
 
 size_t UdpSocket::packet_bytes_max(const Address& to) const {

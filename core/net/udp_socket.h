@@ -21,6 +21,7 @@ class UdpSocket final : public DatagramSocket {
   ~UdpSocket() override;
 
   Address local_address() const override { return local_; }
+  std::vector<Address> local_addresses() const override;
   bool reaches(const Address& to) const override { return dual_stack_ || to.family() == local_.family(); }
   size_t packet_bytes_max(const Address& to) const override;
   void set_callbacks(std::function<void()> readable, std::function<void()> writable) override;

@@ -1,0 +1,83 @@
+// Lets a connection's packets take another path than the address that was dialed: through relays, or to an
+// address that hole punching opened. core/relay decides on the paths; this is the mechanism.
+//
+// QUIC sees one remote address for the whole life of a routed connection, a made-up one if it began on a
+// relay. So a change of path needs no QUIC migration, which only a dialer could start, and streams go on.
+//
+// Thread safety: none; the endpoint's thread.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/base/hash.h"
+#include "core/net/address.h"
+#include "core/net/connection.h"
+
+namespace aspen::net {
+
+// The usual size of a relayed packet, which leaves space for a header in a datagram of the relay's
+// connection. Handshakes, datagrams and one packet after a change of route may have up to kPacketBytesMax.
+inline constexpr size_t kRelayedPacketBytes = 1000;
+
+struct Route {
+  NodeId peer;
+  std::vector<NodeId> relays = {};  // the nearest first
+  Address address = {};             // if there are none
+  Address source = {};              // as in DatagramSocket::commit_from
+
+  bool relayed() const { return !relays.empty(); }
+  // "10.0.0.7:4000", "relay abcdefgh" or "relays abcdefgh and ijklmnop".
+  std::string to_string() const;
+};
+
+// These run inside calls of the endpoint and of Paths. They may send, but must not dial or close.
+class PathOwner {
+ public:
+  virtual void dial_began(const NodeId& peer) = 0;
+  // Whether a dial whose addresses have all failed should wait for Paths::dial_via.
+  virtual bool can_relay(const NodeId& peer) = 0;
+  // The relays that a failed dial has tried, for its error.
+  virtual std::string describe_dial(const NodeId& peer) = 0;
+  virtual void connected(const NodeId& peer) = 0;
+  // A connection or a dial has ended.
+  virtual void ended(const NodeId& peer) = 0;
+  // The answer to a keep-alive is overdue. Called once per silence.
+  virtual void silent(const NodeId& peer) = 0;
+  virtual void send_relayed(const Route& route, BytesView packet) = 0;
+  // A UDP payload that starts with kRawPrefix, without it.
+  virtual void received_raw(BytesView packet, const Address& from, const Address& arrived_at) = 0;
+
+ protected:
+  ~PathOwner() = default;
+};
+
+// As QUIC, this would be a short header without the fixed bit, and a connection id that nobody has.
+inline constexpr BytesView kRawPrefix{"\0aspen-nt", 9};
+
+class Paths {
+ public:
+  // `owner` outlives the endpoint.
+  virtual void set_owner(PathOwner& owner) = 0;
+  virtual std::vector<Address> local_addresses() const = 0;
+  // Adds a handshake over relays to the pending dial of route.peer, if there is one.
+  virtual void dial_via(const Route& route) = 0;
+  // `route` leads back to the packet's sender.
+  virtual void receive_via(const Route& route, BytesView packet) = 0;
+  // Sends kRawPrefix and `packet`, unless the socket cannot reach `to`.
+  virtual void send_raw(BytesView packet, const Address& to, const Address& source) = 0;
+
+  // The rest requires that Endpoint::find has the peer.
+  // Null while packets go to the address at which the connection began.
+  virtual const Route* route(const NodeId& peer) const = 0;
+  virtual void set_route(Route route) = 0;
+  virtual TimeNs heard_at(const NodeId& peer) const = 0;
+  virtual size_t datagrams_queued(const NodeId& peer) const = 0;
+  // Known only to the two ends of this connection (RFC 8446, section 7.5).
+  virtual Hash secret(const NodeId& peer) const = 0;
+
+ protected:
+  ~Paths() = default;
+};
+
+}  // namespace aspen::net
