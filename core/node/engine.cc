@@ -20,6 +20,7 @@
 #include "core/node/modules.h"
 #include "core/node/monitor_host.h"
 #include "core/node/revocation_host.h"
+#include "core/relay/relays.h"
 
 namespace aspen::node {
 namespace {
@@ -363,6 +364,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   }
   ASPEN_CO_CHECK(make_modules());
   ASPEN_CO_CHECK(open_endpoint());
+  modules_->get<relay::Relays>().attach(endpoint_.get());
   identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
   if (has_replica()) ASPEN_CO_CHECK(open_logs());

@@ -12,6 +12,7 @@
 #include "core/eventlog/event_logs.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
+#include "core/relay/relays.h"
 #include "core/rpc/rpc.h"
 
 namespace aspen::node {
@@ -27,6 +28,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
     described.capabilities.insert(described.capabilities.begin(), options.hardware);
   ASPEN_TRY(auto made, mesh::Mesh::make(context, described));
   mesh::Mesh& mesh = modules.add(std::move(made));
+  ASPEN_TRY(auto relays, relay::Relays::make(context, mesh, options.network));
+  modules.add(std::move(relays));
   channel::Channels& channels = modules.add(channel::Channels::make(
       context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));
   modules.add(std::make_unique<bus::Buses>(context, modules.get<eventlog::EventLogs>()));

@@ -1,0 +1,1 @@
+aspen_module(relay aspen_mesh)

@@ -1,0 +1,43 @@
+// Limits and timing of relays and hole punching. docs/networking.md explains them to users.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::relay {
+
+// Forwarding.
+inline constexpr size_t kHopsMax = 2;  // relays in one path
+inline constexpr uint64_t kBytesPerSecondDefault = 16u << 20;
+inline constexpr uint64_t kBytesPerSecondMin = 16u << 10;
+inline constexpr uint64_t kBytesPerSecondMax = 1'000'000'000;
+inline constexpr size_t kSmallDatagramBytes = 300;  // larger ones cannot use the last quarter of a burst
+inline constexpr size_t kQueuedPacketsMax = 256;    // for one next hop; further ones are dropped
+inline constexpr size_t kHalvesMax = 128;           // of split packets; the oldest is dropped
+inline constexpr uint64_t kDialsPerSecond = 50;     // that a relay makes for others
+
+// Choosing relays.
+inline constexpr size_t kHomeRelays = 2;  // that a node stays connected to
+inline constexpr size_t kRoutesMax = 8;   // tried in one dial, or probed at once
+inline constexpr DurationNs kDirectHeadStart = 200 * kMillisecond;
+inline constexpr DurationNs kOneHopHeadStart = 300 * kMillisecond;
+inline constexpr DurationNs kRetryPeriod = 100 * kMillisecond;  // of probes, offers and knocks
+inline constexpr DurationNs kUpkeepPeriod = kSecond;
+inline constexpr DurationNs kNeededTime = 15 * kSecond;  // see net::Connection::needed_until
+
+// Observed addresses.
+inline constexpr size_t kObserversMax = 8;
+inline constexpr DurationNs kObservationTime = 5 * kSecond;  // after which the observer is asked again
+inline constexpr DurationNs kSurveyTime = kSecond;           // that nat() waits for answers
+
+// Hole punching.
+inline constexpr size_t kCandidatesMax = 8;  // addresses in an offer; as many more are learned from knocks
+inline constexpr DurationNs kPunchTime = 1500 * kMillisecond;
+inline constexpr DurationNs kPunchPauseMin = kSecond;  // doubles with each attempt
+inline constexpr DurationNs kPunchPauseMax = 30 * kSecond;
+inline constexpr DurationNs kStablePathTime = 10 * kSecond;  // a path that lasted so long resets the pause
+
+inline constexpr DurationNs kPingTime = 5 * kSecond;
+
+}  // namespace aspen::relay
