@@ -45,6 +45,8 @@ class MeshClient {
   }
   // Waits for standard input and returns what is there; empty at its end or after a signal.
   Result<std::string> read_input();
+  // False if a signal came first. Requires: an operation has run.
+  bool pause(int64_t time_ns) { return !signals_->wait(nullptr, time_ns); }
   // Requires: an operation has run.
   std::string_view id() const { return aspen_node_id(node_.get()); }
   bool interrupted() const { return interrupted_; }

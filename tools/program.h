@@ -73,6 +73,7 @@ void add_member(Program& program);
 void add_member_list(Program& program, CLI::App* member);
 void add_ticket(Program& program);
 void add_peers(Program& program);
+void add_ping(Program& program);
 void add_channel(Program& program);
 void add_rpc(Program& program);
 void add_daemon(Program& program);

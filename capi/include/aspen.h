@@ -3247,6 +3247,74 @@ ASPEN_API int32_t aspen_registry_watch_next(aspen_registry_watch_t* registry_wat
                                             const aspen_registry_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
 
+/* ---- Relays and NAT --------------------------------------------------------------------------------- */
+
+/* How this node reaches others: directly, or through a relay. */
+
+/* How packets reach a peer. */
+enum {
+  ASPEN_PATH_KIND_DIRECT = 0,  /* straight to its address */
+  ASPEN_PATH_KIND_RELAYED = 1, /* through one or two relays */
+  ASPEN_PATH_KIND_LOCAL = 2    /* it is this node */
+};
+
+/* How a node's NAT maps its address. */
+enum {
+  ASPEN_NAT_CLASS_UNKNOWN = 0,  /* too few peers have observed it */
+  ASPEN_NAT_CLASS_OPEN = 1,     /* peers see its own address */
+  ASPEN_NAT_CLASS_CONE = 2,     /* all peers see the same public port */
+  ASPEN_NAT_CLASS_SYMMETRIC = 3 /* each peer sees another port */
+};
+
+/* One round trip to a peer. */
+typedef struct aspen_ping {
+  const char* node;          /* a node id */
+  int64_t round_trip_ns;     /* without the time to connect */
+  int32_t path;              /* ASPEN_PATH_KIND_* */
+  const char* address;       /* host:port of a direct path, or empty */
+  const char* const* relays; /* node ids; of a relayed path, the nearest first */
+  size_t relays_count;
+} aspen_ping_t;
+ASPEN_API const aspen_ping_t* aspen_op_ping(const aspen_op_t* op);
+
+/* How other nodes see this one. The counters start when the node opens. */
+typedef struct aspen_nat_status {
+  int32_t nat;    /* ASPEN_NAT_CLASS_* */
+  uint8_t manual; /* the class was set by the node's `nat` option */
+  const char* const* local_addresses;
+  size_t local_addresses_count;
+  const char* const* observed_addresses; /* from which peers get this node's packets */
+  size_t observed_addresses_count;
+  const char* const* relays; /* node ids; the home relays, through which any peer reaches this node */
+  size_t relays_count;
+  const char* port_mapping;     /* off, searching, nat-pmp, upnp, or "failed: " and the cause */
+  const char* mapped_address;   /* host:port from port mapping, or empty */
+  uint64_t relayed_connections; /* now */
+  uint64_t fallbacks;           /* moves of a connection to a relay, or to another one */
+  uint64_t punch_attempts;
+  uint64_t punch_successes;
+  uint64_t forwarded_bytes; /* as a relay */
+  uint64_t dropped_packets; /* over the relay's rate, or for a full queue */
+} aspen_nat_status_t;
+ASPEN_API const aspen_nat_status_t* aspen_op_nat_status(const aspen_op_t* op);
+
+typedef struct aspen_mesh_path_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_mesh_path_options_t;
+ASPEN_API void aspen_mesh_path_options_init(aspen_mesh_path_options_t* options, size_t struct_size);
+
+/* Connects to a node if necessary, and measures one round trip. If it is unreachable, the error lists the
+ * paths tried. `peer`: a node id. Result: aspen_op_ping. Errors: UNAVAILABLE. */
+ASPEN_API int32_t aspen_mesh_ping(aspen_node_t* node, const char* peer,
+                                  const aspen_mesh_path_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+/* Asks peers where they see this node, and classifies its NAT. Waits at most a second for them. Result:
+ * aspen_op_nat_status. */
+ASPEN_API int32_t aspen_mesh_nat(aspen_node_t* node, const aspen_mesh_path_options_t* options,
+                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 
 /* Ends the access of a ticket or a node for good. Every operation needs the admin permission. */

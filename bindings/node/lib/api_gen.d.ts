@@ -1451,6 +1451,76 @@ export function registryWatchNext(
   registryWatch: RegistryWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Endpoint[]>;
 
+/** straight to its address */
+export const PATH_KIND_DIRECT: 0;
+
+/** through one or two relays */
+export const PATH_KIND_RELAYED: 1;
+
+/** it is this node */
+export const PATH_KIND_LOCAL: 2;
+
+/** too few peers have observed it */
+export const NAT_CLASS_UNKNOWN: 0;
+
+/** peers see its own address */
+export const NAT_CLASS_OPEN: 1;
+
+/** all peers see the same public port */
+export const NAT_CLASS_CONE: 2;
+
+/** each peer sees another port */
+export const NAT_CLASS_SYMMETRIC: 3;
+
+/** One round trip to a peer. */
+export interface Ping {
+  node: string;
+  /** without the time to connect */
+  roundTripNs: number;
+  path: number;
+  /** host:port of a direct path, or empty */
+  address: string;
+  /** of a relayed path, the nearest first */
+  relays: string[];
+}
+
+/** How other nodes see this one. The counters start when the node opens. */
+export interface NatStatus {
+  nat: number;
+  /** the class was set by the node's `nat` option */
+  manual: boolean;
+  localAddresses: string[];
+  /** from which peers get this node's packets */
+  observedAddresses: string[];
+  /** the home relays, through which any peer reaches this node */
+  relays: string[];
+  /** off, searching, nat-pmp, upnp, or "failed: " and the cause */
+  portMapping: string;
+  /** host:port from port mapping, or empty */
+  mappedAddress: string;
+  /** now */
+  relayedConnections: bigint;
+  /** moves of a connection to a relay, or to another one */
+  fallbacks: bigint;
+  punchAttempts: bigint;
+  punchSuccesses: bigint;
+  /** as a relay */
+  forwardedBytes: bigint;
+  /** over the relay's rate, or for a full queue */
+  droppedPackets: bigint;
+}
+
+/** Connects to a node if necessary, and measures one round trip. If it is unreachable, the error lists the
+ * paths tried. */
+export function meshPing(
+  node: NodeHandle, tag: number, timeoutNs: number, peer: string,
+): Promise<Ping>;
+
+/** Asks peers where they see this node, and classifies its NAT. Waits at most a second for them. */
+export function meshNat(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<NatStatus>;
+
 /** A revoked ticket or node. */
 export interface Revocation {
   /** a ticket id (ticket-...) or a node id */

@@ -998,6 +998,56 @@ exports.registryWatchOpen = native.registryWatchOpen;
 exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
 
 /** @param {unknown[]} flat */
+function readPing(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      node: flat[at + 0],
+      roundTripNs: flat[at + 1],
+      path: flat[at + 2],
+      address: flat[at + 3],
+      relays: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readNatStatus(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 13) {
+    records.push({
+      nat: flat[at + 0],
+      manual: flat[at + 1],
+      localAddresses: flat[at + 2],
+      observedAddresses: flat[at + 3],
+      relays: flat[at + 4],
+      portMapping: flat[at + 5],
+      mappedAddress: flat[at + 6],
+      relayedConnections: flat[at + 7],
+      fallbacks: flat[at + 8],
+      punchAttempts: flat[at + 9],
+      punchSuccesses: flat[at + 10],
+      forwardedBytes: flat[at + 11],
+      droppedPackets: flat[at + 12],
+    });
+  }
+  return records[0];
+}
+
+exports.PATH_KIND_DIRECT = 0;
+exports.PATH_KIND_RELAYED = 1;
+exports.PATH_KIND_LOCAL = 2;
+exports.NAT_CLASS_UNKNOWN = 0;
+exports.NAT_CLASS_OPEN = 1;
+exports.NAT_CLASS_CONE = 2;
+exports.NAT_CLASS_SYMMETRIC = 3;
+/** @param {unknown[]} args */
+exports.meshPing = (...args) => native.meshPing(...args).then(readPing);
+/** @param {unknown[]} args */
+exports.meshNat = (...args) => native.meshNat(...args).then(readNatStatus);
+
+/** @param {unknown[]} flat */
 function readRevocation(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 3) {

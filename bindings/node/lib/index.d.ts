@@ -58,6 +58,7 @@ export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/registry.js';
 export * from './types/mesh.js';
+export * from './types/paths.js';
 export * from './types/monitor.js';
 export * from './types/queue.js';
 export * from './types/lock.js';

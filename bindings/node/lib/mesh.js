@@ -3,6 +3,7 @@
 
 const api = require('./api_gen.js');
 const { invoke, knownOptions, tagList } = require('./operation.js');
+const { natStatus, ping } = require('./paths.js');
 const { Reader } = require('./reader.js');
 
 /** @import * as aspen from './index.js' */
@@ -60,6 +61,16 @@ class Mesh {
       async (read) => withStateNames(await invoke(api.meshWatchNext, watch, read)),
       () => api.meshWatchClose(watch),
       options?.signal);
+  }
+
+  /** @type {aspen.Mesh['ping']} */
+  ping(node, options) {
+    return ping(this.#owner, node, options);
+  }
+
+  /** @type {aspen.Mesh['nat']} */
+  nat(options) {
+    return natStatus(this.#owner, options);
   }
 }
 

@@ -2841,6 +2841,63 @@ Napi::Value registry_watch_next(Info info) {
       .promise(c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
 }
 
+void flatten_ping(FlatArray& to, const aspen_ping_t& from) {
+  to.add(from.node);
+  to.add(from.round_trip_ns);
+  to.add(from.path);
+  to.add(from.address);
+  to.add(from.relays, from.relays_count);
+}
+
+void flatten_nat_status(FlatArray& to, const aspen_nat_status_t& from) {
+  to.add(from.nat);
+  to.add(from.manual);
+  to.add(from.local_addresses, from.local_addresses_count);
+  to.add(from.observed_addresses, from.observed_addresses_count);
+  to.add(from.relays, from.relays_count);
+  to.add(from.port_mapping);
+  to.add(from.mapped_address);
+  to.add(from.relayed_connections);
+  to.add(from.fallbacks);
+  to.add(from.punch_attempts);
+  to.add(from.punch_successes);
+  to.add(from.forwarded_bytes);
+  to.add(from.dropped_packets);
+}
+
+Napi::Value mesh_ping(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_peer = in.text("peer");
+  if (!in.valid()) return in.throw_error();
+  aspen_mesh_path_options_t options;
+  aspen_mesh_path_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_mesh_ping(node, c_peer, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_ping, flatten_ping>, start);
+}
+
+Napi::Value mesh_nat(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_mesh_path_options_t options;
+  aspen_mesh_path_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_mesh_nat(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_nat_status, flatten_nat_status>, start);
+}
+
 void flatten_revocation(FlatArray& to, const aspen_revocation_t& from) {
   to.add(from.id);
   to.add(from.by);
@@ -3436,6 +3493,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "registryWatchNext", registry_watch_next);
   add_function(exports, "registryWatchClose",
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
+  add_function(exports, "meshPing", mesh_ping);
+  add_function(exports, "meshNat", mesh_nat);
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);

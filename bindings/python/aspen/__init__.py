@@ -67,6 +67,7 @@ from ._mesh import MeshPeer
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
 from ._network import NetworkOptions
 from ._monitor import Finding, Health
+from ._paths import NatStatus, Ping
 from ._pubsub import Consumer, Producer, Subscription
 from ._queue import Queue, QueueItem, Worker
 from ._queue_calls import DeadLetter, QueueInfo
@@ -234,6 +235,8 @@ _MESSAGING: Collection[type] = (
     MeshWatch,
     Message,
     Migration,
+    NatStatus,
+    Ping,
     DeadLetter,
     Queue,
     QueueInfo,
@@ -390,6 +393,7 @@ __all__ = [
     "NetworkOptions",
     "Message",
     "Migration",
+    "NatStatus",
     "NestedBatch",
     "NestedResult",
     "Node",
@@ -404,6 +408,7 @@ __all__ = [
     "Overloaded",
     "Peer",
     "PermissionDenied",
+    "Ping",
     "PriorityItem",
     "PriorityQueue",
     "Problem",

@@ -6,7 +6,7 @@ from asyncio import get_running_loop
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
+from . import _daemon_host, _daemons, _mesh, _monitor, _paths, _revocation
 from ._aio_admin import Admin
 from ._aio_bus import Buses
 from ._aio_pubsub import PubSub
@@ -21,6 +21,7 @@ from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._monitor import Finding, Health
+from ._paths import NatStatus, Ping
 from ._reader import AsyncReader
 from ._revocation import Revocation, RevokedMember
 from ._types import Bytes
@@ -52,6 +53,14 @@ class Mesh:
     async def watch(self, *, timeout: float | None = None) -> MeshWatch:
         """As `aspen.Mesh.watch`."""
         return MeshWatch(await run(_mesh.watch(self._node, timeout)))
+
+    async def ping(self, node: str, *, timeout: float | None = None) -> Ping:
+        """As `aspen.Mesh.ping`."""
+        return await run(_paths.ping(self._node, node, timeout))
+
+    async def nat(self, *, timeout: float | None = None) -> NatStatus:
+        """As `aspen.Mesh.nat`."""
+        return await run(_paths.nat(self._node, timeout))
 
 
 class DaemonHandle(Supervised, AsyncHandle):

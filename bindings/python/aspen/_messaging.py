@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import BinaryIO, Unpack
 
-from . import _daemon_host, _daemons, _mesh, _monitor, _revocation
+from . import _daemon_host, _daemons, _mesh, _monitor, _paths, _revocation
 from ._admin import Admin
 from ._bus import Buses
 from ._daemon_host import Factory
@@ -15,6 +15,7 @@ from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import MeshPeer
 from ._monitor import Finding, Health
+from ._paths import NatStatus, Ping
 from ._pubsub import PubSub
 from ._queue import Queues
 from ._reader import Reader
@@ -50,6 +51,14 @@ class Mesh:
     def watch(self, *, timeout: float | None = None) -> MeshWatch:
         """Starts watching peers' states, tags and addresses. `timeout` limits only this call."""
         return MeshWatch(run(_mesh.watch(self._node, timeout)))
+
+    def ping(self, node: str, *, timeout: float | None = None) -> Ping:
+        """Measures one round trip to a node, and says by which path. Unavailable lists the paths that were tried."""
+        return run(_paths.ping(self._node, node, timeout))
+
+    def nat(self, *, timeout: float | None = None) -> NatStatus:
+        """Asks peers where they see this node, and classifies its NAT. Waits at most a second for them."""
+        return run(_paths.nat(self._node, timeout))
 
 
 class DaemonHandle(Supervised, Handle):

@@ -1427,6 +1427,33 @@ def registry_watch_next(
     """Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
     Result: read_endpoint_list."""
 
+PATH_KIND_DIRECT: int
+PATH_KIND_RELAYED: int
+PATH_KIND_LOCAL: int
+NAT_CLASS_UNKNOWN: int
+NAT_CLASS_OPEN: int
+NAT_CLASS_CONE: int
+NAT_CLASS_SYMMETRIC: int
+
+def read_ping(op: Op, /) -> tuple[str, int, int, str, list[str]]:
+    """(node, round_trip_ns, path, address, relays)"""
+
+def read_nat_status(op: Op, /) -> tuple[int, bool, list[str], list[str], list[str], str, str, int, int, int, int, int, int]:
+    """(nat, manual, local_addresses, observed_addresses, relays, port_mapping, mapped_address,
+    relayed_connections, fallbacks, punch_attempts, punch_successes, forwarded_bytes, dropped_packets)"""
+
+def mesh_ping(
+    node: Node, peer: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Connects to a node if necessary, and measures one round trip. If it is unreachable, the error lists
+    the paths tried. Result: read_ping."""
+
+def mesh_nat(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks peers where they see this node, and classifies its NAT. Waits at most a second for them.
+    Result: read_nat_status."""
+
 def read_revocation(op: Op, /) -> tuple[str, str, int]:
     """(id, by, time_unix_ms)"""
 

@@ -2186,6 +2186,42 @@ Op registry_watch_next(RegistryWatch& registry_watch, int64_t timeout_ns, Queue*
   return made(status, op, "aspen_registry_watch_next");
 }
 
+py::tuple ping_tuple(const aspen_ping_t& from) {
+  return py::make_tuple(to_python(from.node), to_python(from.round_trip_ns), to_python(from.path),
+                        to_python(from.address), to_python(from.relays, from.relays_count));
+}
+
+py::tuple nat_status_tuple(const aspen_nat_status_t& from) {
+  return py::make_tuple(
+      to_python(from.nat), to_python(from.manual),
+      to_python(from.local_addresses, from.local_addresses_count),
+      to_python(from.observed_addresses, from.observed_addresses_count),
+      to_python(from.relays, from.relays_count), to_python(from.port_mapping), to_python(from.mapped_address),
+      to_python(from.relayed_connections), to_python(from.fallbacks), to_python(from.punch_attempts),
+      to_python(from.punch_successes), to_python(from.forwarded_bytes), to_python(from.dropped_packets));
+}
+
+Op mesh_ping(Node& node, const py::str& peer, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_peer = c_text("peer", peer);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_mesh_path_options_t options;
+  aspen_mesh_path_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_mesh_ping(node.handle(), c_peer, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_mesh_ping");
+}
+
+Op mesh_nat(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_mesh_path_options_t options;
+  aspen_mesh_path_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_mesh_nat(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_mesh_nat");
+}
+
 py::tuple revocation_tuple(const aspen_revocation_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.by), to_python(from.time_unix_ms));
 }
@@ -2815,6 +2851,17 @@ void bind_api(py::module_& module) {
   module.def("registry_lookup", &registry_lookup);
   module.def("registry_watch_open", &registry_watch_open);
   module.def("registry_watch_next", &registry_watch_next);
+  module.attr("PATH_KIND_DIRECT") = 0;
+  module.attr("PATH_KIND_RELAYED") = 1;
+  module.attr("PATH_KIND_LOCAL") = 2;
+  module.attr("NAT_CLASS_UNKNOWN") = 0;
+  module.attr("NAT_CLASS_OPEN") = 1;
+  module.attr("NAT_CLASS_CONE") = 2;
+  module.attr("NAT_CLASS_SYMMETRIC") = 3;
+  module.def("read_ping", &read_record<aspen_op_ping, ping_tuple>);
+  module.def("read_nat_status", &read_record<aspen_op_nat_status, nat_status_tuple>);
+  module.def("mesh_ping", &mesh_ping);
+  module.def("mesh_nat", &mesh_nat);
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);

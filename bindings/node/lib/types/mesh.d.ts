@@ -1,5 +1,6 @@
 import type { CallOptions } from '../index.js';
 import type { Reader } from './handle.js';
+import type { NatStatus, Ping } from './paths.js';
 
 /** A suspect peer missed a probe and still counts as live. */
 export type PeerState = 'alive' | 'suspect' | 'failed' | 'left';
@@ -44,4 +45,8 @@ export interface Mesh {
   find(options?: CallOptions & { tags?: readonly string[] | undefined }): Promise<Peer[]>;
   /** Delivers a peer when its state, addresses or tags change. A slow reader gets only the latest state of each. */
   watch(options?: CallOptions): Promise<Reader<Peer>>;
+  /** Measures one round trip to a node, and says by which path. UNAVAILABLE lists the paths that were tried. */
+  ping(node: string, options?: CallOptions): Promise<Ping>;
+  /** Asks peers where they see this node, and classifies its NAT. Waits at most a second for them. */
+  nat(options?: CallOptions): Promise<NatStatus>;
 }

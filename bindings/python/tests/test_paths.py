@@ -1,0 +1,41 @@
+"""Pings, the NAT status, and calls through a relay."""
+
+import socket
+
+import aspen
+import pytest
+
+
+def test_an_embedded_node_reaches_only_itself(node):
+    ping = node.mesh.ping(node.id)
+    assert (ping.node, ping.path, ping.address, ping.relays) == (node.id, "local", None, [])
+    assert node.mesh.nat().nat == "unknown"
+    with pytest.raises(aspen.InvalidArgument):
+        node.mesh.ping("nobody")
+    with pytest.raises(aspen.Unavailable):
+        node.mesh.ping("a" * 51 + "q")
+
+
+def test_nodes_that_cannot_dial_each_other_use_the_relay(tmp_path):
+    with aspen.found(tmp_path, listen="127.0.0.1:0", relay=True) as relay, socket.socket(type=socket.SOCK_DGRAM) as mute:
+        mute.bind(("127.0.0.1", 0))
+        hidden = {"listen": "127.0.0.1:0", "advertise": f"127.0.0.1:{mute.getsockname()[1]}", "nat": "off"}
+        with aspen.connect(relay.ticket(), **hidden) as a, aspen.connect(relay.ticket(), **hidden) as b:
+            with b.serve("files", {"size": len}):
+                assert a.call("files.size", bytes(100_000)) == 100_000
+            ping = a.mesh.ping(b.id)
+            assert (ping.path, ping.address, ping.relays) == ("relayed", None, [relay.id])
+            assert ping.round_trip > 0
+            assert a.mesh.ping(relay.id).address == relay.address
+            status = a.mesh.nat()
+            assert (status.nat, status.manual, status.relays) == ("open", False, [relay.id])
+            assert status.relayed_connections == 1
+            assert relay.mesh.nat().forwarded_bytes > 100_000
+
+
+def test_the_class_can_be_set(tmp_path):
+    with aspen.found(tmp_path / "a", listen="127.0.0.1:0", nat="symmetric") as node:
+        status = node.mesh.nat()
+        assert (status.nat, status.manual, status.local_addresses) == ("symmetric", True, [node.address])
+    with pytest.raises(aspen.InvalidArgument, match="open, cone, symmetric or off"):
+        aspen.found(tmp_path / "b", listen="127.0.0.1:0", nat="strict")
