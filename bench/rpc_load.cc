@@ -1,9 +1,11 @@
 // aspen's side of bench/vs_grpc, through aspen.h with one application thread. grpc_load.cc does the same
 // work.
 //
-//   rpc_load serve --dir DIR
+//   rpc_load serve --dir DIR | --target TICKET
 //   rpc_load echo|count --target TICKET --bytes N --in-flight N --seconds S
 //   rpc_load upload --target TICKET --bytes N --parts N --seconds S
+//
+// --unreachable-at HOST:PORT, an address that never answers, leaves other nodes only relayed paths.
 #include <array>
 #include <deque>
 #include <span>
@@ -50,12 +52,16 @@ aspen_cq_t* new_queue() {
   }
 }
 
-aspen_node_t* open_node(const char* dir, const char* ticket) {
+aspen_node_t* open_node(const LoadOptions& given) {
+  auto text = [&given](const char* name) { return given.has(name) ? given.text(name).c_str() : nullptr; };
+  const char* dir = text("--dir");
   aspen_node_options_t options;
   aspen_node_options_init(&options, sizeof options);
   options.mode = dir != nullptr ? ASPEN_MODE_FOUND : ASPEN_MODE_CLIENT;
   options.dir = dir;
-  options.ticket = ticket;
+  options.ticket = text("--target");
+  options.advertise = text("--unreachable-at");
+  if (options.advertise != nullptr) options.nat = "off";
   options.listen = "127.0.0.1:0";
   return aspen_op_take_node(await(aspen_node_open, &options));
 }
@@ -90,8 +96,8 @@ void answer(aspen_service_t* service, const aspen_rpc_request_t& request) {
 }
 
 [[noreturn]] void serve(const LoadOptions& options) {
-  aspen_node_t* node = open_node(options.text("--dir").c_str(), nullptr);
-  const char* ticket = aspen_op_text(await(aspen_ticket_new, node, nullptr));
+  aspen_node_t* node = open_node(options);
+  const char* ticket = options.has("--dir") ? aspen_op_text(await(aspen_ticket_new, node, nullptr)) : "";
   const std::array methods{"echo", "count", "upload"};
   aspen_service_t* service =
       aspen_op_take_service(await(aspen_rpc_serve, node, "s0", methods.data(), methods.size(), nullptr));
@@ -160,6 +166,6 @@ int main(int argc, char** argv) {
   namespace ours = aspen::bench::ours;
   const aspen::bench::LoadOptions options(argc, argv);
   if (options.command == "serve") ours::serve(options);
-  aspen_node_t* node = ours::open_node(nullptr, options.text("--target").c_str());
+  aspen_node_t* node = ours::open_node(options);
   options.command == "upload" ? ours::upload(node, options) : ours::call(node, options);
 }
