@@ -14,6 +14,11 @@ static_assert(ASPEN_OVERFLOW_BLOCK == static_cast<int>(aspen::channel::Overflow:
 static_assert(ASPEN_OVERFLOW_DROP_OLDEST == static_cast<int>(aspen::channel::Overflow::drop_oldest));
 static_assert(ASPEN_OVERFLOW_DROP_NEWEST == static_cast<int>(aspen::channel::Overflow::drop_newest));
 static_assert(ASPEN_OVERFLOW_DISCONNECT == static_cast<int>(aspen::channel::Overflow::disconnect));
+static_assert(ASPEN_VISIBILITY_GLOBAL == static_cast<int>(aspen::channel::Visibility::global));
+static_assert(ASPEN_VISIBILITY_SUBNET_LOCAL == static_cast<int>(aspen::channel::Visibility::subnet_local));
+static_assert(ASPEN_VISIBILITY_PARENT_VISIBLE ==
+              static_cast<int>(aspen::channel::Visibility::parent_visible));
+static_assert(ASPEN_VISIBILITY_EXPORTED == static_cast<int>(aspen::channel::Visibility::exported));
 static_assert(ASPEN_MESSAGE_KIND_LIVE == static_cast<int>(aspen::channel::MessageKind::live));
 static_assert(ASPEN_MESSAGE_KIND_RETAINED == static_cast<int>(aspen::channel::MessageKind::retained));
 static_assert(ASPEN_MESSAGE_KIND_SNAPSHOT == static_cast<int>(aspen::channel::MessageKind::snapshot));
@@ -82,6 +87,21 @@ void export_channel_policy(capi::RecordStore& store, const aspen::channel::Polic
   store.set(from.queue_bytes, to.queue_bytes);
   store.set(from.queue_messages, to.queue_messages);
   store.set(from.retain, to.retain);
+  store.set(from.publish_where, to.publish_where);
+  store.set(from.subscribe_where, to.subscribe_where);
+  store.set(from.visibility, to.visibility);
+  store.set(from.export_to, to.export_to, to.export_to_count);
+}
+
+void export_subnet_rules(capi::RecordStore& store, const aspen::channel::SubnetRules& from,
+                         aspen_subnet_rules_t& to) {
+  store.set(from.rules, to.rules, to.rules_count);
+}
+
+void export_subnet_node(capi::RecordStore& store, const aspen::channel::SubnetNode& from,
+                        aspen_subnet_node_t& to) {
+  store.set(from.node, to.node);
+  store.set(from.subnet, to.subnet);
 }
 
 }  // namespace
@@ -136,6 +156,14 @@ const aspen_consumer_info_t* const* aspen_op_consumer_info_list(const aspen_op_t
 
 const aspen_channel_policy_t* const* aspen_op_channel_policy_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_channel_policy_t>(op, count);
+}
+
+const aspen_subnet_rules_t* aspen_op_subnet_rules(const aspen_op_t* op) {
+  return capi::record_of<aspen_subnet_rules_t>(op);
+}
+
+const aspen_subnet_node_t* const* aspen_op_subnet_node_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_subnet_node_t>(op, count);
 }
 
 void aspen_channel_options_init(aspen_channel_options_t* options, size_t struct_size) {
@@ -339,7 +367,12 @@ int32_t aspen_channel_policy_set(aspen_node_t* node, const char* pattern,
                                         aspen::channel::Overflow::disconnect),
               .queue_bytes = given.queue_bytes,
               .queue_messages = given.queue_messages,
-              .retain = given.retain}},
+              .retain = given.retain,
+              .publish_where = in.optional_text("publish_where", given.publish_where),
+              .subscribe_where = in.optional_text("subscribe_where", given.subscribe_where),
+              .visibility = in.enumerator("visibility", given.visibility, aspen::channel::Visibility::global,
+                                          aspen::channel::Visibility::exported),
+              .export_to = in.text_list("export_to", given.export_to, given.export_to_count)}},
       capi::Plain{});
 }
 
@@ -357,4 +390,27 @@ int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t
   capi::ModuleCall in({.name = "channel_policies", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::channel::Channels::policies, std::tuple{}, &export_channel_policy);
+}
+
+int32_t aspen_subnet_set_rules(aspen_node_t* node, const char* const* rules, size_t rules_count,
+                               const aspen_channel_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                               aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subnet_set_rules"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::set_subnet_rules,
+                   std::tuple{in.text_list("rules", rules, rules_count)}, capi::Plain{});
+}
+
+int32_t aspen_subnet_get_rules(aspen_node_t* node, const aspen_channel_options_t* options, aspen_cq_t* queue,
+                               uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subnet_get_rules", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::subnet_rules, std::tuple{}, &export_subnet_rules);
+}
+
+int32_t aspen_subnet_nodes(aspen_node_t* node, const aspen_channel_options_t* options, aspen_cq_t* queue,
+                           uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "subnet_nodes", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::channel::Channels::subnet_nodes, std::tuple{}, &export_subnet_node);
 }

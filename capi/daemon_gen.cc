@@ -262,7 +262,7 @@ int32_t aspen_daemon_spawn(aspen_node_t* node, const char* kind, const char* nam
                  in.duration("checkpoint_interval_ns", given.checkpoint_interval_ns),
                  in.bytes_list("snapshot", given.snapshot, given.snapshot_count),
                  in.optional_text("parent", given.parent), in.text_list("tags", given.tags, given.tags_count),
-                 in.optional_text("spread", given.spread)},
+                 in.optional_text("spread", given.spread), in.optional_text("where", given.where)},
       &export_daemon_info);
 }
 

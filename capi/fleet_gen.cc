@@ -123,7 +123,8 @@ int32_t aspen_daemon_supervise(aspen_node_t* node, const char* name, const char*
                                   .restarts = in.text_list("restarts", given.restarts, given.restarts_count),
                                   .tags = in.text_list("tags", given.tags, given.tags_count),
                                   .spread = in.optional_text("spread", given.spread),
-                                  .is_volatile = given.is_volatile != 0}},
+                                  .is_volatile = given.is_volatile != 0,
+                                  .where = in.text_list("where", given.where, given.where_count)}},
                    &export_daemon_group);
 }
 
@@ -137,7 +138,8 @@ int32_t aspen_daemon_replica_group(aspen_node_t* node, const char* kind, const c
       std::tuple{in.text("kind", kind), in.text("name", name), size,
                  aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
                                              .spread = in.optional_text("spread", given.spread),
-                                             .is_volatile = given.is_volatile != 0}},
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
       &export_daemon_group);
 }
 
@@ -151,7 +153,8 @@ int32_t aspen_daemon_fork_group(aspen_node_t* node, const char* parent, const ch
       std::tuple{in.text("parent", parent), in.text("name", name), size,
                  aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
                                              .spread = in.optional_text("spread", given.spread),
-                                             .is_volatile = given.is_volatile != 0}},
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
       &export_daemon_group);
 }
 
@@ -165,7 +168,8 @@ int32_t aspen_daemon_standby_group(aspen_node_t* node, const char* kind, const c
       std::tuple{in.text("kind", kind), in.text("name", name), size,
                  aspen::daemon::GroupOptions{.tags = in.text_list("tags", given.tags, given.tags_count),
                                              .spread = in.optional_text("spread", given.spread),
-                                             .is_volatile = given.is_volatile != 0}},
+                                             .is_volatile = given.is_volatile != 0,
+                                             .where = in.optional_text("where", given.where)}},
       &export_daemon_group);
 }
 

@@ -20,6 +20,15 @@ void export_peer(capi::RecordStore& store, const aspen::mesh::PeerInfo& from, as
   store.set(from.state, to.state);
   store.set(from.addresses, to.addresses, to.addresses_count);
   store.set(from.tags, to.tags, to.tags_count);
+  store.set(from.capabilities, to.capabilities);
+  store.set(from.round_trip, to.round_trip_ns);
+}
+
+void export_peer_verdict(capi::RecordStore& store, const aspen::mesh::Verdict& from,
+                         aspen_peer_verdict_t& to) {
+  store.set(from.id, to.id);
+  store.set(from.matches, to.matches);
+  store.set(from.reason, to.reason);
 }
 
 }  // namespace
@@ -44,6 +53,10 @@ const aspen_peer_t* const* aspen_op_peer_list(const aspen_op_t* op, size_t* coun
   return capi::records_of<aspen_peer_t>(op, count);
 }
 
+const aspen_peer_verdict_t* const* aspen_op_peer_verdict_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_peer_verdict_t>(op, count);
+}
+
 void aspen_mesh_options_init(aspen_mesh_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -63,9 +76,41 @@ int32_t aspen_mesh_find(aspen_node_t* node, const char* const* tags, size_t tags
                         const aspen_mesh_find_options_t* options, aspen_cq_t* queue, uint64_t tag,
                         aspen_op_t** op) {
   capi::ModuleCall in({.name = "mesh_find", .read_only = true}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::mesh::Mesh::find, std::tuple{in.text_list("tags", tags, tags_count)},
+  const auto given = in.options(options);
+  return in.submit(&aspen::mesh::Mesh::select,
+                   std::tuple{in.text_list("tags", tags, tags_count),
+                              aspen::mesh::FindOptions{.where = in.optional_text("where", given.where),
+                                                       .tenant = in.optional_text("tenant", given.tenant),
+                                                       .region = in.optional_text("region", given.region),
+                                                       .ranked = given.ranked != 0,
+                                                       .limit = given.limit,
+                                                       .cached = given.cached != 0}},
                    &export_peer);
+}
+
+int32_t aspen_mesh_explain(aspen_node_t* node, const char* const* tags, size_t tags_count,
+                           const aspen_mesh_find_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
+  capi::ModuleCall in({.name = "mesh_explain", .read_only = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::mesh::Mesh::explain,
+                   std::tuple{in.text_list("tags", tags, tags_count),
+                              aspen::mesh::FindOptions{.where = in.optional_text("where", given.where),
+                                                       .tenant = in.optional_text("tenant", given.tenant),
+                                                       .region = in.optional_text("region", given.region),
+                                                       .ranked = given.ranked != 0,
+                                                       .limit = given.limit,
+                                                       .cached = given.cached != 0}},
+                   &export_peer_verdict);
+}
+
+int32_t aspen_mesh_set_capabilities(aspen_node_t* node, const char* change,
+                                    const aspen_mesh_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op) {
+  capi::ModuleCall in({.name = "mesh_set_capabilities"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::mesh::Mesh::set_capabilities, std::tuple{in.text("change", change)},
+                   capi::Plain{});
 }
 
 int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_options_t* options, aspen_cq_t* queue,

@@ -134,7 +134,8 @@ int32_t aspen_rpc_call(aspen_node_t* node, const char* target, const void* reque
                      .backoff = in.duration("backoff_ns", given.backoff_ns),
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
-                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
+                     .where = in.optional_text("where", given.where)}},
       &export_rpc_body);
 }
 
@@ -162,7 +163,8 @@ int32_t aspen_rpc_call_stream(aspen_node_t* node, const char* target, const void
                      .backoff = in.duration("backoff_ns", given.backoff_ns),
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
-                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
+                     .where = in.optional_text("where", given.where)}},
       &kRpcStreamKind);
 }
 
@@ -188,7 +190,8 @@ int32_t aspen_rpc_open(aspen_node_t* node, const char* target, uint8_t duplex,
                      .backoff = in.duration("backoff_ns", given.backoff_ns),
                      .hedge_after = in.duration("hedge_after_ns", given.hedge_after_ns),
                      .breaker_failures = given.breaker_failures,
-                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns)}},
+                     .breaker_cooldown = in.duration("breaker_cooldown_ns", given.breaker_cooldown_ns),
+                     .where = in.optional_text("where", given.where)}},
       &kRpcStreamKind);
 }
 

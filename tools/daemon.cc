@@ -22,6 +22,7 @@ struct DaemonArguments {
   std::string snapshot;
   std::string parent;
   std::vector<std::string> tags;
+  std::string where;
   std::string spread;
   std::optional<uint64_t> retry;
   std::optional<uint64_t> discard;
@@ -91,6 +92,7 @@ Result<int> spawn_daemon(const Common& common, const DaemonArguments& arguments)
   options.parent = arguments.parent.c_str();
   options.tags = tags.data();
   options.tags_count = tags.size();
+  options.where = arguments.where.c_str();
   options.spread = arguments.spread.c_str();
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_daemon_spawn, options, arguments.text.c_str(),
                                     arguments.name.c_str()));
@@ -277,6 +279,8 @@ void add_spawn_options(CLI::App* spawn, DaemonArguments& arguments) {
   spawn->add_option("--tag", arguments.tags, "a tag that its host must have; repeatable")
       ->allow_extra_args(false)
       ->option_text("TAG");
+  spawn->add_option("--where", arguments.where, "its host must match; see `aspen find`")
+      ->option_text("PREDICATE");
   spawn->add_option("--spread", arguments.spread, "spread over the values of the hosts' tags KEY=VALUE")
       ->option_text("KEY");
 }

@@ -97,6 +97,8 @@ Program::Program(void (*add_sim_command)(Program&))
   add_top(*this);
   add_member(*this);
   add_peers(*this);
+  add_find(*this);
+  add_subnet(*this);
   add_ping(*this);
   add_channel(*this);
   add_bus(*this);

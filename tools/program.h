@@ -73,6 +73,8 @@ void add_member(Program& program);
 void add_member_list(Program& program, CLI::App* member);
 void add_ticket(Program& program);
 void add_peers(Program& program);
+void add_find(Program& program);
+void add_subnet(Program& program);
 void add_ping(Program& program);
 void add_channel(Program& program);
 void add_rpc(Program& program);

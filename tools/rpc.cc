@@ -31,6 +31,7 @@ struct CallArguments {
   bool nearest = false;
   std::vector<std::string> headers;
   std::vector<std::string> tags;
+  std::string where;
   std::string key;
   std::string provider;
   std::string idempotency_key;
@@ -75,6 +76,7 @@ Result<Op> start_call(MeshClient& client, CallArguments arguments) {
   options.tags = tags.data();
   options.tags_count = tags.size();
   options.routing = arguments.nearest ? ASPEN_ROUTING_NEAREST : ASPEN_ROUTING_ROUND_ROBIN;
+  options.where = arguments.where.c_str();
   options.key = arguments.key.c_str();
   options.provider = arguments.provider.c_str();
   options.idempotency_key = arguments.idempotency_key.c_str();
@@ -120,6 +122,7 @@ void add_call_options(CLI::App* command, CallArguments& arguments) {
   add("-H,--header", arguments.headers, "NAME=VALUE", "a header for the handler; repeatable");
   add("--provider", arguments.provider, "NODE", "use only the node with this id");
   add("--tag", arguments.tags, "TAG", "use only nodes with this tag; repeatable");
+  add("--where", arguments.where, "PREDICATE", "use only nodes that match; see `aspen find`");
   add("--key", arguments.key, "KEY", "calls with the same key go to the same provider");
   command->add_flag("--nearest", arguments.nearest, "prefer the shortest round-trip time");
   add("--idempotency-key", arguments.idempotency_key, "KEY", "allow repeating a call that may have run");

@@ -60,6 +60,7 @@ class SupervisionCommands : public std::enable_shared_from_this<SupervisionComma
   std::string text_;  // the other argument: a daemon, a kind, a message, an event or a strategy
   std::string key_;
   std::string spread_;
+  std::string where_;
   std::vector<std::string> tags_;
   std::vector<std::string> children_;
   aspen_supervisor_options_t supervisor_{};
@@ -115,12 +116,14 @@ Result<int> SupervisionCommands::supervise(MeshClient& client) const {
   }
   const std::string joined = fmt::format("{}", fmt::join(tags_, " "));
   const std::vector<const char*> tags(names.size(), joined.c_str());
+  const std::vector<const char*> where(names.size(), where_.c_str());
   const std::vector<const char*> policies = pointers(restarts);
   aspen_supervisor_options_t options = supervisor_;
   options.strategy = text_.c_str();
   options.restarts = policies.data();
   options.tags = tags.data();
-  options.restarts_count = options.tags_count = names.size();
+  options.where = where.data();
+  options.restarts_count = options.tags_count = options.where_count = names.size();
   options.spread = spread_.c_str();
   options.is_volatile = volatile_;
   return done(client.run(Kind::WRITE, aspen_daemon_supervise, options, name_.c_str(), pointers(names).data(),
@@ -134,6 +137,7 @@ Result<int> SupervisionCommands::create(decltype(&aspen_daemon_replica_group) fu
   aspen_daemon_group_options_t options = client.options(aspen_daemon_group_options_init);
   options.tags = tags.data();
   options.tags_count = tags.size();
+  options.where = where_.c_str();
   options.spread = spread_.c_str();
   options.is_volatile = volatile_;
   return done(client.run(Kind::WRITE, function, options, text_.c_str(), name_.c_str(), size_), "is running");
@@ -213,6 +217,7 @@ CLI::App* SupervisionCommands::placed(CLI::App* command) {
   command->add_option("--tag", tags_, "a tag that the hosts need; may be repeated")
       ->option_text("TAG")
       ->allow_extra_args(false);
+  command->add_option("--where", where_, "the hosts must match; see `aspen find`")->option_text("PREDICATE");
   command->add_option("--spread", spread_, "spread over the values of the hosts' tags KEY=VALUE")
       ->option_text("KEY");
   if (command->get_name() != "standby") command->add_flag("--volatile", volatile_, "do not log events");

@@ -178,6 +178,17 @@ func (s subscribed) Statistics(ctx context.Context) (SubscriptionStatistics, err
 	return SubscriptionStatistics{c.delivered, c.deliveredBytes, c.missed, c.queued, c.queuedBytes, c.publishers}, err
 }
 
+// A Visibility says where a channel's messages go.
+type Visibility int32
+
+// The visibilities of a channel.
+const (
+	VisibilityGlobal        Visibility = apiVisibilityGlobal        // to every subnet
+	VisibilitySubnetLocal   Visibility = apiVisibilitySubnetLocal   // only to the publisher's subnet
+	VisibilityParentVisible Visibility = apiVisibilityParentVisible // also to the subnets above it
+	VisibilityExported      Visibility = apiVisibilityExported      // also to the subnets in ExportTo and below them
+)
+
 // A ChannelPolicy has the rules for the channels that match a pattern. A zero field sets no rule.
 type ChannelPolicy struct {
 	Pattern             string
@@ -190,12 +201,17 @@ type ChannelPolicy struct {
 	QueueBytes          uint32   // the most that a subscription may choose
 	QueueMessages       uint32
 	Retain              uint32 // the last messages of each channel that late joiners get
+	PublishWhere        string // a predicate that publishers must match
+	SubscribeWhere      string
+	Visibility          Visibility
+	ExportTo            []string // with VisibilityExported: subnets, such as "1.2"
 }
 
 // SetChannelPolicy creates or replaces the policy for its pattern. It needs the admin permission.
 func (n *Node) SetChannelPolicy(ctx context.Context, p ChannelPolicy) error {
 	return apiChannelPolicySet(ctx, n, p.Pattern, p.PublishPermission, p.PublishTags, p.SubscribePermission,
-		p.SubscribeTags, int32(p.Delivery), int32(p.Overflow), p.QueueBytes, p.QueueMessages, p.Retain)
+		p.SubscribeTags, int32(p.Delivery), int32(p.Overflow), p.QueueBytes, p.QueueMessages, p.Retain,
+		p.PublishWhere, p.SubscribeWhere, int32(p.Visibility), p.ExportTo)
 }
 
 // RemoveChannelPolicy removes the policy for exactly this pattern. Errors: ErrNotFound.
@@ -208,6 +224,7 @@ func (n *Node) ChannelPolicies(ctx context.Context) ([]ChannelPolicy, error) {
 	all, err := apiChannelPolicies(ctx, n)
 	return convertAll(all, func(p apiChannelPolicy) ChannelPolicy {
 		return ChannelPolicy{p.pattern, p.publishPermission, p.publishTags, p.subscribePermission, p.subscribeTags,
-			Delivery(p.delivery), Overflow(p.overflow), p.queueBytes, p.queueMessages, p.retain}
+			Delivery(p.delivery), Overflow(p.overflow), p.queueBytes, p.queueMessages, p.retain,
+			p.publishWhere, p.subscribeWhere, Visibility(p.visibility), p.exportTo}
 	}), err
 }

@@ -29,6 +29,14 @@ const apiOverflowDropNewest = 3 // the new message is dropped
 
 const apiOverflowDisconnect = 4 // the subscription ends with BACKPRESSURE
 
+const apiVisibilityGlobal = 0 // to every subnet
+
+const apiVisibilitySubnetLocal = 1 // only to the publisher's subnet
+
+const apiVisibilityParentVisible = 2 // also to the subnets above it
+
+const apiVisibilityExported = 3 // also to the subnets in export_to and below them
+
 const apiMessageKindLive = 0 // in the normal course
 
 const apiMessageKindRetained = 1 // a member kept it for late joiners
@@ -139,6 +147,10 @@ type apiChannelPolicy struct {
 	queueBytes          uint32
 	queueMessages       uint32
 	retain              uint32
+	publishWhere        string
+	subscribeWhere      string
+	visibility          int32
+	exportTo            []string
 }
 
 func apiCopyChannelPolicy(from *C.aspen_channel_policy_t) apiChannelPolicy {
@@ -153,6 +165,34 @@ func apiCopyChannelPolicy(from *C.aspen_channel_policy_t) apiChannelPolicy {
 		uint32(from.queue_bytes),
 		uint32(from.queue_messages),
 		uint32(from.retain),
+		C.GoString(from.publish_where),
+		C.GoString(from.subscribe_where),
+		int32(from.visibility),
+		apiStrings(from.export_to, from.export_to_count),
+	}
+}
+
+// The rules that give each node its subnet.
+type apiSubnetRules struct {
+	rules []string
+}
+
+func apiCopySubnetRules(from *C.aspen_subnet_rules_t) apiSubnetRules {
+	return apiSubnetRules{
+		apiStrings(from.rules, from.rules_count),
+	}
+}
+
+// A live node and its subnet.
+type apiSubnetNode struct {
+	node   string
+	subnet string
+}
+
+func apiCopySubnetNode(from *C.aspen_subnet_node_t) apiSubnetNode {
+	return apiSubnetNode{
+		C.GoString(from.node),
+		C.GoString(from.subnet),
 	}
 }
 
@@ -436,7 +476,7 @@ func apiProducerConsumers(ctx context.Context, handle *apiProducer, activeMin ui
 
 // apiChannelPolicySet creates or replaces the policy for `pattern`. Needs the admin permission and a
 // quorum.
-func apiChannelPolicySet(ctx context.Context, node *Node, pattern string, publishPermission string, publishTags []string, subscribePermission string, subscribeTags []string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, retain uint32) error {
+func apiChannelPolicySet(ctx context.Context, node *Node, pattern string, publishPermission string, publishTags []string, subscribePermission string, subscribeTags []string, delivery int32, overflow int32, queueBytes uint32, queueMessages uint32, retain uint32, publishWhere string, subscribeWhere string, visibility int32, exportTo []string) error {
 	var in apiInputs
 	defer in.release(node)
 	cPattern := in.text("pattern", pattern)
@@ -449,6 +489,10 @@ func apiChannelPolicySet(ctx context.Context, node *Node, pattern string, publis
 	cQueueBytes := C.uint32_t(queueBytes)
 	cQueueMessages := C.uint32_t(queueMessages)
 	cRetain := C.uint32_t(retain)
+	cPublishWhere := in.optionalText("publishWhere", publishWhere)
+	cSubscribeWhere := in.optionalText("subscribeWhere", subscribeWhere)
+	cVisibility := C.int32_t(visibility)
+	cExportTo := in.textList("exportTo", exportTo)
 	options := C.aspen_channel_policy_options_t{struct_size: C.sizeof_aspen_channel_policy_options_t, timeout_ns: timeout(ctx)}
 	options.publish_permission = cPublishPermission
 	options.publish_tags, options.publish_tags_count = cPublishTags, C.size_t(len(publishTags))
@@ -459,6 +503,10 @@ func apiChannelPolicySet(ctx context.Context, node *Node, pattern string, publis
 	options.queue_bytes = cQueueBytes
 	options.queue_messages = cQueueMessages
 	options.retain = cRetain
+	options.publish_where = cPublishWhere
+	options.subscribe_where = cSubscribeWhere
+	options.visibility = cVisibility
+	options.export_to, options.export_to_count = cExportTo, C.size_t(len(exportTo))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_channel_policy_set(node.pointer, cPattern, &options, queue, tag, op)
 	})
@@ -500,4 +548,53 @@ func apiChannelPolicies(ctx context.Context, node *Node) (result []apiChannelPol
 	var count C.size_t
 	items := C.aspen_op_channel_policy_list(op.result.op, &count)
 	return apiList(items, count, apiCopyChannelPolicy), nil
+}
+
+// apiSubnetSetRules replaces the subnet rules, each TAG:LEVELS such as region=eu:1. Needs the admin
+// permission and a quorum.
+func apiSubnetSetRules(ctx context.Context, node *Node, rules []string) error {
+	var in apiInputs
+	defer in.release(node)
+	cRules := in.textList("rules", rules)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subnet_set_rules(node.pointer, cRules, C.size_t(len(rules)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiSubnetGetRules reads the subnet rules.
+func apiSubnetGetRules(ctx context.Context, node *Node) (result apiSubnetRules, err error) {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subnet_get_rules(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopySubnetRules(C.aspen_op_subnet_rules(op.result.op)), nil
+}
+
+// apiSubnetNodes lists the subnet of each live node.
+func apiSubnetNodes(ctx context.Context, node *Node) (result []apiSubnetNode, err error) {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_channel_options_t{struct_size: C.sizeof_aspen_channel_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_subnet_nodes(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_subnet_node_list(op.result.op, &count)
+	return apiList(items, count, apiCopySubnetNode), nil
 }

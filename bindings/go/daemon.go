@@ -41,7 +41,7 @@ func toDaemonInfo(i apiDaemonInfo) DaemonInfo {
 type SpawnOption func(*spawnOptions)
 
 type spawnOptions struct {
-	on, parent, spread                       string
+	on, parent, spread, where                string
 	volatile, rejectWhenFull, restartOnError bool
 	mailbox, attemptsMax                     uint32
 	checkpointInterval                       time.Duration
@@ -85,6 +85,9 @@ func FromParent(name string) SpawnOption { return func(o *spawnOptions) { o.pare
 // RequireTags allows only hosts with all these tags.
 func RequireTags(tags ...string) SpawnOption { return func(o *spawnOptions) { o.tags = tags } }
 
+// RequireMatch allows only hosts that match the predicate.
+func RequireMatch(predicate string) SpawnOption { return func(o *spawnOptions) { o.where = predicate } }
+
 // SpreadOver spreads the kind over the values of the hosts' tags key=VALUE.
 func SpreadOver(key string) SpawnOption { return func(o *spawnOptions) { o.spread = key } }
 
@@ -96,7 +99,7 @@ func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...Spawn
 	}
 	_, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on, given.volatile, given.mailbox, given.rejectWhenFull,
 		given.restartOnError, given.attemptsMax, given.checkpointInterval, given.snapshot, given.parent, given.tags,
-		given.spread)
+		given.spread, given.where)
 	if err != nil {
 		return nil, err
 	}

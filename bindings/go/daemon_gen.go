@@ -369,7 +369,7 @@ func apiDaemonHostRead(ctx context.Context, handle *apiDaemonHost, work uint64) 
 }
 
 // apiDaemonSpawn starts the daemon `name` on a host of `kind`.
-func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string, isVolatile bool, mailbox uint32, rejectWhenFull bool, restartOnError bool, attemptsMax uint32, checkpointInterval time.Duration, snapshot [][]byte, parent string, tags []string, spread string) (result apiDaemonInfo, err error) {
+func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string, isVolatile bool, mailbox uint32, rejectWhenFull bool, restartOnError bool, attemptsMax uint32, checkpointInterval time.Duration, snapshot [][]byte, parent string, tags []string, spread string, where string) (result apiDaemonInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -385,6 +385,7 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 	cParent := in.optionalText("parent", parent)
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_spawn_options_t{struct_size: C.sizeof_aspen_spawn_options_t, timeout_ns: timeout(ctx)}
 	options.on = cOn
 	options.is_volatile = cIsVolatile
@@ -397,6 +398,7 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 	options.parent = cParent
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_spawn(node.pointer, cKind, cName, &options, queue, tag, op)
 	})

@@ -7,6 +7,7 @@ import "context"
 // DaemonGroupOptions say where and how a group's members run.
 type DaemonGroupOptions struct {
 	Tags     []string // a member's host needs all of them
+	Where    string   // a predicate that a member's host must match
 	Spread   string   // KEY: spreads the members over the values of the hosts' tags KEY=VALUE
 	Volatile bool     // the members' events are not logged; not for standby groups
 }
@@ -51,21 +52,21 @@ func (d *Daemons) groupHandle(group apiDaemonGroup, err error) (*DaemonGroup, er
 func (d *Daemons) ReplicaGroup(
 	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonReplicaGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile))
+	return d.groupHandle(apiDaemonReplicaGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
 }
 
 // ForkGroup starts size daemons "NAME/0", "NAME/1", ... from one snapshot of the daemon parent.
 func (d *Daemons) ForkGroup(
 	ctx context.Context, parent, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile))
+	return d.groupHandle(apiDaemonForkGroup(ctx, d.node, parent, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
 }
 
 // StandbyGroup starts the daemon name with size-1 warm copies. If its host fails, the most current one takes over.
 func (d *Daemons) StandbyGroup(
 	ctx context.Context, kind, name string, size uint32, o DaemonGroupOptions,
 ) (*DaemonGroup, error) {
-	return d.groupHandle(apiDaemonStandbyGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile))
+	return d.groupHandle(apiDaemonStandbyGroup(ctx, d.node, kind, name, size, o.Tags, o.Spread, o.Volatile, o.Where))
 }
 
 // Group looks up a supervisor or a group. Error: ErrNotFound.

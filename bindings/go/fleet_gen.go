@@ -99,7 +99,7 @@ func (h *apiDaemonExits) free() { C.aspen_daemon_exits_free(h.pointer) }
 
 // apiDaemonSupervise creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them
 // when they exit.
-func apiDaemonSupervise(ctx context.Context, node *Node, name string, children []string, kinds []string, strategy string, restartsMax uint32, period time.Duration, backoff time.Duration, backoffMax time.Duration, restarts []string, tags []string, spread string, isVolatile bool) (result apiDaemonGroup, err error) {
+func apiDaemonSupervise(ctx context.Context, node *Node, name string, children []string, kinds []string, strategy string, restartsMax uint32, period time.Duration, backoff time.Duration, backoffMax time.Duration, restarts []string, tags []string, spread string, isVolatile bool, where []string) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -114,6 +114,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.textList("where", where)
 	options := C.aspen_supervisor_options_t{struct_size: C.sizeof_aspen_supervisor_options_t, timeout_ns: timeout(ctx)}
 	options.strategy = cStrategy
 	options.restarts_max = cRestartsMax
@@ -124,6 +125,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
+	options.where, options.where_count = cWhere, C.size_t(len(where))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_supervise(node.pointer, cName, cChildren, C.size_t(len(children)), cKinds, C.size_t(len(kinds)), &options, queue, tag, op)
 	})
@@ -136,7 +138,7 @@ func apiDaemonSupervise(ctx context.Context, node *Node, name string, children [
 
 // apiDaemonReplicaGroup starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them
 // running and spread.
-func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool) (result apiDaemonGroup, err error) {
+func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -145,10 +147,12 @@ func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name st
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_replica_group(node.pointer, cKind, cName, cSize, &options, queue, tag, op)
 	})
@@ -161,7 +165,7 @@ func apiDaemonReplicaGroup(ctx context.Context, node *Node, kind string, name st
 
 // apiDaemonForkGroup starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the
 // daemon `parent`.
-func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, tags []string, spread string, isVolatile bool) (result apiDaemonGroup, err error) {
+func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cParent := in.text("parent", parent)
@@ -170,10 +174,12 @@ func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name str
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_fork_group(node.pointer, cParent, cName, cSize, &options, queue, tag, op)
 	})
@@ -186,7 +192,7 @@ func apiDaemonForkGroup(ctx context.Context, node *Node, parent string, name str
 
 // apiDaemonStandbyGroup starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most
 // current one takes over.
-func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool) (result apiDaemonGroup, err error) {
+func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name string, size uint32, tags []string, spread string, isVolatile bool, where string) (result apiDaemonGroup, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -195,10 +201,12 @@ func apiDaemonStandbyGroup(ctx context.Context, node *Node, kind string, name st
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
 	cIsVolatile := apiFlag(isVolatile)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_daemon_group_options_t{struct_size: C.sizeof_aspen_daemon_group_options_t, timeout_ns: timeout(ctx)}
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.is_volatile = cIsVolatile
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_standby_group(node.pointer, cKind, cName, cSize, &options, queue, tag, op)
 	})

@@ -5,6 +5,7 @@ package aspen
 import (
 	"context"
 	"encoding/json"
+	"time"
 )
 
 // A PeerState is what this node believes about a peer.
@@ -30,6 +31,9 @@ var peerStates = map[int32]PeerState{
 type Capabilities map[string]any
 
 func (c Capabilities) encode() (string, error) {
+	if c == nil {
+		return "{}", nil
+	}
 	text, err := json.Marshal(c)
 	if err != nil {
 		return "", localError(ErrInvalidArgument, "the capabilities cannot be encoded: "+err.Error())
@@ -39,14 +43,18 @@ func (c Capabilities) encode() (string, error) {
 
 // A MeshPeer is a node of the mesh.
 type MeshPeer struct {
-	ID        string
-	State     PeerState
-	Tags      []string
-	Addresses []string // each is "host:port"
+	ID           string
+	State        PeerState
+	Tags         []string
+	Addresses    []string      // each is "host:port"
+	Capabilities Capabilities  // by dotted names, such as "gpu.count"
+	RoundTrip    time.Duration // 0 without a connection, for this node, and from a watch
 }
 
 func toMeshPeer(p apiPeer) MeshPeer {
-	return MeshPeer{ID: p.id, State: peerStates[p.state], Tags: p.tags, Addresses: p.addresses}
+	peer := MeshPeer{ID: p.id, State: peerStates[p.state], Tags: p.tags, Addresses: p.addresses, RoundTrip: p.roundTrip}
+	_ = json.Unmarshal([]byte(p.capabilities), &peer.Capabilities) // the engine wrote it
+	return peer
 }
 
 // Mesh lists the nodes of a network, including this one. A client enters the mesh at its first use.
@@ -63,16 +71,78 @@ func (m *Mesh) Peers(ctx context.Context) ([]MeshPeer, error) {
 
 // FindOptions select peers.
 type FindOptions struct {
-	Tags []string // a peer must have all of them
+	Tags   []string // a peer must have all of them
+	Where  string   // a predicate, such as "gpu and memory_gib >= 16"
+	Tenant string   // leaves out the peers of other tenants; those without a tag tenant=NAME serve all
+	Region string   // likewise for the tag region=NAME
+	Ranked bool     // lists the best first, by load and round-trip time; otherwise by id
+	Limit  uint32   // 0: all
+	Cached bool     // answers from the local catalog, without asking the members first
 }
 
-// Find returns the live peers that match options.
-func (m *Mesh) Find(ctx context.Context, options FindOptions) ([]MeshPeer, error) {
-	peers, err := apiMeshFind(ctx, m.node, options.Tags)
+// Find returns the live peers that match o.
+func (m *Mesh) Find(ctx context.Context, o FindOptions) ([]MeshPeer, error) {
+	peers, err := apiMeshFind(ctx, m.node, o.Tags, o.Where, o.Tenant, o.Region, o.Ranked, o.Limit, o.Cached)
 	return convertAll(peers, toMeshPeer), err
 }
 
-// Watch delivers a peer when its state, addresses or tags change. A slow reader gets only the latest state of each.
+// Best returns the peer of Find that should answer soonest, by its load and round-trip time; nil if there is none.
+func (m *Mesh) Best(ctx context.Context, o FindOptions) (*MeshPeer, error) {
+	o.Ranked, o.Limit = true, 1
+	peers, err := m.Find(ctx, o)
+	if len(peers) == 0 {
+		return nil, err
+	}
+	return &peers[0], nil
+}
+
+// A PeerVerdict says whether a peer matches a query.
+type PeerVerdict struct {
+	ID      string
+	Matches bool
+	Reason  string // why not; otherwise empty
+}
+
+// Explain says for each known peer whether Find would return it, and if not, why.
+func (m *Mesh) Explain(ctx context.Context, o FindOptions) ([]PeerVerdict, error) {
+	all, err := apiMeshExplain(ctx, m.node, o.Tags, o.Where, o.Tenant, o.Region, o.Ranked, o.Limit, o.Cached)
+	return convertAll(all, func(v apiPeerVerdict) PeerVerdict { return PeerVerdict{v.id, v.matches, v.reason} }), err
+}
+
+// SetCapabilities merges changes into this node's capabilities. It waits for the rate limit.
+func (m *Mesh) SetCapabilities(ctx context.Context, changes Capabilities) error {
+	text, err := changes.encode()
+	if err != nil {
+		return err
+	}
+	return apiMeshSetCapabilities(ctx, m.node, text)
+}
+
+// SetSubnetRules replaces the subnet rules, each TAG:LEVELS such as "region=eu:1". It needs the admin permission.
+func (m *Mesh) SetSubnetRules(ctx context.Context, rules []string) error {
+	return apiSubnetSetRules(ctx, m.node, rules)
+}
+
+// SubnetRules returns the subnet rules, in order.
+func (m *Mesh) SubnetRules(ctx context.Context) ([]string, error) {
+	stored, err := apiSubnetGetRules(ctx, m.node)
+	return stored.rules, err
+}
+
+// Subnets returns the subnet of each live node, such as "1.2.0.0", by node id.
+func (m *Mesh) Subnets(ctx context.Context) (map[string]string, error) {
+	nodes, err := apiSubnetNodes(ctx, m.node)
+	if err != nil {
+		return nil, err
+	}
+	subnets := make(map[string]string, len(nodes))
+	for _, one := range nodes {
+		subnets[one.node] = one.subnet
+	}
+	return subnets, nil
+}
+
+// Watch delivers a peer when its state or its record changes. A slow reader gets only the latest state of each.
 // The context applies only to opening the watch.
 func (m *Mesh) Watch(ctx context.Context) (*Stream[MeshPeer], error) {
 	handle, err := apiMeshWatchOpen(ctx, m.node)

@@ -8,6 +8,7 @@ import "C"
 import (
 	"context"
 	"runtime"
+	"time"
 )
 
 const apiPeerStateAlive = 0 // answers probes
@@ -20,10 +21,12 @@ const apiPeerStateLeft = 3 // announced its departure
 
 // A node of the mesh.
 type apiPeer struct {
-	id        string
-	state     int32
-	addresses []string
-	tags      []string
+	id           string
+	state        int32
+	addresses    []string
+	tags         []string
+	capabilities string
+	roundTrip    time.Duration
 }
 
 func apiCopyPeer(from *C.aspen_peer_t) apiPeer {
@@ -32,6 +35,23 @@ func apiCopyPeer(from *C.aspen_peer_t) apiPeer {
 		int32(from.state),
 		apiStrings(from.addresses, from.addresses_count),
 		apiStrings(from.tags, from.tags_count),
+		C.GoString(from.capabilities),
+		time.Duration(from.round_trip_ns),
+	}
+}
+
+// Whether a peer matches a query.
+type apiPeerVerdict struct {
+	id      string
+	matches bool
+	reason  string
+}
+
+func apiCopyPeerVerdict(from *C.aspen_peer_verdict_t) apiPeerVerdict {
+	return apiPeerVerdict{
+		C.GoString(from.id),
+		apiBool(from.matches),
+		C.GoString(from.reason),
 	}
 }
 
@@ -65,12 +85,24 @@ func apiMeshPeers(ctx context.Context, node *Node) (result []apiPeer, err error)
 	return apiList(items, count, apiCopyPeer), nil
 }
 
-// apiMeshFind lists the live peers, including this node, that have all of `tags`.
-func apiMeshFind(ctx context.Context, node *Node, tags []string) (result []apiPeer, err error) {
+// apiMeshFind lists the live peers, including this node, that have all of `tags` and meet the options.
+func apiMeshFind(ctx context.Context, node *Node, tags []string, where string, tenant string, region string, ranked bool, limit uint32, cached bool) (result []apiPeer, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTags := in.textList("tags", tags)
+	cWhere := in.optionalText("where", where)
+	cTenant := in.optionalText("tenant", tenant)
+	cRegion := in.optionalText("region", region)
+	cRanked := apiFlag(ranked)
+	cLimit := C.uint32_t(limit)
+	cCached := apiFlag(cached)
 	options := C.aspen_mesh_find_options_t{struct_size: C.sizeof_aspen_mesh_find_options_t, timeout_ns: timeout(ctx)}
+	options.where = cWhere
+	options.tenant = cTenant
+	options.region = cRegion
+	options.ranked = cRanked
+	options.limit = cLimit
+	options.cached = cCached
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_mesh_find(node.pointer, cTags, C.size_t(len(tags)), &options, queue, tag, op)
 	})
@@ -83,7 +115,54 @@ func apiMeshFind(ctx context.Context, node *Node, tags []string) (result []apiPe
 	return apiList(items, count, apiCopyPeer), nil
 }
 
-// apiMeshWatchOpen starts watching for changes to peers' states, addresses and tags.
+// apiMeshExplain says for each known peer whether it has `tags` and meets the options, and if not, why.
+func apiMeshExplain(ctx context.Context, node *Node, tags []string, where string, tenant string, region string, ranked bool, limit uint32, cached bool) (result []apiPeerVerdict, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cTags := in.textList("tags", tags)
+	cWhere := in.optionalText("where", where)
+	cTenant := in.optionalText("tenant", tenant)
+	cRegion := in.optionalText("region", region)
+	cRanked := apiFlag(ranked)
+	cLimit := C.uint32_t(limit)
+	cCached := apiFlag(cached)
+	options := C.aspen_mesh_find_options_t{struct_size: C.sizeof_aspen_mesh_find_options_t, timeout_ns: timeout(ctx)}
+	options.where = cWhere
+	options.tenant = cTenant
+	options.region = cRegion
+	options.ranked = cRanked
+	options.limit = cLimit
+	options.cached = cCached
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_mesh_explain(node.pointer, cTags, C.size_t(len(tags)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_peer_verdict_list(op.result.op, &count)
+	return apiList(items, count, apiCopyPeerVerdict), nil
+}
+
+// apiMeshSetCapabilities merges NAME=VALUE or a JSON object into this node's capabilities; null removes
+// one. Waits for the rate limit.
+func apiMeshSetCapabilities(ctx context.Context, node *Node, change string) error {
+	var in apiInputs
+	defer in.release(node)
+	cChange := in.text("change", change)
+	options := C.aspen_mesh_options_t{struct_size: C.sizeof_aspen_mesh_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_mesh_set_capabilities(node.pointer, cChange, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}
+
+// apiMeshWatchOpen starts watching for changes to peers' states, addresses, tags and capabilities.
 func apiMeshWatchOpen(ctx context.Context, node *Node) (result *apiMeshWatch, err error) {
 	var in apiInputs
 	defer in.release(node)

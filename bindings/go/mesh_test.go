@@ -78,8 +78,9 @@ func TestMeshPeersJoinLeaveAndReturn(t *testing.T) {
 	options := ClientOptions{Tags: gpu, KeyFile: filepath.Join(dir, "key")}
 	client := meshClient(t, ticket, options)
 	wantEqual(t, len(must(client.Mesh().Peers(ctx))), 2)
-	wantEqual(t, must(mesh.Find(ctx, FindOptions{Tags: gpu})),
-		[]MeshPeer{{client.ID(), PeerAlive, gpu, []string{client.Address()}}})
+	found := must(mesh.Find(ctx, FindOptions{Tags: gpu}))
+	wantEqual(t, found,
+		[]MeshPeer{{client.ID(), PeerAlive, gpu, []string{client.Address()}, found[0].Capabilities, found[0].RoundTrip}})
 	wantEqual(t, client.Close(ctx), nil)
 	until(t, "the departure", func() bool { return must(changes.Next(ctx)).State == PeerLeft })
 	wantEqual(t, meshClient(t, ticket, options).ID(), client.ID())

@@ -100,7 +100,7 @@ func (n *Node) CallWith(ctx context.Context, target string, request, reply any, 
 	}
 	body, err = apiRpcCall(ctx, n, target, body.data, body.encoding, 0,
 		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
 	if err != nil || reply == nil {
 		return err
 	}

@@ -116,7 +116,7 @@ func (h *apiService) close() {
 func (h *apiService) free() { C.aspen_service_free(h.pointer) }
 
 // apiRpcCall calls a method and waits for its reply. The timeout and a cancellation reach the handler.
-func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result apiRpcBody, err error) {
+func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result apiRpcBody, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -135,6 +135,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	cHedgeAfterNs := C.int64_t(hedgeAfter)
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -149,6 +150,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 	options.hedge_after_ns = cHedgeAfterNs
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -160,7 +162,7 @@ func apiRpcCall(ctx context.Context, node *Node, target string, request []byte, 
 }
 
 // apiRpcCallStream calls a method that replies in parts. Completes when a provider has accepted the call.
-func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result *apiRpcStream, err error) {
+func apiRpcCallStream(ctx context.Context, node *Node, target string, request []byte, encoding int32, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result *apiRpcStream, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -179,6 +181,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	cHedgeAfterNs := C.int64_t(hedgeAfter)
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -193,6 +196,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 	options.hedge_after_ns = cHedgeAfterNs
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_call_stream(node.pointer, cTarget, unsafe.Pointer(&cRequest[0]), C.size_t(len(request)), cEncoding, &options, queue, tag, op)
 	})
@@ -207,7 +211,7 @@ func apiRpcCallStream(ctx context.Context, node *Node, target string, request []
 
 // apiRpcOpen starts a call whose request follows in parts. Completes when a provider has accepted the
 // call. Read the reply with `aspen_rpc_stream_next`.
-func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration) (result *apiRpcStream, err error) {
+func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, durationMax time.Duration, headers map[string]string, routing int32, key string, provider string, tags []string, idempotencyKey string, attemptsMax uint32, attemptTimeout time.Duration, backoff time.Duration, hedgeAfter time.Duration, breakerFailures uint32, breakerCooldown time.Duration, where string) (result *apiRpcStream, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cTarget := in.text("target", target)
@@ -225,6 +229,7 @@ func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, dur
 	cHedgeAfterNs := C.int64_t(hedgeAfter)
 	cBreakerFailures := C.uint32_t(breakerFailures)
 	cBreakerCooldownNs := C.int64_t(breakerCooldown)
+	cWhere := in.optionalText("where", where)
 	options := C.aspen_rpc_call_options_t{struct_size: C.sizeof_aspen_rpc_call_options_t, timeout_ns: timeout(ctx)}
 	options.duration_max_ns = cDurationMaxNs
 	options.headers, options.headers_count = cHeaders, C.size_t(len(headers))
@@ -239,6 +244,7 @@ func apiRpcOpen(ctx context.Context, node *Node, target string, duplex bool, dur
 	options.hedge_after_ns = cHedgeAfterNs
 	options.breaker_failures = cBreakerFailures
 	options.breaker_cooldown_ns = cBreakerCooldownNs
+	options.where = cWhere
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_rpc_open(node.pointer, cTarget, cDuplex, &options, queue, tag, op)
 	})

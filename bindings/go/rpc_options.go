@@ -27,6 +27,7 @@ type CallOptions struct {
 	Key      string   // calls with the same key go to the same provider
 	Provider string   // use only the node with this id
 	Tags     []string // use only nodes that have all of these
+	Where    string   // use only nodes that match this predicate
 
 	IdempotencyKey  string        // allows repeating a call that may have run
 	AttemptsMax     uint32        // including the first

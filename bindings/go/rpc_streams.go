@@ -23,7 +23,7 @@ func (n *Node) CallStreamWith(ctx context.Context, target string, request any, o
 	}
 	handle, err := apiRpcCallStream(ctx, n, target, body.data, body.encoding, time.Duration(timeout(ctx)),
 		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (n *Node) CallDuplex(ctx context.Context, target string, options CallOption
 func (n *Node) openCall(ctx context.Context, target string, duplex bool, o CallOptions) (*DuplexCall, error) {
 	handle, err := apiRpcOpen(ctx, n, target, duplex, time.Duration(timeout(ctx)),
 		o.headersWithTrace(ctx), int32(o.Routing), o.Key, o.Provider, o.Tags, o.IdempotencyKey,
-		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown)
+		o.AttemptsMax, o.AttemptTimeout, o.Backoff, o.HedgeAfter, o.BreakerFailures, o.BreakerCooldown, o.Where)
 	if err != nil {
 		return nil, err
 	}

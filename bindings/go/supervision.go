@@ -33,6 +33,7 @@ type Child struct {
 	Kind, Name string
 	Restart    RestartPolicy
 	Tags       []string // its host needs all of them
+	Where      string   // a predicate that its host must match
 }
 
 // SupervisorOptions say how a supervisor restarts its children.
@@ -55,8 +56,9 @@ func (d *Daemons) Supervise(
 	kinds := convertAll(children, func(c Child) string { return c.Kind })
 	restarts := convertAll(children, func(c Child) string { return string(c.Restart) })
 	tags := convertAll(children, func(c Child) string { return strings.Join(c.Tags, " ") })
+	where := convertAll(children, func(c Child) string { return c.Where })
 	return d.groupHandle(apiDaemonSupervise(ctx, d.node, name, names, kinds, string(o.Strategy), o.RestartsMax,
-		o.Period, o.Backoff, o.BackoffMax, restarts, tags, o.Spread, o.Volatile))
+		o.Period, o.Backoff, o.BackoffMax, restarts, tags, o.Spread, o.Volatile, where))
 }
 
 // Link links two daemons: when one exits for any reason but "normal", so does the other.

@@ -69,7 +69,7 @@ func (p *Producer[T]) SetSnapshot(ctx context.Context, state any) error {
 type ConsumerInfo struct {
 	Node            string
 	Subscription    uint64
-	State           string // "active", or why not: "denied", "tags" or "consumer_limit"
+	State           string // "active", or why not: "denied", "tags", "subnet" or "consumer_limit"
 	Sent, SentBytes uint64
 	Dropped         uint64
 	QueuedBytes     uint64

@@ -1578,6 +1578,14 @@ enum {
   ASPEN_OVERFLOW_DISCONNECT = 4   /* the subscription ends with BACKPRESSURE */
 };
 
+/* Where a channel's messages go. */
+enum {
+  ASPEN_VISIBILITY_GLOBAL = 0,         /* to every subnet */
+  ASPEN_VISIBILITY_SUBNET_LOCAL = 1,   /* only to the publisher's subnet */
+  ASPEN_VISIBILITY_PARENT_VISIBLE = 2, /* also to the subnets above it */
+  ASPEN_VISIBILITY_EXPORTED = 3        /* also to the subnets in export_to and below them */
+};
+
 /* Why a subscription gets a message. */
 enum {
   ASPEN_MESSAGE_KIND_LIVE = 0,       /* in the normal course */
@@ -1631,7 +1639,7 @@ ASPEN_API const aspen_subscription_counters_t* aspen_op_subscription_counters(co
 typedef struct aspen_consumer_info {
   const char* node;      /* a node id */
   uint64_t subscription; /* unique on that node */
-  const char* state;     /* active, or why not: denied, tags or consumer_limit */
+  const char* state;     /* active, or why not: denied, tags, subnet or consumer_limit */
   uint64_t sent;         /* messages queued for it */
   uint64_t sent_bytes;
   uint64_t dropped;      /* by this node */
@@ -1654,9 +1662,28 @@ typedef struct aspen_channel_policy {
   uint32_t queue_bytes;
   uint32_t queue_messages;
   uint32_t retain;
+  const char* publish_where;
+  const char* subscribe_where;
+  int32_t visibility; /* ASPEN_VISIBILITY_* */
+  const char* const* export_to;
+  size_t export_to_count;
 } aspen_channel_policy_t;
 ASPEN_API const aspen_channel_policy_t* const* aspen_op_channel_policy_list(const aspen_op_t* op,
                                                                             size_t* count);
+
+/* The rules that give each node its subnet. */
+typedef struct aspen_subnet_rules {
+  const char* const* rules; /* each is TAG:LEVELS */
+  size_t rules_count;
+} aspen_subnet_rules_t;
+ASPEN_API const aspen_subnet_rules_t* aspen_op_subnet_rules(const aspen_op_t* op);
+
+/* A live node and its subnet. */
+typedef struct aspen_subnet_node {
+  const char* node;   /* a node id */
+  const char* subnet; /* four levels, such as 1.2.0.0 */
+} aspen_subnet_node_t;
+ASPEN_API const aspen_subnet_node_t* const* aspen_op_subnet_node_list(const aspen_op_t* op, size_t* count);
 
 /* The sending end of a typed stream. */
 typedef struct aspen_producer aspen_producer_t;
@@ -1807,11 +1834,16 @@ typedef struct aspen_channel_policy_options {
   const char* subscribe_permission;
   const char* const* subscribe_tags;
   size_t subscribe_tags_count;
-  int32_t delivery;        /* ASPEN_DELIVERY_*; the default of subscriptions */
-  int32_t overflow;        /* ASPEN_OVERFLOW_*; imposed on subscriptions */
-  uint32_t queue_bytes;    /* the most that a subscription may choose; 0: no rule */
-  uint32_t queue_messages; /* likewise */
-  uint32_t retain;         /* the last messages of each channel that late joiners get */
+  int32_t delivery;          /* ASPEN_DELIVERY_*; the default of subscriptions */
+  int32_t overflow;          /* ASPEN_OVERFLOW_*; imposed on subscriptions */
+  uint32_t queue_bytes;      /* the most that a subscription may choose; 0: no rule */
+  uint32_t queue_messages;   /* likewise */
+  uint32_t retain;           /* the last messages of each channel that late joiners get */
+  const char* publish_where; /* a predicate that publishers must match */
+  const char* subscribe_where;
+  int32_t visibility;           /* ASPEN_VISIBILITY_* */
+  const char* const* export_to; /* with the visibility exported: subnets, such as 1.2 */
+  size_t export_to_count;
 } aspen_channel_policy_options_t;
 ASPEN_API void aspen_channel_policy_options_init(aspen_channel_policy_options_t* options, size_t struct_size);
 
@@ -1829,6 +1861,20 @@ ASPEN_API int32_t aspen_channel_policy_remove(aspen_node_t* node, const char* pa
 /* Lists the policies by pattern. Result: aspen_op_channel_policy_list. */
 ASPEN_API int32_t aspen_channel_policies(aspen_node_t* node, const aspen_channel_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Replaces the subnet rules, each TAG:LEVELS such as region=eu:1. Needs the admin permission and a
+ * quorum. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_subnet_set_rules(aspen_node_t* node, const char* const* rules, size_t rules_count,
+                                         const aspen_channel_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Reads the subnet rules. Result: aspen_op_subnet_rules. */
+ASPEN_API int32_t aspen_subnet_get_rules(aspen_node_t* node, const aspen_channel_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the subnet of each live node. Result: aspen_op_subnet_node_list. */
+ASPEN_API int32_t aspen_subnet_nodes(aspen_node_t* node, const aspen_channel_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- Collections ------------------------------------------------------------------------------------ */
 
@@ -2201,6 +2247,7 @@ typedef struct aspen_spawn_options {
   const char* const* tags; /* tags that its host must have */
   size_t tags_count;
   const char* spread; /* KEY: spread the kind over the values of the hosts' tags KEY=VALUE */
+  const char* where;  /* a predicate that its host must match */
 } aspen_spawn_options_t;
 ASPEN_API void aspen_spawn_options_init(aspen_spawn_options_t* options, size_t struct_size);
 
@@ -2370,8 +2417,10 @@ typedef struct aspen_supervisor_options {
   size_t restarts_count;
   const char* const* tags; /* per child: the tags that its host needs, separated by spaces */
   size_t tags_count;
-  const char* spread;  /* KEY: spread over the values of the hosts' tags KEY=VALUE */
-  uint8_t is_volatile; /* the children's events are not logged */
+  const char* spread;       /* KEY: spread over the values of the hosts' tags KEY=VALUE */
+  uint8_t is_volatile;      /* the children's events are not logged */
+  const char* const* where; /* per child: a predicate that its host must match */
+  size_t where_count;
 } aspen_supervisor_options_t;
 ASPEN_API void aspen_supervisor_options_init(aspen_supervisor_options_t* options, size_t struct_size);
 
@@ -2390,6 +2439,7 @@ typedef struct aspen_daemon_group_options {
   size_t tags_count;
   const char* spread;  /* KEY: spread over the values of the hosts' tags KEY=VALUE */
   uint8_t is_volatile; /* the members' events are not logged */
+  const char* where;   /* a predicate that a member's host must match */
 } aspen_daemon_group_options_t;
 ASPEN_API void aspen_daemon_group_options_init(aspen_daemon_group_options_t* options, size_t struct_size);
 
@@ -2771,8 +2821,18 @@ typedef struct aspen_peer {
   size_t addresses_count;
   const char* const* tags;
   size_t tags_count;
+  const char* capabilities; /* a JSON object with dotted names */
+  int64_t round_trip_ns;    /* 0: not connected, this node, or from a watch */
 } aspen_peer_t;
 ASPEN_API const aspen_peer_t* const* aspen_op_peer_list(const aspen_op_t* op, size_t* count);
+
+/* Whether a peer matches a query. */
+typedef struct aspen_peer_verdict {
+  const char* id; /* a node id */
+  uint8_t matches;
+  const char* reason; /* why not; otherwise empty */
+} aspen_peer_verdict_t;
+ASPEN_API const aspen_peer_verdict_t* const* aspen_op_peer_verdict_list(const aspen_op_t* op, size_t* count);
 
 /* A stream of changes to peers. */
 typedef struct aspen_mesh_watch aspen_mesh_watch_t;
@@ -2793,16 +2853,35 @@ ASPEN_API int32_t aspen_mesh_peers(aspen_node_t* node, const aspen_mesh_options_
 typedef struct aspen_mesh_find_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  const char* where;  /* a predicate that peers must match */
+  const char* tenant; /* leaves out the peers of other tenants */
+  const char* region; /* leaves out the peers of other regions */
+  uint8_t ranked;     /* the best first, by load and round-trip time; otherwise by id */
+  uint32_t limit;     /* the most peers to list; 0: all */
+  uint8_t cached;     /* answer from the local catalog, without asking the members first */
 } aspen_mesh_find_options_t;
 ASPEN_API void aspen_mesh_find_options_init(aspen_mesh_find_options_t* options, size_t struct_size);
 
-/* Lists the live peers, including this node, that have all of `tags`. Result: aspen_op_peer_list. */
+/* Lists the live peers, including this node, that have all of `tags` and meet the options. Result:
+ * aspen_op_peer_list. */
 ASPEN_API int32_t aspen_mesh_find(aspen_node_t* node, const char* const* tags, size_t tags_count,
                                   const aspen_mesh_find_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
 
-/* Starts watching for changes to peers' states, addresses and tags. Result: aspen_op_take_mesh_watch.
- * Errors: LIMIT_EXCEEDED. */
+/* Says for each known peer whether it has `tags` and meets the options, and if not, why. Result:
+ * aspen_op_peer_verdict_list. */
+ASPEN_API int32_t aspen_mesh_explain(aspen_node_t* node, const char* const* tags, size_t tags_count,
+                                     const aspen_mesh_find_options_t* options, aspen_cq_t* queue,
+                                     uint64_t tag, aspen_op_t** op);
+
+/* Merges NAME=VALUE or a JSON object into this node's capabilities; null removes one. Waits for the rate
+ * limit. Errors: LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_mesh_set_capabilities(aspen_node_t* node, const char* change,
+                                              const aspen_mesh_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
+
+/* Starts watching for changes to peers' states, addresses, tags and capabilities. Result:
+ * aspen_op_take_mesh_watch. Errors: LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -3461,6 +3540,7 @@ typedef struct aspen_rpc_call_options {
   int64_t hedge_after_ns;      /* when a second provider is asked; 0: never */
   uint32_t breaker_failures;   /* failures in a row that open the breaker; 0: no breaker */
   int64_t breaker_cooldown_ns; /* how long it stays open; 0: 5 s */
+  const char* where;           /* only nodes that match this predicate */
 } aspen_rpc_call_options_t;
 ASPEN_API void aspen_rpc_call_options_init(aspen_rpc_call_options_t* options, size_t struct_size);
 

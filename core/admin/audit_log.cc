@@ -25,6 +25,7 @@ std::optional<Entry> describe_setting(const kv::Op& op) {
   const bool puts = op.kind == kv::Op::Kind::put;
   if ((!puts && op.kind != kv::Op::Kind::erase) || op.lease != 0) return std::nullopt;
   const Bytes name = op.key.substr(1);
+  if (in_area(op, Area::channel_policy) && name == " subnets") return Entry{"subnet-rules-set", {}};
   if (in_area(op, Area::channel_policy))
     return Entry{puts ? "channel-policy-set" : "channel-policy-remove", name};
   const Result<NodeId> node = NodeId::from_bytes(name);

@@ -123,6 +123,13 @@ class ChannelModule final : public Channels {
     return policies_.remove(cx, std::move(pattern));
   }
   rt::Task<Result<std::vector<Policy>>> policies(rt::Cx& cx) override { return policies_.list(cx); }
+  rt::Task<Result<>> set_subnet_rules(rt::Cx& cx, std::vector<std::string> rules) override {
+    return policies_.set_subnet_rules(cx, {std::move(rules)});
+  }
+  rt::Task<Result<SubnetRules>> subnet_rules(rt::Cx& cx) override { return policies_.subnet_rules(cx); }
+  rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx) override {
+    return policies_.subnet_nodes(cx);
+  }
 
  private:
   void accept(net::Stream& stream) {

@@ -70,6 +70,10 @@ class Channels : public module::Module {
   virtual rt::Task<Result<>> set_policy(rt::Cx& cx, std::string pattern, Policy policy) = 0;
   virtual rt::Task<Result<>> remove_policy(rt::Cx& cx, std::string pattern) = 0;
   virtual rt::Task<Result<std::vector<Policy>>> policies(rt::Cx& cx) = 0;
+  virtual rt::Task<Result<>> set_subnet_rules(rt::Cx& cx, std::vector<std::string> rules) = 0;
+  virtual rt::Task<Result<SubnetRules>> subnet_rules(rt::Cx& cx) = 0;
+  // Of the live nodes.
+  virtual rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx) = 0;
 };
 
 }  // namespace aspen::channel

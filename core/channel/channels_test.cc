@@ -254,6 +254,22 @@ TEST_F(ChannelsTest, PoliciesAndRetainedMessagesOutliveThePublisherAndTheQuorum)
   EXPECT_THAT(read(app, id.value(), 2), ElementsAre("3", "4"));
 }
 
+TEST_F(ChannelsTest, APublisherSendsNothingOutOfItsSubnet) {
+  auto members = cluster(1);
+  ASSERT_TRUE(members[0].with<Channels>(
+      [](Channels& channels, rt::Cx& cx) { return channels.set_subnet_rules(cx, {"site=a:1"}); }));
+  ASSERT_TRUE(members[0].with<Channels>([](Channels& channels, rt::Cx& cx) {
+    return channels.set_policy(cx, "local", {.visibility = Visibility::subnet_local});
+  }));
+  ticket_ = members[0].ticket({.tags = std::vector<std::string>{"+site=a"}}).value();
+  TestNode outside = client();
+  const uint64_t id = subscribe(outside, ">").value();
+  ASSERT_TRUE(publish(members[0], "local", {"secret"}));
+  ASSERT_TRUE(publish(members[0], "open", {"news"}));
+  EXPECT_THAT(read(outside, id, 1), ElementsAre("news"));
+  EXPECT_EQ(counter(outside, "refused"), 0u);
+}
+
 TEST_F(ChannelsTest, APrefixTicketLimitsPatternsAndChannels) {
   auto members = cluster(1);
   ticket_ = members[0].ticket({.scope = "app/"}).value();

@@ -1,5 +1,6 @@
 #include "core/channel/keeper.h"
 
+#include "core/crypto/tag_rules.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::channel {
@@ -32,6 +33,7 @@ Result<> Keeper::accept(net::Stream& stream, HistoryRequest request) {
   ASPEN_CHECK(check_pattern(request.pattern));
   const net::Connection& connection = stream.connection();
   ASPEN_CHECK(module::authorize(connection.membership(), module::Action::subscribe, request.pattern));
+  ASPEN_CHECK(crypto::check_claim(connection.membership().tags, request.tags));
   std::erase_if(calls_, [](const auto& one) { return one.second.expired(); });
   if (calls_.size() >= kHistoryCallsMax || calls_.count(connection.peer()) >= kHistoryCallsPerNodeMax)
     return fail(Code::OVERLOADED, "too many requests for retained messages");
@@ -49,9 +51,12 @@ rt::Task<Result<>> Keeper::answer(rt::Cx& cx, std::shared_ptr<Call> call) {
   ASPEN_CO_CHECK(co_await policies_.wait_until_current(cx));
   while (storing_) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
   if (call->stream == nullptr) co_return Result<>();
+  const mesh::Peer* peer = mesh_.peer(call->stream->connection().peer());
+  const mesh::Capabilities none;
+  const Profile profile{call->request.tags, peer != nullptr ? &peer->record.capabilities : &none};
   auto allowed = [&](const std::string& channel) {
     return authorize(policies_.table().find(channel), call->stream->connection().membership(),
-                     call->request.tags, module::Action::subscribe, channel)
+                     profile, module::Action::subscribe, channel)
         .has_value();
   };
   const Result<> sent =

@@ -75,6 +75,8 @@ class Outbox {
   uint64_t session() const { return session_; }
   const crypto::Membership& membership() const { return membership_; }
   const std::set<std::string>& tags() const { return tags_; }
+  const mesh::Capabilities& capabilities() const { return capabilities_; }
+  void set_capabilities(const mesh::Capabilities& capabilities) { capabilities_ = capabilities; }
   bool live() const { return failed_at_ == kNever; }
   TimeNs failed_at() const { return failed_at_; }
   bool was_attached() const { return was_attached_; }
@@ -97,6 +99,7 @@ class Outbox {
   uint64_t session_;
   crypto::Membership membership_;
   std::set<std::string> tags_;
+  mesh::Capabilities capabilities_;
   std::map<uint64_t, Feed> feeds_;
   std::map<std::pair<uint64_t, uint64_t>, Feed*> unsent_;  // by first unsent sequence, then subscription
   std::set<uint64_t> lossy_;                               // lossy feeds with messages

@@ -32,6 +32,25 @@ uint32_t tighter_limit(uint32_t a, uint32_t b) {
   return a == 0 || b == 0 ? a + b : std::min(a, b);
 }
 
+Result<mesh::Predicate> parse_condition(const char* what, const std::string& text) {
+  Result<mesh::Predicate> predicate = mesh::Predicate::parse(text);
+  if (!predicate) predicate.error().message.insert(0, fmt::format("{}: ", what));
+  return predicate;
+}
+
+Result<std::vector<SubnetId>> parse_exports(const Policy& policy) {
+  if (policy.export_to.empty() == (policy.visibility == Visibility::exported))
+    return fail(Code::INVALID_ARGUMENT, "the visibility exported and the subnets to export to go together; give both");
+  if (policy.export_to.size() > kExportsMax)
+    return fail(Code::LIMIT_EXCEEDED, "{} subnets to export to; at most {}", policy.export_to.size(), kExportsMax);
+  std::vector<SubnetId> exports;
+  for (const std::string& subnet : policy.export_to) {
+    ASPEN_CHECK(module::check_name("subnet", subnet));
+    ASPEN_TRY(exports.emplace_back(), SubnetId::parse(subnet));
+  }
+  return exports;
+}
+
 }  // namespace
 
 Result<> check_condition(const TagCondition& condition) {
@@ -42,7 +61,7 @@ Result<> check_condition(const TagCondition& condition) {
   return {};
 }
 
-Result<> check_policy(const Policy& policy) {
+Result<> compile_policy(Policy& policy) {
   ASPEN_CHECK(check_pattern(policy.pattern));
   ASPEN_CHECK(check_condition(policy.publish_tags));
   ASPEN_CHECK(check_condition(policy.subscribe_tags));
@@ -53,6 +72,13 @@ Result<> check_policy(const Policy& policy) {
   }
   if (policy.retain > kRetainMax)
     return fail(Code::LIMIT_EXCEEDED, "retain is {} messages; at most {}", policy.retain, kRetainMax);
+  if (policy.retain > 0 && policy.visibility != Visibility::global) {
+    return fail(Code::INVALID_ARGUMENT,
+                "members would keep retained messages outside the subnet; use retain only with the visibility global");
+  }
+  ASPEN_TRY(policy.compiled.publishers, parse_condition("publish_where", policy.publish_where));
+  ASPEN_TRY(policy.compiled.subscribers, parse_condition("subscribe_where", policy.subscribe_where));
+  ASPEN_TRY(policy.compiled.exports, parse_exports(policy));
   return check_queue(policy.delivery, policy.overflow, policy.queue_bytes);
 }
 
@@ -62,7 +88,7 @@ bool satisfies(const std::set<std::string>& tags, const TagCondition& condition)
   });
 }
 
-Result<> authorize(const Policy& policy, const crypto::Membership& who, const std::set<std::string>& tags,
+Result<> authorize(const Policy& policy, const crypto::Membership& who, Profile profile,
                    module::Action action, std::string_view name) {
   ASPEN_CHECK(module::authorize(who, action, name));
   const bool publishes = action == module::Action::publish;
@@ -75,9 +101,12 @@ Result<> authorize(const Policy& policy, const crypto::Membership& who, const st
   if (!permission.empty() && !has_permission(who, permission, name))
     return deny("a ticket with the permission " + permission);
   const TagCondition& condition = publishes ? policy.publish_tags : policy.subscribe_tags;
-  if (!satisfies(tags, condition))
+  if (!satisfies(profile.tags, condition))
     return deny(fmt::format("a node with the tags {}", fmt::join(condition, ", ")));
-  return {};
+  const mesh::Predicate& predicate = publishes ? policy.compiled.publishers : policy.compiled.subscribers;
+  if (profile.capabilities == nullptr) return predicate.could_match(profile.tags) ? Result<>() : deny("other tags");
+  if (predicate.matches(profile.tags, *profile.capabilities)) return {};
+  return deny("a node that matches its predicate: " + predicate.explain(profile.tags, *profile.capabilities));
 }
 
 Result<Terms> make_terms(const Policy& policy, const SubscribeOptions& options) {
@@ -109,8 +138,9 @@ Overflow effective_overflow(const Policy& policy, const Terms& terms, bool direc
   return direct || terms.delivery == DeliveryClass::reliable ? Overflow::block : Overflow::automatic;
 }
 
-bool PolicyTable::assign(std::vector<Policy> policies) {
-  if (policies == policies_) return false;
+bool PolicyTable::assign(std::vector<Policy> policies, SubnetMap subnets) {
+  if (policies == policies_ && subnets == subnets_) return false;
+  subnets_ = std::move(subnets);
   policies_ = std::move(policies);
   index_ = {};
   for (const Policy& policy : policies_) index_.insert(policy.pattern, &policy);
@@ -122,6 +152,15 @@ const Policy& PolicyTable::find(std::string_view name) const {
   std::vector<const Policy*> found;
   index_.match(name, found);
   return found.empty() ? default_ : *found.front();
+}
+
+bool PolicyTable::visible(const Policy& policy, const std::set<std::string>& publisher,
+                          const std::set<std::string>& subscriber) const {
+  if (policy.visibility == Visibility::global) return true;
+  const SubnetId from = subnets_.subnet_of(publisher), to = subnets_.subnet_of(subscriber);
+  if (from == to) return true;
+  if (policy.visibility == Visibility::parent_visible) return to.contains(from);
+  return std::ranges::any_of(policy.compiled.exports, [&](const SubnetId& one) { return one.contains(to); });
 }
 
 bool PolicyTable::retains(std::string_view pattern) const {

@@ -8,6 +8,7 @@ namespace aspen::channel {
 namespace {
 
 constexpr const char* kPolicyOfferName = "policy";
+constexpr const char* kSubnetsName = " subnets";  // no pattern has a space
 
 Bytes policy_key(std::string_view pattern) {
   return module::system_key(module::Area::channel_policy, pattern);
@@ -46,8 +47,12 @@ rt::Task<Result<PolicyStore::Listing>> PolicyStore::read(rt::Cx& cx, bool local)
     auto reading = local ? context_.store->range_local(cx, request) : context_.store->range(cx, request);
     ASPEN_CO_TRY(const kv::RangeReply page, co_await std::move(reading));
     for (const kv::KeyRecord& entry : page.entries) {
+      if (const auto rules = codec::decode<SubnetRules>(entry.record.value, "subnet rules")) {
+        listing.rules = *rules;
+        listing.subnets = SubnetMap::parse(rules->rules).value_or(SubnetMap());
+      }
       Result<Policy> policy = codec::decode<Policy>(entry.record.value, "channel policy");
-      if (policy && check_policy(*policy)) listing.policies.push_back(*std::move(policy));
+      if (policy && compile_policy(*policy)) listing.policies.push_back(*std::move(policy));
     }
     if (request.revision == 0) listing.revision = request.revision = page.revision;
     request.start = page.continuation;
@@ -73,7 +78,7 @@ rt::Task<Result<>> PolicyStore::follow(rt::Cx& cx) {
     const bool newer = listing && listing->revision >= revision_;
     if (newer) revision_ = listing->revision;
     finished_ = wanted;
-    on_read_(newer && table_.assign(std::move(listing->policies)));
+    on_read_(newer && table_.assign(std::move(listing->policies), std::move(listing->subnets)));
     read_.notify_all();
     poll_.arm(cx.after(listing && confirmed ? kPolicyPollPeriod : kSecond));
     const Result<> woken = co_await wake_.wait(cx);
@@ -88,7 +93,7 @@ rt::Task<Result<std::vector<Policy>>> PolicyStore::list(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> PolicyStore::set(rt::Cx& cx, Policy policy) {
-  ASPEN_CO_CHECK(check_policy(policy));
+  ASPEN_CO_CHECK(compile_policy(policy));
   ASPEN_CO_TRY(const std::vector<Policy> all, co_await list(cx));
   if (all.size() >= kPoliciesMax && std::ranges::count(all, policy.pattern, &Policy::pattern) == 0) {
     co_return fail(Code::LIMIT_EXCEEDED,
@@ -109,6 +114,28 @@ rt::Task<Result<>> PolicyStore::remove(rt::Cx& cx, std::string pattern) {
   if (reply.succeeded) co_return co_await announce(cx, reply.revision);
   co_return fail(Code::NOT_FOUND, "no policy has the pattern {}; `aspen channel list` shows them",
                  quoted(pattern, module::kNameBytesMax));
+}
+
+rt::Task<Result<>> PolicyStore::set_subnet_rules(rt::Cx& cx, SubnetRules rules) {
+  ASPEN_CO_CHECK(SubnetMap::parse(rules.rules));
+  kv::Transaction put{.then = {{.key = policy_key(kSubnetsName), .value = codec::encode(rules), .nested = {}}}};
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await context_.store->write(cx, std::move(put)));
+  co_return co_await announce(cx, reply.revision);
+}
+
+rt::Task<Result<SubnetRules>> PolicyStore::subnet_rules(rt::Cx& cx) {
+  ASPEN_CO_TRY(Listing listing, co_await read(cx, false));
+  co_return std::move(listing.rules);
+}
+
+rt::Task<Result<std::vector<SubnetNode>>> PolicyStore::subnet_nodes(rt::Cx& cx) {
+  ASPEN_CO_TRY(const Listing listing, co_await read(cx, false));
+  ASPEN_CO_CHECK(co_await mesh_.sync(cx));
+  std::vector<SubnetNode> nodes;
+  for (const mesh::Peer* peer : mesh_.catalog()) {
+    if (peer->live()) nodes.push_back({peer->id(), listing.subnets.subnet_of(peer->record.tags).to_string()});
+  }
+  co_return nodes;
 }
 
 rt::Task<Result<>> PolicyStore::announce(rt::Cx& cx, uint64_t revision) {

@@ -1,4 +1,4 @@
-// Keeps channel policies in the system keyspace, and a copy on each node that uses channels.
+// Keeps channel policies and subnet rules in the system keyspace, and a copy on each node that uses channels.
 //
 // A node reads them at its first use, when an administrator's mesh record announces a change, and every
 // kPolicyPollPeriod in case it missed that. Without a quorum it reads any replica, and without a member it
@@ -26,12 +26,17 @@ class PolicyStore {
   rt::Task<Result<>> set(rt::Cx& cx, Policy policy);
   rt::Task<Result<>> remove(rt::Cx& cx, std::string pattern);
   rt::Task<Result<std::vector<Policy>>> list(rt::Cx& cx);
+  rt::Task<Result<>> set_subnet_rules(rt::Cx& cx, SubnetRules rules);
+  rt::Task<Result<SubnetRules>> subnet_rules(rt::Cx& cx);
+  rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx);
 
   void on_change(const mesh::Change& change);
 
  private:
   struct Listing {
     std::vector<Policy> policies;
+    SubnetRules rules;
+    SubnetMap subnets;
     uint64_t revision = 0;
   };
 

@@ -21,13 +21,14 @@ enum class Outcome : uint8_t {
   queue_full,
   closed,
   consumer_limit,
+  subnet,
   unconfirmed,
   pending
 };
 
 inline const char* to_string(Outcome outcome) {
   constexpr const char* kNames[] = {"delivered", "denied",         "tags",        "queue_full",
-                                    "closed",    "consumer_limit", "unconfirmed", "unconfirmed"};
+                                    "closed",    "consumer_limit", "subnet", "unconfirmed", "unconfirmed"};
   return kNames[static_cast<size_t>(outcome)];
 }
 
@@ -208,6 +209,6 @@ struct History {
 };
 
 using FirstFrame = std::variant<Open, TailRequest, HistoryRequest>;
-using WireMessage = std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy>;
+using WireMessage = std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy, SubnetRules>;
 
 }  // namespace aspen::channel

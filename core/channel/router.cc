@@ -56,7 +56,8 @@ void Router::update(const mesh::Change& change, TimeNs now) {
     outbox.keep_only(offered);
   }
   outbox.set_live(peer.live(), now);
-  if (outbox.feeds().empty()) outboxes_.erase(place);
+  if (outbox.feeds().empty()) return void(outboxes_.erase(place));
+  outbox.set_capabilities(peer.record.capabilities);
 }
 
 void Router::rebalance(TimeNs now) {
@@ -100,8 +101,10 @@ std::optional<Outcome> Router::judge(const Feed& feed, const Policy& policy, con
   if (feed.terms.publisher && feed.terms.publisher != self_.id()) return std::nullopt;
   if (producer != nullptr && producer->options->to && producer->options->to != outbox.node())
     return std::nullopt;
-  if (!authorize(policy, outbox.membership(), outbox.tags(), module::Action::subscribe, channel))
+  if (!authorize(policy, outbox.membership(), {outbox.tags(), &outbox.capabilities()}, module::Action::subscribe, channel))
     return Outcome::denied;
+  if (!policies_.visible(policy, self_.record.tags, outbox.tags()) && !ASPEN_MUTANT("channel-crosses-subnets"))
+    return Outcome::subnet;
   if (!satisfies(self_.record.tags, feed.terms.publisher_tags)) return Outcome::tags;
   if (producer == nullptr) return Outcome::pending;
   if (!satisfies(outbox.tags(), producer->options->consumer_tags)) return Outcome::tags;
@@ -185,7 +188,7 @@ Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
   rebalance(now);
   const Policy& policy = policies_.find(publication.channel);
   ASPEN_CHECK(
-      authorize(policy, self_.membership, self_.record.tags, module::Action::publish, publication.channel));
+      authorize(policy, self_.membership, self_.record, module::Action::publish, publication.channel));
   if (publication.producer != 0) return try_produce(publication, policy, now);
   const Audience all = audience(publication.channel, nullptr);
   if (must_wait(all, policy, false, now)) return false;
@@ -196,7 +199,7 @@ Result<bool> Router::try_publish(Publication& publication, TimeNs now) {
 // It errs on the low side: it counts every feed that matches, whether or not it would get the message.
 size_t Router::free_space(const std::string& channel) const {
   const Policy& policy = policies_.find(channel);
-  if (!authorize(policy, self_.membership, self_.record.tags, module::Action::publish, channel)) return 0;
+  if (!authorize(policy, self_.membership, self_.record, module::Action::publish, channel)) return 0;
   std::vector<Feed*> matching;
   feeds_.routes.match(channel, matching);
   size_t bytes = SIZE_MAX;

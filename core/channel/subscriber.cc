@@ -47,7 +47,7 @@ rt::Task<Result<uint64_t>> Subscriber::subscribe(rt::Cx& cx, std::string pattern
   ASPEN_CO_CHECK(co_await policies_.wait_until_current(cx));
   const Policy& policy = policies_.table().find(pattern);
   ASPEN_CO_CHECK(
-      authorize(policy, context_.identity.membership, own_tags(), module::Action::subscribe, pattern));
+      authorize(policy, context_.identity.membership, own_record(), module::Action::subscribe, pattern));
   ASPEN_CO_TRY(Terms terms, make_terms(policy, options));
   const bool joins_late =
       !options.skip_retained && options.group.empty() && policies_.table().retains(pattern);
@@ -92,7 +92,7 @@ rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
     if (!keeper) break;
     if (std::exchange(asked, keeper) != keeper || !query)
       query.emplace(context_.peers, *keeper,
-                    codec::encode(HistoryRequest{subscription->offer.name, own_tags()}));
+                    codec::encode(HistoryRequest{subscription->offer.name, own_record().tags}));
     if (const std::optional<Bytes>& answer = query->poll(cx.now())) {
       ASPEN_CO_TRY(History history, codec::decode<History>(*answer, "retained messages"));
       const Terms& terms = subscription->inbox.terms();

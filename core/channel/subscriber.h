@@ -64,7 +64,7 @@ class Subscriber {
   rt::Task<Result<>> announce(rt::Cx& cx);
   rt::Task<Result<>> fetch_retained(rt::Cx& cx, uint64_t id);
   std::optional<NodeId> oldest_keeper() const;
-  const std::set<std::string>& own_tags() const { return mesh_.peer(context_.identity.id())->record.tags; }
+  const mesh::Record& own_record() const { return mesh_.peer(context_.identity.id())->record; }
   Result<> deliver(const Link& link, BytesView frame);
   Access access(const Link& link, std::string_view channel) const;
   Recipient find_recipient(const Link& link, const Access& access, std::string_view channel, uint64_t id);

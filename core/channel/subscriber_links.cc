@@ -1,5 +1,6 @@
 // The part of Subscriber that talks to publishers: checks what they send, and acknowledges it.
 #include "core/channel/subscriber.h"
+#include "core/crypto/tag_rules.h"
 
 namespace aspen::channel {
 namespace {
@@ -28,6 +29,7 @@ Result<> Subscriber::accept(net::Stream& stream, const Open& opening) {
   if (opening.subscriber_session != context_.identity.session) {
     return fail(Code::SESSION_EXPIRED, "the subscriber has restarted");
   }
+  ASPEN_CHECK(crypto::check_claim(stream.connection().membership().tags, opening.tags));
   const Origin origin{stream.connection().peer(), opening.publisher_session};
   if (const auto old = links_.find(origin.node); old != links_.end()) {
     reject(*old->second.stream, Error(Code::CANCELLED, "the publisher opened another stream"));
@@ -58,8 +60,9 @@ Subscriber::Access Subscriber::access(const Link& link, std::string_view channel
   const Policy& policy = policies_.table().find(channel);
   const crypto::Membership& publisher = link.stream->connection().membership();
   return {&policy,
-          check_channel(channel) && authorize(policy, publisher, link.tags, module::Action::publish, channel),
-          authorize(policy, context_.identity.membership, own_tags(), module::Action::subscribe, channel)
+          check_channel(channel) && authorize(policy, publisher, link.tags, module::Action::publish, channel) &&
+              policies_.table().visible(policy, link.tags, own_record().tags),
+          authorize(policy, context_.identity.membership, own_record(), module::Action::subscribe, channel)
               .has_value()};
 }
 

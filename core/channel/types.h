@@ -4,7 +4,8 @@
 #include <optional>
 
 #include "core/channel/limits.h"
-#include "core/module/access.h"
+#include "core/channel/subnets.h"
+#include "core/mesh/predicate.h"
 #include "core/module/headers.h"
 
 namespace aspen::channel {
@@ -13,6 +14,10 @@ enum class DeliveryClass : uint8_t { automatic = 0, lossy = 1, ordered = 2, reli
 // `automatic` blocks until the subscription is frozen, and then drops the oldest.
 enum class Overflow : uint8_t { automatic = 0, block = 1, drop_oldest = 2, drop_newest = 3, disconnect = 4 };
 enum class MessageKind : uint8_t { live = 0, retained = 1, snapshot = 2, redelivered = 3 };
+
+// Where a channel's messages go besides the publisher's subnet: everywhere, nowhere, to the subnets above it,
+// or to those that the policy lists.
+enum class Visibility : uint8_t { global = 0, subnet_local = 1, parent_visible = 2, exported = 3 };
 
 // Whether publishers never wait for such a subscription.
 inline bool sheds(Overflow overflow) {
@@ -126,6 +131,19 @@ struct Policy {
   uint32_t queue_bytes = 0;
   uint32_t queue_messages = 0;
   uint32_t retain = 0;
+  std::string publish_where = {};
+  std::string subscribe_where = {};
+  Visibility visibility = Visibility::global;
+  std::vector<std::string> export_to = {};
+
+  // Follows from the fields above; compile_policy fills it in.
+  struct Compiled {
+    mesh::Predicate publishers = {};
+    mesh::Predicate subscribers = {};
+    std::vector<SubnetId> exports = {};
+    bool operator==(const Compiled&) const { return true; }
+  };
+  Compiled compiled = {};
 
   bool operator==(const Policy&) const = default;
   static void fields(auto& self, auto& field) {
@@ -140,6 +158,10 @@ struct Policy {
     field("queue_bytes", self.queue_bytes, {.max = kWindowBytes});
     field("queue_messages", self.queue_messages);
     field("retain", self.retain, {.max = kRetainMax});
+    field("publish_where", self.publish_where, {.max = mesh::kPredicateBytesMax, .text = true});
+    field("subscribe_where", self.subscribe_where, {.max = mesh::kPredicateBytesMax, .text = true});
+    field("visibility", self.visibility, {.max = static_cast<uint64_t>(Visibility::exported)});
+    field("export_to", self.export_to, {.max = kName, .count = kExportsMax, .text = true});
   }
 };
 

@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/utf8.h"
+#include "core/crypto/tag_rules.h"
 
 namespace aspen::crypto {
 namespace {
@@ -15,6 +16,8 @@ namespace {
 constexpr Roles kRootRoles = ~Roles{0};
 // Added to the encoded kind of a link of version 2. Releases that know only version 1 refuse such a kind.
 constexpr uint64_t kVersion2Bit = 16;
+// Likewise for a link with tag rules, which has kVersion2Bit too if it lists permissions.
+constexpr uint64_t kVersion3Bit = 32;
 
 const char* kind_name(GrantKind kind) {
   switch (kind) {
@@ -28,19 +31,28 @@ const char* kind_name(GrantKind kind) {
   return "unknown";
 }
 
+uint64_t encoded_kind(const Grant& grant) {
+  return static_cast<uint64_t>(grant.kind) | (grant.allow.empty() ? 0 : kVersion2Bit) |
+         (grant.tags ? kVersion3Bit : 0);
+}
+
 void encode_fields(wire::Writer& writer, const Grant& grant) {
   writer.fixed(grant.subject.view());
   writer.u64(grant.roles);
   grant.allow.empty() ? writer.bytes(grant.scope) : encode_allow(writer, grant.allow);
   writer.u64(static_cast<uint64_t>(grant.not_after));
   writer.fixed(as_bytes(grant.revocation_id.data(), grant.revocation_id.size()));
+  if (!grant.tags) return;
+  writer.u64(grant.tags->size());
+  for (const std::string& rule : *grant.tags) writer.bytes(rule);
 }
 
 // What a link's signature is over.
 Hash signed_hash(const NetworkId& network, const Grant& grant) {
   wire::Writer link;
-  link.u8(static_cast<uint8_t>(grant.kind));
+  link.u8(grant.tags ? static_cast<uint8_t>(encoded_kind(grant)) : static_cast<uint8_t>(grant.kind));
   encode_fields(link, grant);
+  if (grant.tags) return hash("aspen/grant/3", {network.view(), link.view()});
   return hash(grant.allow.empty() ? "aspen/grant/1" : "aspen/grant/2", {network.view(), link.view()});
 }
 
@@ -52,7 +64,7 @@ struct Issuer {
 };
 
 Membership powers_of(const Grant& grant) {
-  return {grant.roles, grant.scope, grant.not_after, grant.allow};
+  return {.roles = grant.roles, .scope = grant.scope, .not_after = grant.not_after, .allow = grant.allow, .tags = grant.tags};
 }
 
 std::string broken_permission_rule(const Membership& powers, const Grant& grant) {
@@ -89,6 +101,7 @@ std::string broken_rule(const Issuer& issuer, const Grant& grant) {
                        limits::kGrantScopeBytesMax);
   }
   if (std::string rule = broken_permission_rule(powers, grant); !rule.empty()) return rule;
+  if (std::string rule = broken_tag_rule(powers.tags, grant.tags); !rule.empty()) return rule;
   if (grant.not_after < 0) return "expires before the epoch";
   if (powers.not_after != 0 && (grant.not_after == 0 || grant.not_after > powers.not_after)) {
     return "outlives its issuer";
@@ -202,7 +215,7 @@ Result<Membership> verify_chain(const NetworkId& network, const GrantChain& chai
 void encode(wire::Writer& writer, const GrantChain& chain) {
   writer.u64(chain.size());
   for (const Grant& grant : chain) {
-    writer.begin(static_cast<uint64_t>(grant.kind) | (grant.allow.empty() ? 0 : kVersion2Bit));
+    writer.begin(encoded_kind(grant));
     encode_fields(writer, grant);
     writer.fixed(as_bytes(grant.signature.data(), grant.signature.size()));
     writer.end();
@@ -215,7 +228,7 @@ GrantChain decode_chain(wire::Reader& reader) {
   for (size_t i = 0; i < count && reader.ok(); ++i) {
     Grant grant;
     const uint64_t encoded = reader.begin();
-    const uint64_t kind = encoded & ~kVersion2Bit;
+    const uint64_t kind = encoded & ~(kVersion2Bit | kVersion3Bit);
     if (kind < 1 || kind > 3) reader.refuse(fmt::format("grant is of unknown kind {}", encoded));
     grant.kind = static_cast<GrantKind>(kind);
     auto fixed = [&reader](auto& out) {
@@ -224,13 +237,17 @@ GrantChain decode_chain(wire::Reader& reader) {
     };
     fixed(grant.subject.key);
     grant.roles = reader.u64();
-    if (encoded == kind) {
+    if ((encoded & kVersion2Bit) == 0) {
       grant.scope = Bytes(reader.bytes(limits::kGrantScopeBytesMax, "grant scope"));
     } else {
       grant.allow = decode_allow(reader);
     }
     grant.not_after = static_cast<WallNs>(reader.u64_max(std::numeric_limits<WallNs>::max(), "grant expiry"));
     fixed(grant.revocation_id);
+    if ((encoded & kVersion3Bit) != 0) {
+      for (std::string& rule : grant.tags.emplace(reader.count(kTagRulesMax, "tag rules")))
+        rule = reader.text(kTagRulesBytesMax, "tag rule");
+    }
     fixed(grant.signature);
     reader.end();
     chain.push_back(std::move(grant));

@@ -64,12 +64,12 @@ class Daemons : public module::Module {
                                     bool is_volatile, uint32_t mailbox, bool reject_when_full,
                                     bool restart_on_error, uint32_t attempts_max,
                                     DurationNs checkpoint_interval, std::vector<Bytes> snapshot,
-                                    std::string parent, std::vector<std::string> tags, std::string spread) {
+                                    std::string parent, std::vector<std::string> tags, std::string spread, std::string where) {
     return spawn_with(
         cx, std::move(kind), std::move(name),
         {on,
          {is_volatile, mailbox, reject_when_full, restart_on_error, attempts_max, checkpoint_interval},
-         {.placement = {std::move(tags), std::move(spread)}},
+         {.placement = {std::move(tags), std::move(spread), std::move(where)}},
          std::move(snapshot),
          std::move(parent)});
   }

@@ -1,1 +1,1 @@
-aspen_module(mesh aspen_module TEST_LINKS aspen_node)
+aspen_module(mesh aspen_module nlohmann_json::nlohmann_json TEST_LINKS aspen_node)

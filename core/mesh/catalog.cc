@@ -12,6 +12,15 @@ size_t signed_size_max(const Record& record, const OfferDigest& digest) {
          crypto::kSignatureBytes;
 }
 
+// Whether their PeerInfo differs.
+bool looks_different(const Peer& a, const Peer& b) {
+  const auto shown = [](const Peer& peer) {
+    const Record& record = peer.record;
+    return std::tie(record.node, peer.state, record.addresses, record.tags, record.capabilities, record.reach);
+  };
+  return shown(a) != shown(b);
+}
+
 DurationNs keep_time(State state) {
   return state == State::left ? kKeepLeft : kKeepFailed;
 }
@@ -115,6 +124,14 @@ bool Catalog::set_reach(Reach reach) {
   return true;
 }
 
+bool Catalog::set_capabilities(Capabilities capabilities) {
+  if (capabilities == self().record.capabilities || self().record.left) return false;
+  self_->peer.record.capabilities = std::move(capabilities);
+  raise_version();
+  announce({self(), {}, {}}, true);
+  return true;
+}
+
 void Catalog::leave() {
   self_->peer.record.left = true;
   self_->peer.record.offers.clear();
@@ -129,6 +146,7 @@ Catalog::Merge Catalog::merge(const Entry& entry, TimeNs now, WallNs wall) {
   if (heard.node == key_.id()) return merge_own(entry, now, wall);
   const uint64_t version = status(heard.node).version;
   if (heard.version > version) return merge_newer(entry, now, wall);
+  if (heard.version < version && !entry.record.empty()) ++records_replayed_;
   if (heard.version < version || heard.state == State::alive || !is_alive(heard.node))
     return Merge::unchanged;
   set_state(rows_.at(heard.node), State::suspect, now);
@@ -200,7 +218,7 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
 void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
   const bool continues = row.peer.id() == peer.id() && row.peer.record.session == peer.record.session &&
                          row.peer.live() && peer.live();
-  const bool visible = describe(row.peer) != describe(peer);
+  const bool visible = looks_different(row.peer, peer);
   std::set<Offer> offers = std::move(row.peer.record.offers);
   Change change{row.peer, {}, {}};
   if (!continues && row.peer.live()) change.removed.assign(offers.begin(), offers.end());

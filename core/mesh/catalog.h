@@ -36,10 +36,13 @@ class Catalog {
   // These say whether the record changed.
   bool set_addresses(std::vector<std::string> addresses, const std::string& source = {});
   bool set_reach(Reach reach);
+  bool set_capabilities(Capabilities capabilities);
   void leave();
 
   // Takes in what another node says. An entry about this node is refuted if need be.
   Merge merge(const Entry& entry, TimeNs now, WallNs wall);
+  // Records that merge() dropped because a later version was here. Gossip delivers some of them late.
+  uint64_t records_replayed() const { return records_replayed_; }
   // Fails suspects whose time is over and forgets old entries.
   void expire(TimeNs now);
   // Gives suspects their full time again, after this process was paused.
@@ -97,6 +100,7 @@ class Catalog {
   std::set<NodeId> absent_;  // other nodes that are not alive
   uint64_t others_checksum_ = 0;
   TimeNs overtake_at_ = 0;
+  uint64_t records_replayed_ = 0;
 };
 
 }  // namespace aspen::mesh

@@ -1,6 +1,9 @@
 // Runs Gossip on the node's clock and connections.
 #include "core/mesh/mesh.h"
 
+#include "core/crypto/tag_rules.h"
+#include "core/mesh/capabilities.h"
+#include "core/mesh/finder.h"
 #include "core/mesh/gossip.h"
 #include "core/mesh/links.h"
 #include "core/mesh/record.h"
@@ -44,15 +47,16 @@ class MeshDriver final : public Mesh {
     links_.dial_ended(connection.peer());
   }
 
-  rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override;
+  rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override { return finder_.peers(cx); }
   rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
-                                                 FindOptions options) override;
-  rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx&, std::vector<std::string>, FindOptions) override {
-    co_return fail(Code::UNSUPPORTED, "predicates are not implemented");
+                                                 FindOptions options) override {
+    return finder_.select(cx, std::move(tags), std::move(options));
   }
-  module::Ordered<> set_capabilities(std::string) override {
-    return module::ready<void>(fail(Code::UNSUPPORTED, "capabilities are not implemented"));
+  rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx& cx, std::vector<std::string> tags,
+                                                 FindOptions options) override {
+    return finder_.explain(cx, std::move(tags), std::move(options));
   }
+  module::Ordered<> set_capabilities(std::string json) override;
   rt::Task<Result<uint64_t>> watch(rt::Cx& cx) override {
     ASPEN_CO_CHECK(co_await sync(cx));
     co_return watches_.open();
@@ -106,6 +110,7 @@ class MeshDriver final : public Mesh {
   bool running() const { return phase_ == Phase::inside || phase_ == Phase::leaving; }
   void accept(net::Stream& stream);
   void changed(const Change& change, bool visible);
+  void apply_capabilities();
   void tick();
   void flush();
   std::vector<NodeId> refresh_members();
@@ -123,6 +128,12 @@ class MeshDriver final : public Mesh {
   Links links_;
   UnusedConnections unused_{context_.peers};
   Watches watches_;
+  Finder finder_{*this, context_.peers};
+  std::optional<Capabilities> wanted_;  // while they wait for the rate limit
+  TimeNs capabilities_paid_at_ = 0;
+  uint64_t capabilities_applied_ = 0;
+  rt::Timer capability_timer_{context_.executor, [this] { apply_capabilities(); }};
+  uint64_t messages_refused_ = 0;
   std::vector<std::function<void(const Change&)>> listeners_;
   rt::Timer tick_;
   rt::Timer spread_;
@@ -159,6 +170,7 @@ rt::Task<Result<>> MeshDriver::stop(rt::Cx& cx) {
   phase_ = Phase::stopped;
   tick_.disarm();
   spread_.disarm();
+  capability_timer_.disarm();
   co_return departed;
 }
 
@@ -167,7 +179,8 @@ module::Counters MeshDriver::status() const {
                             {"suspect", 0},
                             {"failed", 0},
                             {"left", 0},
-                            {"records_refused", gossip_.records_refused()}};
+                            {"records_refused", gossip_.records_refused() + messages_refused_},
+ {"records_replayed", catalog_.records_replayed()}};
   for (const Peer* one : catalog_.all()) ++counters[to_string(one->state)];
   return counters;
 }
@@ -176,7 +189,10 @@ void MeshDriver::accept(net::Stream& stream) {
   stream.on_frame([this, &stream](const Bytes& bytes) {
     if (!running()) return;
     const Result<Frame> frame = codec::decode<Frame>(bytes, "mesh message");
-    if (!frame) return stream.reset(Code::PROTOCOL, frame.error().message);
+    if (!frame) {
+      ++messages_refused_;  // such as one with an oversized record
+      return stream.reset(Code::PROTOCOL, frame.error().message);
+    }
     gossip().receive(stream.connection().peer(), stream.connection().remote_address(), *frame);
     flush();
     progress_.notify_all();
@@ -184,12 +200,13 @@ void MeshDriver::accept(net::Stream& stream) {
 }
 
 void MeshDriver::changed(const Change& change, bool visible) {
+  if (visible) finder_.changed(change.peer);
   if (phase_ >= Phase::leaving) return;  // the other modules have stopped
   if (visible) {
     log(LogLevel::debug, "mesh: node {} is {}", change.peer.id().short_string(),
         to_string(change.peer.state));
     context_.peers.set_addresses(change.peer.id(), change.peer.record.addresses);
-    watches_.changed(describe(change.peer));
+    watches_.changed(change.peer);
   }
   for (const auto& listener : listeners_) listener(change);
 }
@@ -311,23 +328,32 @@ rt::Task<Result<>> MeshDriver::push_within(rt::Cx& cx, std::vector<NodeId> nodes
   co_return Result<>();
 }
 
-rt::Task<Result<std::vector<PeerInfo>>> MeshDriver::peers(rt::Cx& cx) {
-  ASPEN_CO_CHECK(co_await sync(cx));
-  std::vector<PeerInfo> all;
-  for (const Peer* one : catalog_.all()) all.push_back(describe(*one));
-  co_return all;
+module::Ordered<> MeshDriver::set_capabilities(std::string json) {
+  Result<Capabilities> merged = merge_capabilities(wanted_.value_or(catalog_.self().record.capabilities), json);
+  if (!merged) return module::ready<void>(forward_error(std::move(merged)));
+  wanted_ = *std::move(merged);
+  const uint64_t before = capabilities_applied_;
+  apply_capabilities();
+  return [this, before](rt::Cx& cx) -> rt::Task<Result<>> {
+    Result<> done;
+    while (done && capabilities_applied_ == before) done = co_await progress_.wait(cx);
+    if (done) done = co_await sync(cx);
+    if (!done) done.error().applied = Applied::MAYBE;
+    co_return done;
+  };
 }
 
-rt::Task<Result<std::vector<PeerInfo>>> MeshDriver::select(rt::Cx& cx, std::vector<std::string> tags,
-                                                           FindOptions /*options*/) {
-  const std::set<std::string> wanted(tags.begin(), tags.end());
-  ASPEN_CO_CHECK(check_tags(wanted));
-  ASPEN_CO_CHECK(co_await sync(cx));
-  std::vector<PeerInfo> found;
-  for (const Peer* one : catalog_.all()) {
-    if (one->live() && std::ranges::includes(one->record.tags, wanted)) found.push_back(describe(*one));
-  }
-  co_return found;
+// The generic cell rate algorithm. Changes that wait for it become one.
+void MeshDriver::apply_capabilities() {
+  const TimeNs now = context_.executor.now();
+  const TimeNs allowed_at = capabilities_paid_at_ - static_cast<DurationNs>(kCapabilityBurst - 1) * kCapabilityPeriod;
+  if (now < allowed_at && wanted_ != catalog_.self().record.capabilities) return capability_timer_.arm(allowed_at);
+  capability_timer_.disarm();
+  if (catalog_.set_capabilities(*std::exchange(wanted_, {})))
+    capabilities_paid_at_ = std::max(capabilities_paid_at_, now) + kCapabilityPeriod;
+  ++capabilities_applied_;
+  flush();
+  progress_.notify_all();
 }
 
 }  // namespace
@@ -340,7 +366,12 @@ Result<std::unique_ptr<Mesh>> Mesh::make(const module::Context& context, const O
                 .session = identity.session,
                 .chain = identity.chain,
                 .tags = {options.tags.begin(), options.tags.end()}};
+  record.tags.merge(crypto::required_tags(identity.membership.tags));
   ASPEN_CHECK(check_tags(record.tags));
+  ASPEN_CHECK(crypto::check_claim(identity.membership.tags, record.tags));
+  for (const std::string& change : options.capabilities) {
+    ASPEN_TRY(record.capabilities, merge_capabilities(std::move(record.capabilities), change));
+  }
   return std::make_unique<MeshDriver>(context, Peer{std::move(record), identity.membership},
                                       options.enter_at_start, options.is_member);
 }

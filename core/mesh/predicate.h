@@ -18,6 +18,8 @@ class Predicate {
  public:
   // Errors: INVALID_ARGUMENT and LIMIT_EXCEEDED, with the position in `text`.
   static Result<Predicate> parse(std::string_view text);
+  // What Mesh::select looks for.
+  static Result<Predicate> of(const std::vector<std::string>& tags, const FindOptions& options);
 
   bool matches(const std::set<std::string>& tags, const Capabilities& capabilities) const;
   bool matches(const Record& record) const { return matches(record.tags, record.capabilities); }

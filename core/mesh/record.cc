@@ -1,6 +1,8 @@
 #include "core/mesh/record.h"
 
 #include "core/base/hash.h"
+#include "core/crypto/tag_rules.h"
+#include "core/mesh/capabilities.h"
 #include "core/module/codec.h"
 
 namespace aspen::mesh {
@@ -91,6 +93,7 @@ Result<Peer> verify_record(SignedRecord given, const Hash& offers, const Network
     return fail(Code::PROTOCOL, "the record of node {} has a bad signature", peer.id().short_string());
   }
   ASPEN_CHECK(check_tags(peer.record.tags));
+  ASPEN_CHECK(check_capabilities(peer.record.capabilities));
   for (const std::string& address : peer.record.addresses) {
     ASPEN_CHECK(module::check_name("address", address));
   }
@@ -101,6 +104,7 @@ Result<Peer> verify_record(SignedRecord given, const Hash& offers, const Network
   } else {
     ASPEN_TRY(peer.membership, crypto::verify_chain(network, peer.record.chain, peer.id(), now));
   }
+  ASPEN_CHECK(crypto::check_claim(peer.membership.tags, peer.record.tags));
   peer.state = peer.record.left ? State::left : State::alive;
   return peer;
 }
@@ -119,6 +123,7 @@ PeerInfo describe(const Peer& peer) {
           .state = peer.state,
           .addresses = record.addresses,
           .tags = {record.tags.begin(), record.tags.end()},
+          .capabilities = to_json(record.capabilities),
           .relay = record.reach.relay,
           .nat = record.reach.nat};
 }

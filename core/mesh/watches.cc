@@ -1,5 +1,7 @@
 #include "core/mesh/watches.h"
 
+#include "core/mesh/record.h"
+
 namespace aspen::mesh {
 
 Result<uint64_t> Watches::open() {
@@ -29,9 +31,9 @@ void Watches::close(uint64_t id) {
   news_.notify_all();
 }
 
-void Watches::changed(const PeerInfo& peer) {
+void Watches::changed(const Peer& peer) {
   for (auto& [id, peers] : pending_) {
-    if (peers.size() <= kPeersMax) peers[peer.id] = peer;
+    if (peers.size() <= kPeersMax) peers[peer.id()] = describe(peer);
   }
   news_.notify_all();
 }

@@ -17,7 +17,7 @@ class Watches {
   // Errors: OVERLOADED when more peers changed than the watch keeps.
   rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t id);
   void close(uint64_t id);
-  void changed(const PeerInfo& peer);
+  void changed(const Peer& peer);
 
  private:
   std::map<uint64_t, std::map<NodeId, PeerInfo>> pending_;

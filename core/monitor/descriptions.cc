@@ -51,6 +51,7 @@ constexpr Description kDescriptions[] = {
     {"mesh_suspect", "Peers that missed a probe."},
     {"mesh_failed", "Peers that stopped answering."},
     {"mesh_left", "Peers that recently left in order."},
+    {"mesh_records_replayed_total", "Peer records that were older than the known one."},
     {"mesh_records_refused_total", "Peer records that were invalid or over a limit."},
     {"revocation_revoked", "Revoked tickets and nodes."},
     {"revocation_lists_refused_total", "Revocation lists that could not be verified."},

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/crypto/tag_rules.h"
 #include "core/node/engine.h"
 
 namespace aspen::node {
@@ -160,6 +161,7 @@ Result<crypto::Ticket> Engine::invite(const TicketOptions& wanted) const {
   const crypto::Grant most = founder ? crypto::Grant{.roles = crypto::kRolesAll} : chain.back();
   crypto::Grant limits{.roles = wanted.roles, .scope = wanted.scope, .not_after = most.not_after};
   limits.allow = wanted.allow;
+  ASPEN_TRY(limits.tags, crypto::derive_tag_rules(most.tags, wanted.tags));
   if (limits.allow.empty() && !most.allow.empty()) {
     limits.allow = crypto::narrow_allow(crypto::narrow_allow(most.allow, {std::exchange(limits.scope, {})}),
                                         own.prefixes(crypto::Permission::invite));
@@ -191,6 +193,10 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted, std::vector<cryp
   for (; text.size() > limits::kTicketBytesMax && !ticket.peers.empty();
        text = crypto::format_ticket(ticket)) {
     ticket.peers.pop_back();
+    if (ticket.peers.empty() && ticket.chain.back().tags) {
+      return fail(Code::LIMIT_EXCEEDED, "the ticket would be over {} characters; list fewer tags or permissions",
+                  limits::kTicketBytesMax);
+    }
   }
   return text;
 }

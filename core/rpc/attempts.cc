@@ -69,6 +69,7 @@ std::shared_ptr<rt::CircuitBreaker> Attempts::breaker_for(rt::Cx& cx, Target tar
   std::string name = fmt::format("{}.{} {} {} {}", target.service, target.method, options.breaker_failures,
                                  cooldown, options.provider ? options.provider->view() : BytesView());
   for (const std::string& tag : options.tags) name.append(" ").append(tag);
+  name.append("\n").append(options.where);
   if (breakers_.size() >= kBreakersMax && !breakers_.contains(name)) {
     breakers_.erase(
         std::ranges::min_element(breakers_, {}, [](const auto& entry) { return entry.second.used; }));

@@ -5,12 +5,13 @@ namespace aspen::rpc {
 bool Directory::apply(const mesh::Change& change) {
   suspects_.erase(change.peer.id());
   if (change.peer.state == mesh::State::suspect) suspects_.insert(change.peer.id());
-  tags_.erase(change.peer.id());
-  if (change.peer.live()) tags_.emplace(change.peer.id(), change.peer.record.tags);
+  const mesh::Record& record = change.peer.record;
+  const auto before = facts_.extract(record.node);
+  if (change.peer.live()) facts_.try_emplace(record.node, record.tags, record.capabilities);
   for (const mesh::Offer& offer : change.removed) {
     if (offer.kind == mesh::OfferKind::service) remove(change.peer.id(), offer.name);
   }
-  bool added = false;
+  bool added = before && before.mapped().capabilities != record.capabilities;
   for (const mesh::Offer& offer : change.added) {
     if (offer.kind == mesh::OfferKind::service) added |= add(change.peer, offer);
   }
@@ -50,10 +51,27 @@ Directory::Route* Directory::find(Target target) {
 
 bool Directory::matches(const NodeId& node, const CallOptions& options) const {
   if (options.provider && *options.provider != node) return false;
-  return std::ranges::all_of(options.tags, [&](const std::string& tag) {
-    const auto tags = tags_.find(node);
-    return tags != tags_.end() && tags->second.contains(tag);
-  });
+  if (options.tags.empty() && options.where.empty()) return true;
+  const auto found = facts_.find(node);
+  if (found == facts_.end()) return false;
+  const Facts& facts = found->second;
+  return std::ranges::all_of(options.tags, [&](const std::string& tag) { return facts.tags.contains(tag); }) &&
+         predicate(options.where).matches(facts.tags, facts.capabilities);
+}
+
+const mesh::Predicate& Directory::predicate(const std::string& where) const {
+  if (last_predicate_.first != where) last_predicate_ = {where, mesh::Predicate::parse(where).value()};
+  return last_predicate_.second;
+}
+
+std::string Directory::mismatch(const Route& route, const CallOptions& options) const {
+  for (const NodeId& node : route.providers) {
+    const auto facts = facts_.find(node);
+    if (facts == facts_.end()) continue;
+    const std::string why = predicate(options.where).explain(facts->second.tags, facts->second.capabilities);
+    if (!why.empty()) return fmt::format("none matches; at {}, {}", node.short_string(), why);
+  }
+  return "none has the requested id and tags";
 }
 
 std::vector<ServiceInfo> Directory::list(const crypto::Membership& who) const {

@@ -4,6 +4,7 @@
 // Thread safety: none.
 #pragma once
 
+#include "core/mesh/predicate.h"
 #include "core/rpc/validate.h"
 
 namespace aspen::rpc {
@@ -19,14 +20,16 @@ class Directory {
   // Round-robin starts at `first`. A random value keeps short-lived callers from all choosing one provider.
   explicit Directory(uint32_t first) : first_(first) {}
 
-  // True when a provider was added.
+  // True when a provider was added, or a node's capabilities changed.
   bool apply(const mesh::Change& change);
   // Null without a provider. Valid until apply().
   Route* find(Target target);
   bool has(std::string_view service) const { return services_.contains(service); }
   bool suspect(const NodeId& node) const { return suspects_.contains(node); }
-  // Whether the node has the id and the tags that a call asks for.
+  // Whether the node has the id and the tags that a call asks for, and matches its predicate.
   bool matches(const NodeId& node, const CallOptions& options) const;
+  // Why no provider does.
+  std::string mismatch(const Route& route, const CallOptions& options) const;
   // The services that `who` may call, by name.
   std::vector<ServiceInfo> list(const crypto::Membership& who) const;
   // Requires: has(target.service).
@@ -35,13 +38,21 @@ class Directory {
  private:
   using Routes = std::map<std::string, Route, std::less<>>;
 
+  struct Facts {
+    std::set<std::string> tags;
+    mesh::Capabilities capabilities;
+  };
+
+  // Requires: `where` is valid.
+  const mesh::Predicate& predicate(const std::string& where) const;
   bool add(const mesh::Peer& peer, const mesh::Offer& offer);
   void remove(const NodeId& node, const std::string& service);
 
   uint32_t first_;
   std::map<std::string, Routes, std::less<>> services_;
   std::set<NodeId> suspects_;
-  std::map<NodeId, std::set<std::string>> tags_;  // of live nodes
+  std::map<NodeId, Facts> facts_;  // of live nodes
+  mutable std::pair<std::string, mesh::Predicate> last_predicate_;
 };
 
 }  // namespace aspen::rpc

@@ -53,6 +53,8 @@ struct CallOptions {
   DurationNs hedge_after = 0;
   uint32_t breaker_failures = 0;
   DurationNs breaker_cooldown = 0;
+
+  std::string where = {};
 };
 
 struct ServeOptions {

@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/mesh/predicate.h"
 #include "core/base/utf8.h"
 
 namespace aspen::rpc {
@@ -158,6 +159,7 @@ Result<> check_options(const CallOptions& options, Shape shape) {
   for (const std::string& tag : options.tags) {
     ASPEN_CHECK(module::check_name("tag", tag));
   }
+  ASPEN_CHECK(mesh::Predicate::parse(options.where));
   if (const char* conflict = conflict_in(options, shape)) return fail(Code::INVALID_ARGUMENT, "{}", conflict);
   return {};
 }

@@ -43,6 +43,7 @@ def channel() -> Row:
     policy: Row = {"message": 9, "pattern": "a/>", "publish_permission": "admin", "publish_tags": ["gpu"]}
     policy |= {"subscribe_permission": "", "subscribe_tags": [], "delivery": 2, "overflow": 2}
     policy |= {"queue_bytes": 0, "queue_messages": 100, "retain": 10}
+    policy |= {"publish_where": "cpus >= 8", "subscribe_where": "", "visibility": 3, "export_to": ["1.2"]}
     good: dict[str, Row] = {
         "open": {"message": 1, "publisher_session": 2**64 - 1, "subscriber_session": 7, "tags": ["gpu"]},
         "batch": batch(delivery),
@@ -54,10 +55,12 @@ def channel() -> Row:
         "history_request": {"message": 7, "pattern": "a/>", "tags": []},
         "history": {"message": 8, "messages": [retained]},
         "policy": policy,
+        "subnet_rules": {"message": 10, "rules": ["region=eu:1", "site=a:*.2"]},
     }
     bad: list[tuple[str, Row, str]] = [
         ("retain 10,001", policy | {"retain": 10_001}, "out of range"),
-        ("kind 10", {"message": 10}, "unknown kind"),
+        ("visibility 4", policy | {"visibility": 4}, "out of range"),
+        ("kind 11", {"message": 11}, "unknown kind"),
         ("sequence 0", batch(delivery | {"sequence": 0}), "out of range"),
         ("position 0", batch(delivery | {"targets": [target | {"position": 0}]}), "out of range"),
         ("a long channel", batch(delivery | {"channel": "n" * 256}), "over the limit"),

@@ -44,7 +44,7 @@ RECORD: Row = {
         "checkpoint_interval": 0,
     },
     "policy": {
-        "placement": {"tags": ["gpu"], "spread": "zone"},
+        "placement": {"tags": ["gpu"], "spread": "zone", "where": "cpus >= 8"},
         "group": "",
         "supervised": False,
         "ancestry": [{"name": "seed", "life": 3, "position": 10}],

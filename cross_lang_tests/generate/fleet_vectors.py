@@ -3,7 +3,8 @@
 from daemon_vectors import NODE, RAISED, request, response
 from messages import Row, invalid, valid
 
-MEMBER: Row = {"id": "a", "daemon_kind": "counter", "restart": 1, "placement": {"tags": ["gpu"], "spread": "zone"}}
+PLACEMENT: Row = {"tags": ["gpu"], "spread": "zone", "where": "cpus >= 8"}
+MEMBER: Row = {"id": "a", "daemon_kind": "counter", "restart": 1, "placement": PLACEMENT}
 GROUP: Row = {
     "message": 22,
     "type": 0,

@@ -296,7 +296,7 @@ def tickets():
         ("cut", good[:-8], "TICKET_INVALID"),
         ("cut by one character", good[:-1], "TICKET_INVALID"),
         ("longer than the limit", "aspen1" + "a" * 4091, "TICKET_INVALID"),
-        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=3)), "TICKET_INVALID"),
+        ("unknown kind", ticket_text(ticket_encoding(peers, [invitation], kind=4)), "TICKET_INVALID"),
         ("kind 2, no permissions", ticket_text(ticket_encoding(peers, [invitation], kind=2)), "TICKET_INVALID"),
         ("bytes after the encoding", ticket_text(good_encoding + b"\0"), "TICKET_INVALID"),
         ("a field too many", ticket_text(ticket_encoding(peers, [invitation], tail=b"\0")), "TICKET_INVALID"),

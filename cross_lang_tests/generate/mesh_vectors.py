@@ -1,14 +1,17 @@
 """mesh.json: "The mesh" in docs/wire.md."""
 
+import struct
 from itertools import groupby
 from typing import Any
 
 import ed25519
-from aspen_wire import domain_hash
-from membership_vectors import NETWORK, NODE, NOW, encode_chain, grant, key, seed
+from aspen_wire import domain_hash, encode_rights
+from membership_vectors import INVITATION, NETWORK, NODE, NOW, encode_chain, grant, key, seed
 from messages import Fixed, Row, encode, invalid, valid
 
 SUBJECT = Fixed(key("node"))
+NUMBER: Row = {"name": "cpus", "type": 1, "bits": int.from_bytes(struct.pack("<d", 8), "little"), "texts": []}
+MODELS: Row = {"name": "models", "type": 3, "bits": 0, "texts": ["a", "b"]}
 RECORD: Row = {
     "message": 1,
     "node": SUBJECT,
@@ -19,6 +22,8 @@ RECORD: Row = {
     "addresses": ["10.0.0.7:4000"],
     "tags": ["gpu", "zone=süd"],
     "offers": [{"kind": 3, "name": "math", "detail": b""}, {"kind": 200, "name": "", "detail": b"\xff"}],
+    "capabilities": [NUMBER, MODELS],
+    "reach": {"relay": True, "nat": 2, "relays": [SUBJECT]},
 }
 
 
@@ -33,6 +38,20 @@ def signed(record: Row, signer: str = "node", network: bytes = NETWORK) -> bytes
     return encode(record) + bytes(ed25519.sign(seed(signer), covered))
 
 
+def with_tag_rules(invitation: list[str], node: list[str] | None) -> bytes:
+    """RECORD, admitted by a ticket with those rules. `node` are the rules of the node's own link."""
+    chain = []
+    for issuer, kind, subject, rules in (("root", INVITATION, "a", invitation), ("a", NODE, "node", node)):
+        link = grant(issuer, kind, subject)
+        fields = link["subject"] + encode(link["roles"]) + encode_rights(link) + encode(0) + link["revocation_id"]
+        if rules is not None:
+            kind, fields = kind + 32, fields + encode(rules)
+            covered = domain_hash("aspen/grant/3", NETWORK, bytes([kind]) + fields)
+            link["signature"] = ed25519.sign(seed(issuer), covered)
+        chain.append({"message": kind, "fields": Fixed(fields + link["signature"])})
+    return signed(RECORD | {"chain": chain})
+
+
 def signed_records() -> list[Row]:
     stranger = Fixed(encode_chain([grant("other", NODE, "node")]))
     expired = Fixed(encode_chain([grant("root", NODE, "node", not_after=NOW - 1)]))
@@ -45,6 +64,14 @@ def signed_records() -> list[Row]:
         ("not admitted by the root", signed(RECORD | {"chain": stranger}), "NOT_A_MEMBER"),
         ("expired", signed(RECORD | {"chain": expired}), "GRANT_EXPIRED"),
         ("a control character in a tag", signed(RECORD | {"tags": ["\x1b[2J"]}), "INVALID_ARGUMENT"),
+        ("unsorted capabilities", signed(RECORD | {"capabilities": [MODELS, NUMBER]}), "PROTOCOL"),
+        ("not a number", signed(RECORD | {"capabilities": [NUMBER | {"bits": 2**64 - 1}]}), "PROTOCOL"),
+        ("tags within the rules", with_tag_rules(["+gpu", "z*"], ["+gpu", "zone=*"]), None),
+        ("a tag outside the rules", with_tag_rules(["gpu"], ["gpu"]), "PERMISSION_DENIED"),
+        ("a required tag is missing", with_tag_rules(["*", "+edge"], ["*", "+edge"]), "PERMISSION_DENIED"),
+        ("wider tag rules", with_tag_rules(["gpu", "zone=*"], ["gpu", "z*"]), "NOT_A_MEMBER"),
+        ("a required tag is dropped", with_tag_rules(["*", "+edge"], ["*"]), "NOT_A_MEMBER"),
+        ("the tag rules are dropped", with_tag_rules(["gpu"], None), "NOT_A_MEMBER"),
     ]
     return [{"name": name, "hex": data.hex(), "error": error} for name, data, error in examples]
 
@@ -72,7 +99,7 @@ def mesh() -> Row:
         "invalid": [
             invalid("record", "version 0", RECORD | {"version": 0}, "out of range"),
             invalid("record", "unsorted tags", RECORD | {"tags": ["b", "a"]}, "not ascending"),
-            invalid("record", "five addresses", RECORD | {"addresses": ["a:1"] * 5}, "over the limit"),
+            invalid("record", "nine addresses", RECORD | {"addresses": ["a:1"] * 9}, "over the limit"),
             invalid("frame", "kind 8", {"message": 8}, "unknown kind"),
             invalid("frame", "state 4", ping | {"receiver": status | {"state": 4}}, "out of range"),
             invalid("frame", "an extra field", ping | {"extra": 1}, "bytes left over"),

@@ -222,6 +222,18 @@ export const OVERFLOW_DROP_NEWEST: 3;
 /** the subscription ends with BACKPRESSURE */
 export const OVERFLOW_DISCONNECT: 4;
 
+/** to every subnet */
+export const VISIBILITY_GLOBAL: 0;
+
+/** only to the publisher's subnet */
+export const VISIBILITY_SUBNET_LOCAL: 1;
+
+/** also to the subnets above it */
+export const VISIBILITY_PARENT_VISIBLE: 2;
+
+/** also to the subnets in export_to and below them */
+export const VISIBILITY_EXPORTED: 3;
+
 /** in the normal course */
 export const MESSAGE_KIND_LIVE: 0;
 
@@ -292,7 +304,7 @@ export interface ConsumerInfo {
   node: string;
   /** unique on that node */
   subscription: bigint;
-  /** active, or why not: denied, tags or consumer_limit */
+  /** active, or why not: denied, tags, subnet or consumer_limit */
   state: string;
   /** messages queued for it */
   sent: bigint;
@@ -315,6 +327,23 @@ export interface ChannelPolicy {
   queueBytes: number;
   queueMessages: number;
   retain: number;
+  publishWhere: string;
+  subscribeWhere: string;
+  visibility: number;
+  exportTo: string[];
+}
+
+/** The rules that give each node its subnet. */
+export interface SubnetRules {
+  /** each is TAG:LEVELS */
+  rules: string[];
+}
+
+/** A live node and its subnet. */
+export interface SubnetNode {
+  node: string;
+  /** four levels, such as 1.2.0.0 */
+  subnet: string;
 }
 
 /** Publishes one message. Completes when it is queued for every subscriber. */
@@ -380,7 +409,7 @@ export function producerConsumers(
 
 /** Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum. */
 export function channelPolicySet(
-  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, publishPermission: string, publishTags: readonly string[], subscribePermission: string, subscribeTags: readonly string[], delivery: number, overflow: number, queueBytes: number, queueMessages: number, retain: number,
+  node: NodeHandle, tag: number, timeoutNs: number, pattern: string, publishPermission: string, publishTags: readonly string[], subscribePermission: string, subscribeTags: readonly string[], delivery: number, overflow: number, queueBytes: number, queueMessages: number, retain: number, publishWhere: string, subscribeWhere: string, visibility: number, exportTo: readonly string[],
 ): Promise<void>;
 
 /** Removes the policy for `pattern`. */
@@ -392,6 +421,22 @@ export function channelPolicyRemove(
 export function channelPolicies(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<ChannelPolicy[]>;
+
+/** Replaces the subnet rules, each TAG:LEVELS such as region=eu:1. Needs the admin permission and a
+ * quorum. */
+export function subnetSetRules(
+  node: NodeHandle, tag: number, timeoutNs: number, rules: readonly string[],
+): Promise<void>;
+
+/** Reads the subnet rules. */
+export function subnetGetRules(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<SubnetRules>;
+
+/** Lists the subnet of each live node. */
+export function subnetNodes(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<SubnetNode[]>;
 
 /** keys with values */
 export const COLLECTION_KIND_MAP: 0;
@@ -735,7 +780,7 @@ export function daemonHostRead(
 
 /** Starts the daemon `name` on a host of `kind`. */
 export function daemonSpawn(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string, where: string,
 ): Promise<DaemonInfo>;
 
 /** Looks up a daemon. */
@@ -856,23 +901,23 @@ export interface HostInfo {
 
 /** Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they exit. */
 export function daemonSupervise(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, children: readonly string[], kinds: readonly string[], strategy: string, restartsMax: number, periodNs: number, backoffNs: number, backoffMaxNs: number, restarts: readonly string[], tags: readonly string[], spread: string, isVolatile: boolean, where: readonly string[],
 ): Promise<DaemonGroup>;
 
 /** Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread. */
 export function daemonReplicaGroup(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
 ): Promise<DaemonGroup>;
 
 /** Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`. */
 export function daemonForkGroup(
-  node: NodeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, parent: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
 ): Promise<DaemonGroup>;
 
 /** Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
  * over. */
 export function daemonStandbyGroup(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, size: number, tags: readonly string[], spread: string, isVolatile: boolean, where: string,
 ): Promise<DaemonGroup>;
 
 /** Looks up a supervisor or a group. */
@@ -1128,6 +1173,18 @@ export interface Peer {
   /** each is host:port */
   addresses: string[];
   tags: string[];
+  /** a JSON object with dotted names */
+  capabilities: string;
+  /** 0: not connected, this node, or from a watch */
+  roundTripNs: number;
+}
+
+/** Whether a peer matches a query. */
+export interface PeerVerdict {
+  id: string;
+  matches: boolean;
+  /** why not; otherwise empty */
+  reason: string;
 }
 
 /** Lists the known peers in every state, including this node. */
@@ -1135,12 +1192,23 @@ export function meshPeers(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<Peer[]>;
 
-/** Lists the live peers, including this node, that have all of `tags`. */
+/** Lists the live peers, including this node, that have all of `tags` and meet the options. */
 export function meshFind(
-  node: NodeHandle, tag: number, timeoutNs: number, tags: readonly string[],
+  node: NodeHandle, tag: number, timeoutNs: number, tags: readonly string[], where: string, tenant: string, region: string, ranked: boolean, limit: number, cached: boolean,
 ): Promise<Peer[]>;
 
-/** Starts watching for changes to peers' states, addresses and tags. */
+/** Says for each known peer whether it has `tags` and meets the options, and if not, why. */
+export function meshExplain(
+  node: NodeHandle, tag: number, timeoutNs: number, tags: readonly string[], where: string, tenant: string, region: string, ranked: boolean, limit: number, cached: boolean,
+): Promise<PeerVerdict[]>;
+
+/** Merges NAME=VALUE or a JSON object into this node's capabilities; null removes one. Waits for the rate
+ * limit. */
+export function meshSetCapabilities(
+  node: NodeHandle, tag: number, timeoutNs: number, change: string,
+): Promise<void>;
+
+/** Starts watching for changes to peers' states, addresses, tags and capabilities. */
 export function meshWatchOpen(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<MeshWatchHandle>;
@@ -1625,18 +1693,18 @@ export interface ServiceInfo {
 
 /** Calls a method and waits for its reply. The timeout and a cancellation reach the handler. */
 export function rpcCall(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
 ): Promise<RpcBody>;
 
 /** Calls a method that replies in parts. Completes when a provider has accepted the call. */
 export function rpcCallStream(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, encoding: number, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
 ): Promise<RpcStreamHandle>;
 
 /** Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read the
  * reply with `aspen_rpc_stream_next`. */
 export function rpcOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, target: string, duplex: boolean, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, duplex: boolean, durationMaxNs: number, headers: readonly string[], routing: number, key: string, provider: string, tags: readonly string[], idempotencyKey: string, attemptsMax: number, attemptTimeoutNs: number, backoffNs: number, hedgeAfterNs: number, breakerFailures: number, breakerCooldownNs: number, where: string,
 ): Promise<RpcStreamHandle>;
 
 /** Sends one part of the request, and waits while the handler is behind. After a timeout the part stays

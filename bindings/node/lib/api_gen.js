@@ -218,7 +218,7 @@ function readConsumerInfoList(flat) {
 /** @param {unknown[]} flat */
 function readChannelPolicyList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 10) {
+  for (let at = 0; at < flat.length; at += 14) {
     records.push({
       pattern: flat[at + 0],
       publishPermission: flat[at + 1],
@@ -230,6 +230,33 @@ function readChannelPolicyList(flat) {
       queueBytes: flat[at + 7],
       queueMessages: flat[at + 8],
       retain: flat[at + 9],
+      publishWhere: flat[at + 10],
+      subscribeWhere: flat[at + 11],
+      visibility: flat[at + 12],
+      exportTo: flat[at + 13],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readSubnetRules(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      rules: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readSubnetNodeList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      node: flat[at + 0],
+      subnet: flat[at + 1],
     });
   }
   return records;
@@ -244,6 +271,10 @@ exports.OVERFLOW_BLOCK = 1;
 exports.OVERFLOW_DROP_OLDEST = 2;
 exports.OVERFLOW_DROP_NEWEST = 3;
 exports.OVERFLOW_DISCONNECT = 4;
+exports.VISIBILITY_GLOBAL = 0;
+exports.VISIBILITY_SUBNET_LOCAL = 1;
+exports.VISIBILITY_PARENT_VISIBLE = 2;
+exports.VISIBILITY_EXPORTED = 3;
 exports.MESSAGE_KIND_LIVE = 0;
 exports.MESSAGE_KIND_RETAINED = 1;
 exports.MESSAGE_KIND_SNAPSHOT = 2;
@@ -270,6 +301,11 @@ exports.channelPolicySet = native.channelPolicySet;
 exports.channelPolicyRemove = native.channelPolicyRemove;
 /** @param {unknown[]} args */
 exports.channelPolicies = (...args) => native.channelPolicies(...args).then(readChannelPolicyList);
+exports.subnetSetRules = native.subnetSetRules;
+/** @param {unknown[]} args */
+exports.subnetGetRules = (...args) => native.subnetGetRules(...args).then(readSubnetRules);
+/** @param {unknown[]} args */
+exports.subnetNodes = (...args) => native.subnetNodes(...args).then(readSubnetNodeList);
 
 /** @param {unknown[]} flat */
 function readCollectionResult(flat) {
@@ -753,12 +789,27 @@ exports.barrierWait = (...args) => native.barrierWait(...args).then(readBarrierR
 /** @param {unknown[]} flat */
 function readPeerList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 4) {
+  for (let at = 0; at < flat.length; at += 6) {
     records.push({
       id: flat[at + 0],
       state: flat[at + 1],
       addresses: flat[at + 2],
       tags: flat[at + 3],
+      capabilities: flat[at + 4],
+      roundTripNs: flat[at + 5],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readPeerVerdictList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      id: flat[at + 0],
+      matches: flat[at + 1],
+      reason: flat[at + 2],
     });
   }
   return records;
@@ -773,6 +824,9 @@ exports.meshWatchClose = native.meshWatchClose;
 exports.meshPeers = (...args) => native.meshPeers(...args).then(readPeerList);
 /** @param {unknown[]} args */
 exports.meshFind = (...args) => native.meshFind(...args).then(readPeerList);
+/** @param {unknown[]} args */
+exports.meshExplain = (...args) => native.meshExplain(...args).then(readPeerVerdictList);
+exports.meshSetCapabilities = native.meshSetCapabilities;
 exports.meshWatchOpen = native.meshWatchOpen;
 /** @param {unknown[]} args */
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);

@@ -15,6 +15,7 @@ const PACED_BATCH = 0;  // the engine sizes batches to the reader's pace
 // By their numbers in aspen.h.
 const DELIVERIES = /** @type {const} */ ([undefined, 'lossy', 'ordered', 'reliable']);
 const OVERFLOWS = /** @type {const} */ ([undefined, 'block', 'drop_oldest', 'drop_newest', 'disconnect']);
+const VISIBILITIES = /** @type {const} */ (['global', 'subnet_local', 'parent_visible', 'exported']);
 const KINDS = /** @type {const} */ (['live', 'retained', 'snapshot', 'redelivered']);
 
 const LIMITS = ['delivery', 'overflow', 'queueBytes', 'queueMessages'];
@@ -137,12 +138,15 @@ async function subscribe(owner, pattern, options, toTyped) {
 /** @type {(owner: Owner, pattern: string, options?: ChannelPolicy & CallOptions) => Promise<void>} */
 async function setPolicy(owner, pattern, options) {
   const given = knownOptions(
-    options, 'publishPermission', 'publishTags', 'subscribePermission', 'subscribeTags', ...LIMITS, 'retain');
+    options, 'publishPermission', 'publishTags', 'subscribePermission', 'subscribeTags', ...LIMITS, 'retain',
+    'publishWhere', 'subscribeWhere', 'visibility', 'exportTo');
   await invoke(
     api.channelPolicySet, owner.handle, callOptions(given), text(pattern, 'pattern'),
     text(given.publishPermission ?? '', 'publishPermission'), tagList(given.publishTags),
     text(given.subscribePermission ?? '', 'subscribePermission'), tagList(given.subscribeTags),
-    ...limits(given), whole('retain', given.retain));
+    ...limits(given), whole('retain', given.retain),
+    text(given.publishWhere ?? '', 'publishWhere'), text(given.subscribeWhere ?? '', 'subscribeWhere'),
+    choice('visibility', given.visibility ?? 'global', VISIBILITIES), tagList(given.exportTo));
 }
 
 /** @type {(owner: Owner, pattern: string, options?: CallOptions) => Promise<void>} */
@@ -153,7 +157,12 @@ async function removePolicy(owner, pattern, options) {
 /** @type {(owner: Owner, options?: CallOptions) => Promise<ChannelPolicy[]>} */
 async function policies(owner, options) {
   const all = await invoke(api.channelPolicies, owner.handle, options);
-  return all.map((one) => ({ ...one, delivery: DELIVERIES[one.delivery], overflow: OVERFLOWS[one.overflow] }));
+  return all.map((one) => ({
+    ...one,
+    delivery: DELIVERIES[one.delivery],
+    overflow: OVERFLOWS[one.overflow],
+    visibility: VISIBILITIES[one.visibility],
+  }));
 }
 
 module.exports = {

@@ -61,7 +61,7 @@ const setting = (value, what) => Math.min(count(value, what) ?? 0, 2 ** 32 - 1);
 const REQUIRED_METHODS = [['process'], ['snapshot', 'snapshotParts'], ['restore', 'restoreFrom']];
 const SPAWN_OPTIONS = [
   'on', 'volatile', 'mailbox', 'rejectWhenFull', 'restartOnError', 'attemptsMax', 'checkpointIntervalMs', 'snapshot',
-  'parent', 'tags', 'spread',
+  'parent', 'tags', 'spread', 'where',
 ];
 
 /** @implements {aspen.DaemonHandle} */
@@ -205,6 +205,7 @@ class Daemons extends Supervising {
       text(given.parent ?? '', 'parent'),
       tagList(given.tags),
       text(given.spread ?? '', 'spread'),
+      text(given.where ?? '', 'where'),
     );
     return new DaemonHandle(this.#owner, name);
   }

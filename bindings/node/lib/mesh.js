@@ -2,6 +2,8 @@
 'use strict';
 
 const api = require('./api_gen.js');
+const { text } = require('./call.js');
+const { callOptions, whole } = require('./channel.js');
 const { invoke, knownOptions, tagList } = require('./operation.js');
 const { natStatus, ping } = require('./paths.js');
 const { Reader } = require('./reader.js');
@@ -17,7 +19,24 @@ const STATES = {
 };
 
 /** @type {(peers: api.Peer[]) => aspen.Peer[]} */
-const withStateNames = (peers) => peers.map((peer) => ({ ...peer, state: STATES[peer.state] }));
+const toPeers = (peers) => peers.map(({ roundTripNs, ...peer }) => ({
+  ...peer,
+  state: STATES[peer.state],
+  capabilities: JSON.parse(peer.capabilities),
+  roundTripMs: roundTripNs / 1e6 || null,
+}));
+
+/**
+ * @param {aspen.FindOptions} [options]
+ * @returns {[aspen.CallOptions, string[], string, string, string, boolean, number, boolean]}
+ */
+function query(options) {
+  const given = knownOptions(options, 'tags', 'where', 'tenant', 'region', 'ranked', 'limit', 'cached');
+  return [
+    callOptions(given), tagList(given.tags), text(given.where ?? '', 'where'), text(given.tenant ?? '', 'tenant'),
+    text(given.region ?? '', 'region'), given.ranked === true, whole('limit', given.limit), given.cached === true,
+  ];
+}
 
 /** @param {unknown} capabilities */
 function capabilityJson(capabilities) {
@@ -44,13 +63,45 @@ class Mesh {
 
   /** @type {aspen.Mesh['peers']} */
   async peers(options) {
-    return withStateNames(await invoke(api.meshPeers, this.#owner.handle, options));
+    return toPeers(await invoke(api.meshPeers, this.#owner.handle, options));
   }
 
   /** @type {aspen.Mesh['find']} */
   async find(options) {
-    const { tags, ...call } = knownOptions(options, 'tags');
-    return withStateNames(await invoke(api.meshFind, this.#owner.handle, call, tagList(tags)));
+    return toPeers(await invoke(api.meshFind, this.#owner.handle, ...query(options)));
+  }
+
+  /** @type {aspen.Mesh['best']} */
+  async best(options) {
+    query(options);  // spreading would hide options of the wrong type
+    return (await this.find({ ...options, ranked: true, limit: 1 }))[0] ?? null;
+  }
+
+  /** @type {aspen.Mesh['explain']} */
+  async explain(options) {
+    return invoke(api.meshExplain, this.#owner.handle, ...query(options));
+  }
+
+  /** @type {aspen.Mesh['setCapabilities']} */
+  async setCapabilities(changes, options) {
+    await invoke(api.meshSetCapabilities, this.#owner.handle, options, capabilityJson(changes));
+  }
+
+  /** @type {aspen.Mesh['setSubnetRules']} */
+  async setSubnetRules(rules, options) {
+    if (!Array.isArray(rules)) throw new TypeError('rules must be an array of strings');
+    await invoke(api.subnetSetRules, this.#owner.handle, options, Array.from(rules, (rule) => text(rule, 'a rule')));
+  }
+
+  /** @type {aspen.Mesh['subnetRules']} */
+  async subnetRules(options) {
+    return (await invoke(api.subnetGetRules, this.#owner.handle, options)).rules;
+  }
+
+  /** @type {aspen.Mesh['subnets']} */
+  async subnets(options) {
+    const nodes = await invoke(api.subnetNodes, this.#owner.handle, options);
+    return new Map(nodes.map(({ node, subnet }) => [node, subnet]));
   }
 
   /** @type {aspen.Mesh['watch']} */
@@ -58,7 +109,7 @@ class Mesh {
     const watch = await invoke(api.meshWatchOpen, this.#owner.handle, options);
     return new Reader(
       this.#owner,
-      async (read) => withStateNames(await invoke(api.meshWatchNext, watch, read)),
+      async (read) => toPeers(await invoke(api.meshWatchNext, watch, read)),
       () => api.meshWatchClose(watch),
       options?.signal);
   }

@@ -10,7 +10,7 @@ const { headerList, knownOptions, tagList } = require('./operation.js');
 
 const NAMES = [
   'headers', 'routing', 'key', 'provider', 'tags', 'idempotencyKey', 'attemptsMax', 'attemptTimeoutMs', 'backoffMs',
-  'hedgeAfterMs', 'breakerFailures', 'breakerCooldownMs',
+  'hedgeAfterMs', 'breakerFailures', 'breakerCooldownMs', 'where',
 ];
 const ROUTINGS = new Map([
   ['round_robin', api.ROUTING_ROUND_ROBIN],
@@ -64,6 +64,7 @@ function convert(options) {
       nanoseconds(given.hedgeAfterMs, 'hedgeAfterMs'),
       count(given.breakerFailures, 'breakerFailures') ?? 0,
       nanoseconds(given.breakerCooldownMs, 'breakerCooldownMs'),
+      text(given.where ?? '', 'where'),
     ],
   };
 }

@@ -26,14 +26,15 @@ function positive(value, what) {
 /** @type {(child: aspen.Child) => Record<keyof aspen.Child, string>} */
 function checkChild(child) {
   if (typeof child !== 'object' || child === null) throw new TypeError('a child must be { kind, name }');
-  const { kind, name, restart = '', tags, ...rest } = child;
+  const { kind, name, restart = '', tags, where = '', ...rest } = child;
   const [unknown] = Object.keys(rest);
-  if (unknown) throw new TypeError(`a child has kind, name, restart and tags, but not ${JSON.stringify(unknown)}`);
+  if (unknown) throw new TypeError(`a child has kind, name, restart, tags and where, but not ${JSON.stringify(unknown)}`);
   return {
     kind: text(kind, "a child's kind"),
     name: text(name, "a child's name"),
     restart: text(restart, 'restart'),
     tags: tagList(tags).join(' '),
+    where: text(where, 'where'),
   };
 }
 
@@ -182,7 +183,7 @@ class Supervising {
       api.daemonSupervise, this.#owner.handle, call, text(name, 'name'), each('name'), each('kind'),
       text(strategy, 'strategy'), restartsMax === undefined ? 0 : positive(restartsMax, 'restartsMax'),
       nanoseconds(periodMs, 'periodMs'), nanoseconds(backoffMs, 'backoffMs'), nanoseconds(backoffMaxMs, 'backoffMaxMs'),
-      each('restart'), each('tags'), text(spread, 'spread'), volatile);
+      each('restart'), each('tags'), text(spread, 'spread'), volatile, each('where'));
     return new DaemonGroup(this.#owner, group);
   }
 
@@ -194,10 +195,11 @@ class Supervising {
    * @param {aspen.DaemonGroupOptions | undefined} options
    */
   async #create(create, source, name, size, options) {
-    const { tags, spread = '', volatile = false, ...call } = knownOptions(options, 'tags', 'spread', 'volatile');
+    const { tags, where = '', spread = '', volatile = false, ...call } =
+      knownOptions(options, 'tags', 'where', 'spread', 'volatile');
     const group = await invoke(
       create, this.#owner.handle, call, source, text(name, 'name'), positive(size, 'size'), tagList(tags),
-      text(spread, 'spread'), volatile);
+      text(spread, 'spread'), volatile, text(where, 'where'));
     return new DaemonGroup(this.#owner, group);
   }
 

@@ -397,6 +397,19 @@ void flatten_channel_policy(FlatArray& to, const aspen_channel_policy_t& from) {
   to.add(from.queue_bytes);
   to.add(from.queue_messages);
   to.add(from.retain);
+  to.add(from.publish_where);
+  to.add(from.subscribe_where);
+  to.add(from.visibility);
+  to.add(from.export_to, from.export_to_count);
+}
+
+void flatten_subnet_rules(FlatArray& to, const aspen_subnet_rules_t& from) {
+  to.add(from.rules, from.rules_count);
+}
+
+void flatten_subnet_node(FlatArray& to, const aspen_subnet_node_t& from) {
+  to.add(from.node);
+  to.add(from.subnet);
 }
 
 Napi::Value channel_publish(Info info) {
@@ -668,6 +681,10 @@ Napi::Value channel_policy_set(Info info) {
   const auto c_queue_bytes = in.number<uint32_t>("queueBytes");
   const auto c_queue_messages = in.number<uint32_t>("queueMessages");
   const auto c_retain = in.number<uint32_t>("retain");
+  const auto c_publish_where = in.text("publishWhere");
+  const auto c_subscribe_where = in.text("subscribeWhere");
+  const auto c_visibility = in.number<int32_t>("visibility");
+  const auto c_export_to = in.text_list("exportTo");
   if (!in.valid()) return in.throw_error();
   aspen_channel_policy_options_t options;
   aspen_channel_policy_options_init(&options, sizeof options);
@@ -683,6 +700,11 @@ Napi::Value channel_policy_set(Info info) {
   options.queue_bytes = c_queue_bytes;
   options.queue_messages = c_queue_messages;
   options.retain = c_retain;
+  options.publish_where = c_publish_where;
+  options.subscribe_where = c_subscribe_where;
+  options.visibility = c_visibility;
+  options.export_to = c_export_to.data();
+  options.export_to_count = c_export_to.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_channel_policy_set(node, c_pattern, &options, queue, tag, op);
   };
@@ -720,6 +742,54 @@ Napi::Value channel_policies(Info info) {
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_channel_policy_list, flatten_channel_policy>,
                   start);
+}
+
+Napi::Value subnet_set_rules(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_rules = in.text_list("rules");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subnet_set_rules(node, c_rules.data(), c_rules.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value subnet_get_rules(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subnet_get_rules(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_subnet_rules, flatten_subnet_rules>, start);
+}
+
+Napi::Value subnet_nodes(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_subnet_nodes(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_subnet_node_list, flatten_subnet_node>, start);
 }
 
 void flatten_collection_result(FlatArray& to, const aspen_collection_result_t& from) {
@@ -1051,6 +1121,7 @@ Napi::Value daemon_spawn(Info info) {
   const auto c_parent = in.text("parent");
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
@@ -1068,6 +1139,7 @@ Napi::Value daemon_spawn(Info info) {
   options.tags = c_tags.data();
   options.tags_count = c_tags.size();
   options.spread = c_spread;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_spawn(node, c_kind, c_name, &options, queue, tag, op);
   };
@@ -1348,6 +1420,7 @@ Napi::Value daemon_supervise(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text_list("where");
   if (!in.valid()) return in.throw_error();
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -1363,6 +1436,8 @@ Napi::Value daemon_supervise(Info info) {
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where.data();
+  options.where_count = c_where.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_supervise(node, c_name, c_children.data(), c_children.size(), c_kinds.data(),
                                   c_kinds.size(), &options, queue, tag, op);
@@ -1382,6 +1457,7 @@ Napi::Value daemon_replica_group(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1390,6 +1466,7 @@ Napi::Value daemon_replica_group(Info info) {
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_replica_group(node, c_kind, c_name, c_size, &options, queue, tag, op);
   };
@@ -1408,6 +1485,7 @@ Napi::Value daemon_fork_group(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1416,6 +1494,7 @@ Napi::Value daemon_fork_group(Info info) {
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_fork_group(node, c_parent, c_name, c_size, &options, queue, tag, op);
   };
@@ -1434,6 +1513,7 @@ Napi::Value daemon_standby_group(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
   const auto c_is_volatile = in.flag("isVolatile");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1442,6 +1522,7 @@ Napi::Value daemon_standby_group(Info info) {
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_standby_group(node, c_kind, c_name, c_size, &options, queue, tag, op);
   };
@@ -2088,6 +2169,14 @@ void flatten_peer(FlatArray& to, const aspen_peer_t& from) {
   to.add(from.state);
   to.add(from.addresses, from.addresses_count);
   to.add(from.tags, from.tags_count);
+  to.add(from.capabilities);
+  to.add(from.round_trip_ns);
+}
+
+void flatten_peer_verdict(FlatArray& to, const aspen_peer_verdict_t& from) {
+  to.add(from.id);
+  to.add(from.matches);
+  to.add(from.reason);
 }
 
 Napi::Value mesh_peers(Info info) {
@@ -2112,15 +2201,72 @@ Napi::Value mesh_find(Info info) {
   const auto c_tag = in.number<uint64_t>("tag");
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_tags = in.text_list("tags");
+  const auto c_where = in.text("where");
+  const auto c_tenant = in.text("tenant");
+  const auto c_region = in.text("region");
+  const auto c_ranked = in.flag("ranked");
+  const auto c_limit = in.number<uint32_t>("limit");
+  const auto c_cached = in.flag("cached");
   if (!in.valid()) return in.throw_error();
   aspen_mesh_find_options_t options;
   aspen_mesh_find_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.where = c_where;
+  options.tenant = c_tenant;
+  options.region = c_region;
+  options.ranked = c_ranked;
+  options.limit = c_limit;
+  options.cached = c_cached;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_mesh_find(node, c_tags.data(), c_tags.size(), &options, queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_peer_list, flatten_peer>, start);
+}
+
+Napi::Value mesh_explain(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_tags = in.text_list("tags");
+  const auto c_where = in.text("where");
+  const auto c_tenant = in.text("tenant");
+  const auto c_region = in.text("region");
+  const auto c_ranked = in.flag("ranked");
+  const auto c_limit = in.number<uint32_t>("limit");
+  const auto c_cached = in.flag("cached");
+  if (!in.valid()) return in.throw_error();
+  aspen_mesh_find_options_t options;
+  aspen_mesh_find_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.where = c_where;
+  options.tenant = c_tenant;
+  options.region = c_region;
+  options.ranked = c_ranked;
+  options.limit = c_limit;
+  options.cached = c_cached;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_mesh_explain(node, c_tags.data(), c_tags.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_peer_verdict_list, flatten_peer_verdict>, start);
+}
+
+Napi::Value mesh_set_capabilities(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_change = in.text("change");
+  if (!in.valid()) return in.throw_error();
+  aspen_mesh_options_t options;
+  aspen_mesh_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_mesh_set_capabilities(node, c_change, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 Napi::Value mesh_watch_open(Info info) {
@@ -3003,6 +3149,7 @@ Napi::Value rpc_call(Info info) {
   const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -3022,6 +3169,7 @@ Napi::Value rpc_call(Info info) {
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call(node, c_target, c_request.data(), c_request.size(), c_encoding, &options, queue,
                           tag, op);
@@ -3051,6 +3199,7 @@ Napi::Value rpc_call_stream(Info info) {
   const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -3070,6 +3219,7 @@ Napi::Value rpc_call_stream(Info info) {
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_call_stream(node, c_target, c_request.data(), c_request.size(), c_encoding, &options,
                                  queue, tag, op);
@@ -3098,6 +3248,7 @@ Napi::Value rpc_open(Info info) {
   const auto c_hedge_after_ns = in.number<int64_t>("hedgeAfterNs");
   const auto c_breaker_failures = in.number<uint32_t>("breakerFailures");
   const auto c_breaker_cooldown_ns = in.number<int64_t>("breakerCooldownNs");
+  const auto c_where = in.text("where");
   if (!in.valid()) return in.throw_error();
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -3117,6 +3268,7 @@ Napi::Value rpc_open(Info info) {
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_rpc_open(node, c_target, c_duplex, &options, queue, tag, op);
   };
@@ -3378,6 +3530,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "channelPolicySet", channel_policy_set);
   add_function(exports, "channelPolicyRemove", channel_policy_remove);
   add_function(exports, "channelPolicies", channel_policies);
+  add_function(exports, "subnetSetRules", subnet_set_rules);
+  add_function(exports, "subnetGetRules", subnet_get_rules);
+  add_function(exports, "subnetNodes", subnet_nodes);
   add_function(exports, "producerClose", close_handle<aspen_producer_t, aspen_producer_close>);
   add_function(exports, "subscriptionClose", close_handle<aspen_subscription_t, aspen_subscription_close>);
   add_function(exports, "collectionWrite", collection_write);
@@ -3454,6 +3609,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "barrierClose", close_handle<aspen_barrier_t, aspen_barrier_close>);
   add_function(exports, "meshPeers", mesh_peers);
   add_function(exports, "meshFind", mesh_find);
+  add_function(exports, "meshExplain", mesh_explain);
+  add_function(exports, "meshSetCapabilities", mesh_set_capabilities);
   add_function(exports, "meshWatchOpen", mesh_watch_open);
   add_function(exports, "meshWatchNext", mesh_watch_next);
   add_function(exports, "meshWatchClose", close_handle<aspen_mesh_watch_t, aspen_mesh_watch_close>);

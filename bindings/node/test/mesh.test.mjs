@@ -14,7 +14,8 @@ test('peers are found by tag, leave, and return with their key file', async (t) 
   const options = { tags: ['gpu'], keyFile: path.join(dir, 'key') };
   const worker = await client(t, ticket, options);
   assert.equal((await worker.mesh.peers()).length, 2);
-  assert.deepEqual(await node.mesh.find({ tags: ['gpu'] }),
+  const found = await node.mesh.find({ tags: ['gpu'] });
+  assert.deepEqual(found.map(({ id, state, tags, addresses }) => ({ id, state, tags, addresses })),
     [{ id: worker.id, state: 'alive', tags: ['gpu'], addresses: [worker.address] }]);
   await worker.close();
   for await (const peer of watch) if (peer.id === worker.id && peer.state === 'left') break;

@@ -63,7 +63,7 @@ from ._lease import Lease
 from ._leases import LeaseInfo
 from ._log import log_to_logging
 from ._machine import Command, GroupLeader, StateMachine
-from ._mesh import MeshPeer
+from ._mesh import FindOptions, MeshPeer, PeerVerdict
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
 from ._network import NetworkOptions
 from ._monitor import Finding, Health
@@ -229,6 +229,7 @@ _MESSAGING: Collection[type] = (
     Leadership,
     Mesh,
     MeshPeer,
+    PeerVerdict,
     RateLimiter,
     Revocation,
     RevokedMember,
@@ -389,6 +390,8 @@ __all__ = [
     "Member",
     "Mesh",
     "MeshPeer",
+    "FindOptions",
+    "PeerVerdict",
     "MeshWatch",
     "NetworkOptions",
     "Message",

@@ -19,8 +19,9 @@ from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Outpu
 from ._dispatcher import AsyncServing
 from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
-from ._mesh import MeshPeer
+from ._mesh import FindOptions, MeshPeer, PeerVerdict
 from ._monitor import Finding, Health
+from ._network import Capabilities
 from ._paths import NatStatus, Ping
 from ._reader import AsyncReader
 from ._revocation import Revocation, RevokedMember
@@ -45,9 +46,39 @@ class Mesh:
         """As `aspen.Mesh.peers`."""
         return await run(_mesh.peers(self._node, timeout))
 
-    async def find(self, tags: Iterable[str] | None = None, *, timeout: float | None = None) -> list[MeshPeer]:
+    async def find(
+        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+    ) -> list[MeshPeer]:
         """As `aspen.Mesh.find`."""
-        return await run(_mesh.find(self._node, tags, timeout))
+        return await run(_mesh.find(self._node, tags, options, timeout))
+
+    async def best(
+        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+    ) -> MeshPeer | None:
+        """As `aspen.Mesh.best`."""
+        return await run(_mesh.best(self._node, tags, options, timeout))
+
+    async def explain(
+        self, tags: Iterable[str] | None = None, *, timeout: float | None = None, **options: Unpack[FindOptions]
+    ) -> list[PeerVerdict]:
+        """As `aspen.Mesh.explain`."""
+        return await run(_mesh.explain(self._node, tags, options, timeout))
+
+    async def set_capabilities(self, changes: Capabilities, *, timeout: float | None = None) -> None:
+        """As `aspen.Mesh.set_capabilities`."""
+        await run(_mesh.set_capabilities(self._node, changes, timeout))
+
+    async def set_subnet_rules(self, rules: Iterable[str], *, timeout: float | None = None) -> None:
+        """As `aspen.Mesh.set_subnet_rules`."""
+        await run(_mesh.set_subnet_rules(self._node, rules, timeout))
+
+    async def subnet_rules(self, *, timeout: float | None = None) -> list[str]:
+        """As `aspen.Mesh.subnet_rules`."""
+        return await run(_mesh.subnet_rules(self._node, timeout))
+
+    async def subnets(self, *, timeout: float | None = None) -> dict[str, str]:
+        """As `aspen.Mesh.subnets`."""
+        return await run(_mesh.subnets(self._node, timeout))
 
     @opening
     async def watch(self, *, timeout: float | None = None) -> MeshWatch:

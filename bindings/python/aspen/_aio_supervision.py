@@ -113,8 +113,8 @@ class Supervising:
     ) -> DaemonGroup:
         """As `aspen.Daemons.supervise`."""
         times = period, backoff, backoff_max
-        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread)
-        return await self._group(_native.daemon_supervise, timeout, *arguments, volatile)
+        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread, volatile)
+        return await self._group(_native.daemon_supervise, timeout, *arguments)
 
     @opening
     async def replica_group(
@@ -124,12 +124,13 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         volatile: bool = False,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.replica_group`."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile)
+        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile, where)
         return await self._group(_native.daemon_replica_group, timeout, *arguments)
 
     @opening
@@ -140,12 +141,13 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         volatile: bool = False,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.fork_group`."""
-        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile)
+        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
         return await self._group(_native.daemon_fork_group, timeout, *arguments)
 
     @opening
@@ -156,11 +158,12 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """As `aspen.Daemons.standby_group`."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False)
+        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False, where)
         return await self._group(_native.daemon_standby_group, timeout, *arguments)
 
     @opening

@@ -21,11 +21,13 @@ T = TypeVar("T")
 Headers = Mapping[str, str] | None
 Delivery = Literal["lossy", "ordered", "reliable"]
 Overflow = Literal["block", "drop_oldest", "drop_newest", "disconnect"]
+Visibility = Literal["global", "subnet_local", "parent_visible", "exported"]
 MessageKind = Literal["live", "retained", "snapshot", "redelivered"]
 
 # By their numbers in aspen.h.
 _DELIVERIES = (None, *get_args(Delivery))
 _OVERFLOWS = (None, *get_args(Overflow))
+_VISIBILITIES = get_args(Visibility)
 _KINDS = get_args(MessageKind)
 
 _PACED_BATCHES = 0  # as count_max: the engine sizes each batch to the reader's pace
@@ -93,6 +95,10 @@ class PolicyOptions(_QueueOptions, total=False):
     subscribe_permission: str | None
     subscribe_tags: Iterable[str] | None
     retain: int
+    publish_where: str | None
+    subscribe_where: str | None
+    visibility: Visibility
+    export_to: Iterable[str] | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +115,12 @@ class ChannelPolicy:
     queue_bytes: int
     queue_messages: int
     retain: int
+    publish_where: str
+    """A predicate that publishers must match."""
+    subscribe_where: str
+    visibility: Visibility
+    export_to: list[str]
+    """With the visibility "exported": subnets, such as "1.2"."""
 
 
 class Options:
@@ -212,11 +224,13 @@ def statistics(source: Source[T], timeout: float | None) -> Call[SubscriptionSta
 
 
 def set_policy(node: NodeBase, pattern: str, options: PolicyOptions, timeout: float | None) -> Call[None]:
-    given = Options(options, PolicyOptions)
+    given = Options({"visibility": "global", **options}, PolicyOptions)
     publishers = given.text("publish_permission"), given.tags("publish_tags")
     subscribers = given.text("subscribe_permission"), given.tags("subscribe_tags")
     rules = *publishers, *subscribers, *given.queue(), given.count("retain")
-    arguments = to_name(pattern, "pattern"), *rules, to_nanoseconds(timeout)
+    predicates = given.text("publish_where"), given.text("subscribe_where")
+    subnets = given.choice("visibility", _VISIBILITIES), given.tags("export_to")
+    arguments = to_name(pattern, "pattern"), *rules, *predicates, *subnets, to_nanoseconds(timeout)
     return Call(partial(_native.channel_policy_set, node._native, *arguments), _nothing)
 
 
@@ -228,6 +242,11 @@ def remove_policy(node: NodeBase, pattern: str, timeout: float | None) -> Call[N
 def policies(node: NodeBase, timeout: float | None) -> Call[list[ChannelPolicy]]:
     def read(op: _native.Op) -> list[ChannelPolicy]:
         rows = _native.read_channel_policy_list(op)
-        return [ChannelPolicy(*row[:5], _DELIVERIES[row[5]], _OVERFLOWS[row[6]], *row[7:]) for row in rows]
+        return [
+            ChannelPolicy(
+                *row[:5], _DELIVERIES[row[5]], _OVERFLOWS[row[6]], *row[7:12], _VISIBILITIES[row[12]], row[13]
+            )
+            for row in rows
+        ]
 
     return Call(partial(_native.channel_policies, node._native, to_nanoseconds(timeout)), read)

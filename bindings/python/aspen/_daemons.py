@@ -66,6 +66,8 @@ class SpawnOptions(TypedDict, total=False):
     """Tags that its host must have."""
     spread: str | None
     """KEY: spreads the kind over the values of the hosts' tags KEY=VALUE."""
+    where: str | None
+    """A predicate that its host must match."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,6 +197,7 @@ def spawn(
         to_name(options.get("parent") or "", "parent"),
         to_tags(options.get("tags")),
         to_name(options.get("spread") or "", "spread"),
+        to_name(options.get("where") or "", "where"),
         to_nanoseconds(timeout),
     )
     return Call(partial(_native.daemon_spawn, node._native, *arguments), _info)

@@ -33,6 +33,8 @@ class Child:
     """Restart it always, only after a failure, or never."""
     tags: Sequence[str] = ()
     """Its host needs all of them."""
+    where: str = ""
+    """A predicate that its host must match."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,10 +137,10 @@ def _to_spread(spread: str | None) -> str:
 
 
 def group_arguments(
-    source: str, name: str, size: int, tags: Iterable[str] | None, spread: str | None, volatile: bool
+    source: str, name: str, size: int, tags: Iterable[str] | None, spread: str | None, volatile: bool, where: str
 ) -> tuple[object, ...]:
     names = to_name(source, "kind"), to_name(name, "group name")
-    return *names, to_count(size, "size"), to_tags(tags), _to_spread(spread), volatile
+    return *names, to_count(size, "size"), to_tags(tags), _to_spread(spread), volatile, to_name(where, "where")
 
 
 def supervisor_arguments(
@@ -148,6 +150,7 @@ def supervisor_arguments(
     restarts_max: int,
     times: tuple[float, float | None, float | None],
     spread: str | None,
+    volatile: bool,
 ) -> tuple[object, ...]:
     require_list(children, "children")
     children = list(children)
@@ -163,6 +166,8 @@ def supervisor_arguments(
         [to_name(child.restart, "restart") for child in children],
         [" ".join(to_tags(child.tags)) for child in children],
         _to_spread(spread),
+        volatile,
+        [to_name(child.where, "where") for child in children],
     )
 
 

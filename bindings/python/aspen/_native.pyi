@@ -528,6 +528,10 @@ OVERFLOW_BLOCK: int
 OVERFLOW_DROP_OLDEST: int
 OVERFLOW_DROP_NEWEST: int
 OVERFLOW_DISCONNECT: int
+VISIBILITY_GLOBAL: int
+VISIBILITY_SUBNET_LOCAL: int
+VISIBILITY_PARENT_VISIBLE: int
+VISIBILITY_EXPORTED: int
 MESSAGE_KIND_LIVE: int
 MESSAGE_KIND_RETAINED: int
 MESSAGE_KIND_SNAPSHOT: int
@@ -559,9 +563,16 @@ def read_publish_report(op: Op, /) -> tuple[int, int, list[str], list[str]]:
 def read_consumer_info_list(op: Op, /) -> list[tuple[str, int, str, int, int, int, int]]:
     """(node, subscription, state, sent, sent_bytes, dropped, queued_bytes)"""
 
-def read_channel_policy_list(op: Op, /) -> list[tuple[str, str, list[str], str, list[str], int, int, int, int, int]]:
+def read_channel_policy_list(op: Op, /) -> list[tuple[str, str, list[str], str, list[str], int, int, int, int, int, str, str, int, list[str]]]:
     """(pattern, publish_permission, publish_tags, subscribe_permission, subscribe_tags, delivery,
-    overflow, queue_bytes, queue_messages, retain)"""
+    overflow, queue_bytes, queue_messages, retain, publish_where, subscribe_where, visibility,
+    export_to)"""
+
+def read_subnet_rules(op: Op, /) -> tuple[list[str]]:
+    """(rules)"""
+
+def read_subnet_node_list(op: Op, /) -> list[tuple[str, str]]:
+    """(node, subnet)"""
 
 def channel_publish(
     node: Node, channel: str, message: bytes, headers: dict[str, str], no_wait: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -629,7 +640,7 @@ def producer_consumers(
     read_consumer_info_list."""
 
 def channel_policy_set(
-    node: Node, pattern: str, publish_permission: str, publish_tags: list[str], subscribe_permission: str, subscribe_tags: list[str], delivery: int, overflow: int, queue_bytes: int, queue_messages: int, retain: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, pattern: str, publish_permission: str, publish_tags: list[str], subscribe_permission: str, subscribe_tags: list[str], delivery: int, overflow: int, queue_bytes: int, queue_messages: int, retain: int, publish_where: str, subscribe_where: str, visibility: int, export_to: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates or replaces the policy for `pattern`. Needs the admin permission and a quorum."""
 
@@ -642,6 +653,22 @@ def channel_policies(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lists the policies by pattern. Result: read_channel_policy_list."""
+
+def subnet_set_rules(
+    node: Node, rules: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Replaces the subnet rules, each TAG:LEVELS such as region=eu:1. Needs the admin permission and a
+    quorum."""
+
+def subnet_get_rules(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the subnet rules. Result: read_subnet_rules."""
+
+def subnet_nodes(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the subnet of each live node. Result: read_subnet_node_list."""
 
 COLLECTION_KIND_MAP: int
 COLLECTION_KIND_SET: int
@@ -801,7 +828,7 @@ def daemon_host_read(
     Result: Op.reply."""
 
 def daemon_spawn(
-    node: Node, kind: str, name: str, on: str, is_volatile: bool, mailbox: int, reject_when_full: bool, restart_on_error: bool, attempts_max: int, checkpoint_interval_ns: int, snapshot: list[bytes], parent: str, tags: list[str], spread: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, on: str, is_volatile: bool, mailbox: int, reject_when_full: bool, restart_on_error: bool, attempts_max: int, checkpoint_interval_ns: int, snapshot: list[bytes], parent: str, tags: list[str], spread: str, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts the daemon `name` on a host of `kind`. Result: read_daemon_info."""
 
@@ -903,25 +930,25 @@ def read_host_info(op: Op, /) -> tuple[str, str, int, str]:
     """(id, state, daemons, problem)"""
 
 def daemon_supervise(
-    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, children: list[str], kinds: list[str], strategy: str, restarts_max: int, period_ns: int, backoff_ns: int, backoff_max_ns: int, restarts: list[str], tags: list[str], spread: str, is_volatile: bool, where: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Creates a supervisor, which starts the daemons NAME/CHILD in order and restarts them when they
     exit. Result: read_daemon_group."""
 
 def daemon_replica_group(
-    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts `size` daemons of `kind`, named NAME/0, NAME/1 and so on, and keeps them running and spread.
     Result: read_daemon_group."""
 
 def daemon_fork_group(
-    node: Node, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, parent: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts `size` daemons, named NAME/0, NAME/1 and so on, from one snapshot of the daemon `parent`.
     Result: read_daemon_group."""
 
 def daemon_standby_group(
-    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, size: int, tags: list[str], spread: str, is_volatile: bool, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts the daemon `name` with `size` - 1 warm copies. If its host fails, the most current one takes
     over. Result: read_daemon_group."""
@@ -1165,8 +1192,11 @@ class MeshWatch:
 
 def take_mesh_watch(op: Op, /) -> MeshWatch: ...
 
-def read_peer_list(op: Op, /) -> list[tuple[str, int, list[str], list[str]]]:
-    """(id, state, addresses, tags)"""
+def read_peer_list(op: Op, /) -> list[tuple[str, int, list[str], list[str], str, int]]:
+    """(id, state, addresses, tags, capabilities, round_trip_ns)"""
+
+def read_peer_verdict_list(op: Op, /) -> list[tuple[str, bool, str]]:
+    """(id, matches, reason)"""
 
 def mesh_peers(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1174,14 +1204,28 @@ def mesh_peers(
     """Lists the known peers in every state, including this node. Result: read_peer_list."""
 
 def mesh_find(
-    node: Node, tags: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, tags: list[str], where: str, tenant: str, region: str, ranked: bool, limit: int, cached: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Lists the live peers, including this node, that have all of `tags`. Result: read_peer_list."""
+    """Lists the live peers, including this node, that have all of `tags` and meet the options. Result:
+    read_peer_list."""
+
+def mesh_explain(
+    node: Node, tags: list[str], where: str, tenant: str, region: str, ranked: bool, limit: int, cached: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Says for each known peer whether it has `tags` and meets the options, and if not, why. Result:
+    read_peer_verdict_list."""
+
+def mesh_set_capabilities(
+    node: Node, change: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Merges NAME=VALUE or a JSON object into this node's capabilities; null removes one. Waits for the
+    rate limit."""
 
 def mesh_watch_open(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Starts watching for changes to peers' states, addresses and tags. Result: take_mesh_watch."""
+    """Starts watching for changes to peers' states, addresses, tags and capabilities. Result:
+    take_mesh_watch."""
 
 def mesh_watch_next(
     mesh_watch: MeshWatch, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1519,19 +1563,19 @@ def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, st
     """(call, kind, method, data, encoding, caller, timeout_ns, headers, idempotency_key)"""
 
 def rpc_call(
-    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method and waits for its reply. The timeout and a cancellation reach the handler. Result:
     read_rpc_body."""
 
 def rpc_call_stream(
-    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Calls a method that replies in parts. Completes when a provider has accepted the call. Result:
     take_rpc_stream."""
 
 def rpc_open(
-    node: Node, target: str, duplex: bool, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, target: str, duplex: bool, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a call whose request follows in parts. Completes when a provider has accepted the call. Read
     the reply with `aspen_rpc_stream_next`. Result: take_rpc_stream."""

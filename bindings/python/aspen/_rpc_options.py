@@ -17,7 +17,7 @@ _ROUTINGS = {
     "nearest": _native.ROUTING_NEAREST,
 }
 
-NativeOptions = tuple[dict[str, str], int, str, str, list[str], str, int, int, int, int, int, int]
+NativeOptions = tuple[dict[str, str], int, str, str, list[str], str, int, int, int, int, int, int, str]
 
 
 class CallOptions(TypedDict, total=False):
@@ -32,6 +32,8 @@ class CallOptions(TypedDict, total=False):
     """Use only the node with this id."""
     tags: Iterable[str] | None
     """Use only nodes that have all of these tags."""
+    where: str | None
+    """Use only nodes that match this predicate."""
     idempotency_key: str | None
     """Allows repeating a call that may have run."""
     attempts_max: int | None
@@ -82,6 +84,7 @@ def _convert(options: CallOptions, inherited: dict[str, str]) -> NativeOptions:
         to_nanoseconds(options.get("hedge_after"), "hedge_after"),
         to_count(options.get("breaker_failures"), "breaker_failures"),
         to_nanoseconds(options.get("breaker_cooldown"), "breaker_cooldown"),
+        _to_text(options.get("where"), "where"),
     )
 
 

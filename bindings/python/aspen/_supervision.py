@@ -115,8 +115,8 @@ class Supervising:
         `backoff` (0.1 s) to `backoff_max` (10 s). Errors: AlreadyExists, NotFound (no host fits), RemoteError.
         """
         times = period, backoff, backoff_max
-        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread)
-        return self._group(_native.daemon_supervise, timeout, *arguments, volatile)
+        arguments = _fleet.supervisor_arguments(name, children, strategy, restarts_max, times, spread, volatile)
+        return self._group(_native.daemon_supervise, timeout, *arguments)
 
     def replica_group(
         self,
@@ -125,12 +125,13 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         volatile: bool = False,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Keeps `size` daemons "NAME/0", "NAME/1", ... running and evenly spread. Each has its own state."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile)
+        arguments = _fleet.group_arguments(kind, name, size, tags, spread, volatile, where)
         return self._group(_native.daemon_replica_group, timeout, *arguments)
 
     def fork_group(
@@ -140,12 +141,13 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         volatile: bool = False,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Starts `size` daemons "NAME/0", "NAME/1", ... from one snapshot of `parent`."""
-        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile)
+        arguments = _fleet.group_arguments(name_of(parent), name, size, tags, spread, volatile, where)
         return self._group(_native.daemon_fork_group, timeout, *arguments)
 
     def standby_group(
@@ -155,11 +157,12 @@ class Supervising:
         size: int,
         *,
         tags: Iterable[str] | None = None,
+        where: str = "",
         spread: str | None = None,
         timeout: float | None = None,
     ) -> DaemonGroup:
         """Starts the daemon `name` with `size - 1` warm copies. If its host fails, the most current one takes over."""
-        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False)
+        arguments = _fleet.group_arguments(kind, name, size, tags, spread, False, where)
         return self._group(_native.daemon_standby_group, timeout, *arguments)
 
     def group(self, name: str, *, timeout: float | None = None) -> DaemonGroup:

@@ -51,7 +51,7 @@ class ConsumerInfo:
     node: str
     subscription: int
     state: str
-    """Either "active", or why not: "denied", "tags" or "consumer_limit"."""
+    """Either "active", or why not: "denied", "tags", "subnet" or "consumer_limit"."""
     sent: int
     sent_bytes: int
     dropped: int

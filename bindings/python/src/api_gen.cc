@@ -287,12 +287,21 @@ py::tuple consumer_info_tuple(const aspen_consumer_info_t& from) {
 }
 
 py::tuple channel_policy_tuple(const aspen_channel_policy_t& from) {
-  return py::make_tuple(to_python(from.pattern), to_python(from.publish_permission),
-                        to_python(from.publish_tags, from.publish_tags_count),
-                        to_python(from.subscribe_permission),
-                        to_python(from.subscribe_tags, from.subscribe_tags_count), to_python(from.delivery),
-                        to_python(from.overflow), to_python(from.queue_bytes), to_python(from.queue_messages),
-                        to_python(from.retain));
+  return py::make_tuple(
+      to_python(from.pattern), to_python(from.publish_permission),
+      to_python(from.publish_tags, from.publish_tags_count), to_python(from.subscribe_permission),
+      to_python(from.subscribe_tags, from.subscribe_tags_count), to_python(from.delivery),
+      to_python(from.overflow), to_python(from.queue_bytes), to_python(from.queue_messages),
+      to_python(from.retain), to_python(from.publish_where), to_python(from.subscribe_where),
+      to_python(from.visibility), to_python(from.export_to, from.export_to_count));
+}
+
+py::tuple subnet_rules_tuple(const aspen_subnet_rules_t& from) {
+  return py::make_tuple(to_python(from.rules, from.rules_count));
+}
+
+py::tuple subnet_node_tuple(const aspen_subnet_node_t& from) {
+  return py::make_tuple(to_python(from.node), to_python(from.subnet));
 }
 
 Op channel_publish(Node& node, const py::str& channel, const py::bytes& message, const py::dict& headers,
@@ -510,8 +519,9 @@ Op producer_consumers(Producer& producer, uint32_t active_min, int64_t timeout_n
 Op channel_policy_set(Node& node, const py::str& pattern, const py::str& publish_permission,
                       const std::vector<py::str>& publish_tags, const py::str& subscribe_permission,
                       const std::vector<py::str>& subscribe_tags, int32_t delivery, int32_t overflow,
-                      uint32_t queue_bytes, uint32_t queue_messages, uint32_t retain, int64_t timeout_ns,
-                      Queue* queue, uint64_t tag) {
+                      uint32_t queue_bytes, uint32_t queue_messages, uint32_t retain,
+                      const py::str& publish_where, const py::str& subscribe_where, int32_t visibility,
+                      const std::vector<py::str>& export_to, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_pattern = c_text("pattern", pattern);
   const auto c_publish_permission = c_text("publish_permission", publish_permission);
   const auto c_publish_tags = c_text_list("publish_tags", publish_tags);
@@ -522,6 +532,10 @@ Op channel_policy_set(Node& node, const py::str& pattern, const py::str& publish
   const auto c_queue_bytes = queue_bytes;
   const auto c_queue_messages = queue_messages;
   const auto c_retain = retain;
+  const auto c_publish_where = c_text("publish_where", publish_where);
+  const auto c_subscribe_where = c_text("subscribe_where", subscribe_where);
+  const auto c_visibility = visibility;
+  const auto c_export_to = c_text_list("export_to", export_to);
   const auto c_timeout_ns = timeout_ns;
   aspen_channel_policy_options_t options;
   aspen_channel_policy_options_init(&options, sizeof options);
@@ -537,6 +551,11 @@ Op channel_policy_set(Node& node, const py::str& pattern, const py::str& publish
   options.queue_bytes = c_queue_bytes;
   options.queue_messages = c_queue_messages;
   options.retain = c_retain;
+  options.publish_where = c_publish_where;
+  options.subscribe_where = c_subscribe_where;
+  options.visibility = c_visibility;
+  options.export_to = c_export_to.data();
+  options.export_to_count = c_export_to.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_channel_policy_set(node.handle(), c_pattern, &options, queue_of({queue, tag}), tag, &op);
@@ -563,6 +582,39 @@ Op channel_policies(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) 
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_channel_policies(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_channel_policies");
+}
+
+Op subnet_set_rules(Node& node, const std::vector<py::str>& rules, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
+  const auto c_rules = c_text_list("rules", rules);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_subnet_set_rules(node.handle(), c_rules.data(), c_rules.size(), &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subnet_set_rules");
+}
+
+Op subnet_get_rules(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_subnet_get_rules(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subnet_get_rules");
+}
+
+Op subnet_nodes(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_channel_options_t options;
+  aspen_channel_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_subnet_nodes(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_subnet_nodes");
 }
 
 using CollectionFeed = Handle<aspen_collection_feed_t, aspen_collection_feed_free>;
@@ -791,8 +843,8 @@ Op daemon_host_read(DaemonHost& daemon_host, uint64_t work, int64_t timeout_ns, 
 Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::str& on, bool is_volatile,
                 uint32_t mailbox, bool reject_when_full, bool restart_on_error, uint32_t attempts_max,
                 int64_t checkpoint_interval_ns, const std::vector<py::bytes>& snapshot, const py::str& parent,
-                const std::vector<py::str>& tags, const py::str& spread, int64_t timeout_ns, Queue* queue,
-                uint64_t tag) {
+                const std::vector<py::str>& tags, const py::str& spread, const py::str& where,
+                int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_on = c_text("on", on);
@@ -806,6 +858,7 @@ Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::
   const auto c_parent = c_text("parent", parent);
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
@@ -823,6 +876,7 @@ Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::
   options.tags = c_tags.data();
   options.tags_count = c_tags.size();
   options.spread = c_spread;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_spawn(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -1026,7 +1080,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
                     const std::vector<py::str>& kinds, const py::str& strategy, uint32_t restarts_max,
                     int64_t period_ns, int64_t backoff_ns, int64_t backoff_max_ns,
                     const std::vector<py::str>& restarts, const std::vector<py::str>& tags,
-                    const py::str& spread, bool is_volatile, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                    const py::str& spread, bool is_volatile, const std::vector<py::str>& where,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_children = c_text_list("children", children);
   const auto c_kinds = c_text_list("kinds", kinds);
@@ -1039,6 +1094,7 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text_list("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_supervisor_options_t options;
   aspen_supervisor_options_init(&options, sizeof options);
@@ -1054,6 +1110,8 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where.data();
+  options.where_count = c_where.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_supervise(node.handle(), c_name, c_children.data(), c_children.size(), c_kinds.data(),
@@ -1063,13 +1121,14 @@ Op daemon_supervise(Node& node, const py::str& name, const std::vector<py::str>&
 
 Op daemon_replica_group(Node& node, const py::str& kind, const py::str& name, uint32_t size,
                         const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                        const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_size = size;
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1078,6 +1137,7 @@ Op daemon_replica_group(Node& node, const py::str& kind, const py::str& name, ui
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_replica_group(node.handle(), c_kind, c_name, c_size, &options,
                                                     queue_of({queue, tag}), tag, &op);
@@ -1086,13 +1146,14 @@ Op daemon_replica_group(Node& node, const py::str& kind, const py::str& name, ui
 
 Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uint32_t size,
                      const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
-                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                     const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_parent = c_text("parent", parent);
   const auto c_name = c_text("name", name);
   const auto c_size = size;
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1101,6 +1162,7 @@ Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uin
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_fork_group(node.handle(), c_parent, c_name, c_size, &options,
                                                  queue_of({queue, tag}), tag, &op);
@@ -1109,13 +1171,14 @@ Op daemon_fork_group(Node& node, const py::str& parent, const py::str& name, uin
 
 Op daemon_standby_group(Node& node, const py::str& kind, const py::str& name, uint32_t size,
                         const std::vector<py::str>& tags, const py::str& spread, bool is_volatile,
-                        int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                        const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
   const auto c_size = size;
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
   const auto c_is_volatile = static_cast<uint8_t>(is_volatile);
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_group_options_t options;
   aspen_daemon_group_options_init(&options, sizeof options);
@@ -1124,6 +1187,7 @@ Op daemon_standby_group(Node& node, const py::str& kind, const py::str& name, ui
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.is_volatile = c_is_volatile;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_standby_group(node.handle(), c_kind, c_name, c_size, &options,
                                                     queue_of({queue, tag}), tag, &op);
@@ -1614,9 +1678,13 @@ Op barrier_wait(Barrier& barrier, int64_t timeout_ns, Queue* queue, uint64_t tag
 using MeshWatch = Handle<aspen_mesh_watch_t, aspen_mesh_watch_free>;
 
 py::tuple peer_tuple(const aspen_peer_t& from) {
-  return py::make_tuple(to_python(from.id), to_python(from.state),
-                        to_python(from.addresses, from.addresses_count),
-                        to_python(from.tags, from.tags_count));
+  return py::make_tuple(
+      to_python(from.id), to_python(from.state), to_python(from.addresses, from.addresses_count),
+      to_python(from.tags, from.tags_count), to_python(from.capabilities), to_python(from.round_trip_ns));
+}
+
+py::tuple peer_verdict_tuple(const aspen_peer_verdict_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.matches), to_python(from.reason));
 }
 
 Op mesh_peers(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -1629,16 +1697,68 @@ Op mesh_peers(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_mesh_peers");
 }
 
-Op mesh_find(Node& node, const std::vector<py::str>& tags, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op mesh_find(Node& node, const std::vector<py::str>& tags, const py::str& where, const py::str& tenant,
+             const py::str& region, bool ranked, uint32_t limit, bool cached, int64_t timeout_ns,
+             Queue* queue, uint64_t tag) {
   const auto c_tags = c_text_list("tags", tags);
+  const auto c_where = c_text("where", where);
+  const auto c_tenant = c_text("tenant", tenant);
+  const auto c_region = c_text("region", region);
+  const auto c_ranked = static_cast<uint8_t>(ranked);
+  const auto c_limit = limit;
+  const auto c_cached = static_cast<uint8_t>(cached);
   const auto c_timeout_ns = timeout_ns;
   aspen_mesh_find_options_t options;
   aspen_mesh_find_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.where = c_where;
+  options.tenant = c_tenant;
+  options.region = c_region;
+  options.ranked = c_ranked;
+  options.limit = c_limit;
+  options.cached = c_cached;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_mesh_find(node.handle(), c_tags.data(), c_tags.size(), &options,
                                          queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_mesh_find");
+}
+
+Op mesh_explain(Node& node, const std::vector<py::str>& tags, const py::str& where, const py::str& tenant,
+                const py::str& region, bool ranked, uint32_t limit, bool cached, int64_t timeout_ns,
+                Queue* queue, uint64_t tag) {
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_where = c_text("where", where);
+  const auto c_tenant = c_text("tenant", tenant);
+  const auto c_region = c_text("region", region);
+  const auto c_ranked = static_cast<uint8_t>(ranked);
+  const auto c_limit = limit;
+  const auto c_cached = static_cast<uint8_t>(cached);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_mesh_find_options_t options;
+  aspen_mesh_find_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.where = c_where;
+  options.tenant = c_tenant;
+  options.region = c_region;
+  options.ranked = c_ranked;
+  options.limit = c_limit;
+  options.cached = c_cached;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_mesh_explain(node.handle(), c_tags.data(), c_tags.size(), &options,
+                                            queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_mesh_explain");
+}
+
+Op mesh_set_capabilities(Node& node, const py::str& change, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_change = c_text("change", change);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_mesh_options_t options;
+  aspen_mesh_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_mesh_set_capabilities(node.handle(), c_change, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_mesh_set_capabilities");
 }
 
 Op mesh_watch_open(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -2287,8 +2407,8 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
             int64_t duration_max_ns, const py::dict& headers, int32_t routing, const py::str& key,
             const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
             uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns, int64_t hedge_after_ns,
-            uint32_t breaker_failures, int64_t breaker_cooldown_ns, int64_t timeout_ns, Queue* queue,
-            uint64_t tag) {
+            uint32_t breaker_failures, int64_t breaker_cooldown_ns, const py::str& where, int64_t timeout_ns,
+            Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
@@ -2305,6 +2425,7 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
   const auto c_hedge_after_ns = hedge_after_ns;
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -2324,6 +2445,7 @@ Op rpc_call(Node& node, const py::str& target, const py::bytes& request, int32_t
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call(node.handle(), c_target, c_request.data(), c_request.size(),
                                         c_encoding, &options, queue_of({queue, tag}), tag, &op);
@@ -2335,7 +2457,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
                    const py::str& provider, const std::vector<py::str>& tags, const py::str& idempotency_key,
                    uint32_t attempts_max, int64_t attempt_timeout_ns, int64_t backoff_ns,
                    int64_t hedge_after_ns, uint32_t breaker_failures, int64_t breaker_cooldown_ns,
-                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                   const py::str& where, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_request = std::string_view(request);
   const auto c_encoding = encoding;
@@ -2352,6 +2474,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
   const auto c_hedge_after_ns = hedge_after_ns;
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -2371,6 +2494,7 @@ Op rpc_call_stream(Node& node, const py::str& target, const py::bytes& request, 
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_call_stream(node.handle(), c_target, c_request.data(), c_request.size(),
                                                c_encoding, &options, queue_of({queue, tag}), tag, &op);
@@ -2381,7 +2505,8 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
             int32_t routing, const py::str& key, const py::str& provider, const std::vector<py::str>& tags,
             const py::str& idempotency_key, uint32_t attempts_max, int64_t attempt_timeout_ns,
             int64_t backoff_ns, int64_t hedge_after_ns, uint32_t breaker_failures,
-            int64_t breaker_cooldown_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+            int64_t breaker_cooldown_ns, const py::str& where, int64_t timeout_ns, Queue* queue,
+            uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_duplex = static_cast<uint8_t>(duplex);
   const auto c_duration_max_ns = duration_max_ns;
@@ -2397,6 +2522,7 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
   const auto c_hedge_after_ns = hedge_after_ns;
   const auto c_breaker_failures = breaker_failures;
   const auto c_breaker_cooldown_ns = breaker_cooldown_ns;
+  const auto c_where = c_text("where", where);
   const auto c_timeout_ns = timeout_ns;
   aspen_rpc_call_options_t options;
   aspen_rpc_call_options_init(&options, sizeof options);
@@ -2416,6 +2542,7 @@ Op rpc_open(Node& node, const py::str& target, bool duplex, int64_t duration_max
   options.hedge_after_ns = c_hedge_after_ns;
   options.breaker_failures = c_breaker_failures;
   options.breaker_cooldown_ns = c_breaker_cooldown_ns;
+  options.where = c_where;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_rpc_open(node.handle(), c_target, c_duplex, &options, queue_of({queue, tag}), tag, &op);
@@ -2617,6 +2744,10 @@ void bind_api(py::module_& module) {
   module.attr("OVERFLOW_DROP_OLDEST") = 2;
   module.attr("OVERFLOW_DROP_NEWEST") = 3;
   module.attr("OVERFLOW_DISCONNECT") = 4;
+  module.attr("VISIBILITY_GLOBAL") = 0;
+  module.attr("VISIBILITY_SUBNET_LOCAL") = 1;
+  module.attr("VISIBILITY_PARENT_VISIBLE") = 2;
+  module.attr("VISIBILITY_EXPORTED") = 3;
   module.attr("MESSAGE_KIND_LIVE") = 0;
   module.attr("MESSAGE_KIND_RETAINED") = 1;
   module.attr("MESSAGE_KIND_SNAPSHOT") = 2;
@@ -2631,6 +2762,8 @@ void bind_api(py::module_& module) {
   module.def("read_publish_report", &read_record<aspen_op_publish_report, publish_report_tuple>);
   module.def("read_consumer_info_list", &read_records<aspen_op_consumer_info_list, consumer_info_tuple>);
   module.def("read_channel_policy_list", &read_records<aspen_op_channel_policy_list, channel_policy_tuple>);
+  module.def("read_subnet_rules", &read_record<aspen_op_subnet_rules, subnet_rules_tuple>);
+  module.def("read_subnet_node_list", &read_records<aspen_op_subnet_node_list, subnet_node_tuple>);
   module.def("channel_publish", &channel_publish);
   module.def("channel_publish_many", &channel_publish_many);
   module.def("channel_flush", &channel_flush);
@@ -2646,6 +2779,9 @@ void bind_api(py::module_& module) {
   module.def("channel_policy_set", &channel_policy_set);
   module.def("channel_policy_remove", &channel_policy_remove);
   module.def("channel_policies", &channel_policies);
+  module.def("subnet_set_rules", &subnet_set_rules);
+  module.def("subnet_get_rules", &subnet_get_rules);
+  module.def("subnet_nodes", &subnet_nodes);
   module.attr("COLLECTION_KIND_MAP") = 0;
   module.attr("COLLECTION_KIND_SET") = 1;
   module.attr("COLLECTION_KIND_LIST") = 2;
@@ -2792,8 +2928,11 @@ void bind_api(py::module_& module) {
   bind_handle<MeshWatch, aspen_op_take_mesh_watch, aspen_mesh_watch_close>(module, "MeshWatch",
                                                                            "take_mesh_watch");
   module.def("read_peer_list", &read_records<aspen_op_peer_list, peer_tuple>);
+  module.def("read_peer_verdict_list", &read_records<aspen_op_peer_verdict_list, peer_verdict_tuple>);
   module.def("mesh_peers", &mesh_peers);
   module.def("mesh_find", &mesh_find);
+  module.def("mesh_explain", &mesh_explain);
+  module.def("mesh_set_capabilities", &mesh_set_capabilities);
   module.def("mesh_watch_open", &mesh_watch_open);
   module.def("mesh_watch_next", &mesh_watch_next);
   module.attr("HEALTH_STATE_HEALTHY") = 0;

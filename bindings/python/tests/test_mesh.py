@@ -47,7 +47,8 @@ def test_peers_come_and_go(client, ticket, tmp_path, monkeypatch):
     with client.mesh.watch() as watch:
         with aspen.connect(tags=["gpu"], listen="127.0.0.1:0", key_file=tmp_path / "key") as gpu:
             wait_until(lambda: watch.next(WAIT).id == gpu.id)
-            assert client.mesh.find(tags=["gpu"]) == [aspen.MeshPeer(gpu.id, "alive", ["gpu"], [gpu.address])]
+            [peer] = client.mesh.find(tags=["gpu"])
+            assert (peer.id, peer.state, peer.tags, peer.addresses) == (gpu.id, "alive", ["gpu"], [gpu.address])
         wait_until(lambda: (peer := watch.next(WAIT)).id == gpu.id and peer.state == "left")
     with aspen.connect(key_file=tmp_path / "key") as again:
         assert again.id == gpu.id

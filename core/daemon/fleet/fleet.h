@@ -22,12 +22,14 @@ struct SupervisorOptions {
   std::vector<std::string> tags = {};      // one per child: its required tags, separated by spaces
   std::string spread = {};
   bool is_volatile = false;
+  std::vector<std::string> where = {};  // one per child
 };
 
 struct GroupOptions {
   std::vector<std::string> tags = {};
   std::string spread = {};
   bool is_volatile = false;
+  std::string where = {};
 };
 
 class Fleet final : public module::Module {

@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/daemon/row_access.h"
+#include "core/mesh/predicate.h"
 
 namespace aspen::daemon {
 namespace {
@@ -14,7 +15,7 @@ std::string domain_of(const mesh::Peer& peer, const std::string& key) {
   return tag != peer.record.tags.end() && tag->starts_with(key + '=') ? *tag : "";
 }
 
-Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& record, const Rules& rules) {
+Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& record, const mesh::Predicate& where, const Rules& rules) {
   ASPEN_CHECK(module::authorize(peer.membership, module::Action::daemon, name));
   ASPEN_CHECK(authorize_record(peer.membership, record));
   const Placement& placement = record.policy.placement;
@@ -22,6 +23,7 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
     if (!peer.record.tags.contains(tag))
       return fail(Code::NOT_FOUND, "lacks the required tag {}", aspen::quoted(tag, module::kNameBytesMax));
   }
+  if (!where.matches(peer.record)) return fail(Code::NOT_FOUND, "does not match ({})", where.explain(peer.record));
   if (!placement.spread.empty() && domain_of(peer, placement.spread).empty()) {
     return fail(Code::NOT_FOUND, "has no tag {} to spread by",
                 aspen::quoted(placement.spread + "=...", module::kNameBytesMax));
@@ -50,6 +52,7 @@ Result<> check_placement(const Placement& placement) {
     return fail(Code::LIMIT_EXCEEDED, "{} required tags; at most {}", placement.tags.size(),
                 kRequiredTagsMax);
   for (const std::string& tag : placement.tags) ASPEN_CHECK(module::check_name("tag", tag));
+  ASPEN_CHECK(mesh::Predicate::parse(placement.where));
   if (placement.spread.contains('='))
     return fail(Code::INVALID_ARGUMENT, R"(spread takes the key of a tag: for "zone=a", use "zone")");
   return placement.spread.empty() ? Result<>() : module::check_name("spread", placement.spread);
@@ -63,12 +66,13 @@ Result<Peers> eligible(const Peers& providers, const std::string& name, const Re
     return fail(Code::NOT_FOUND, "no {}running node has registered the daemon kind {}",
                 record.epoch == 0 ? "" : "other ", aspen::quoted(record.kind, module::kNameBytesMax));
   }
+  ASPEN_TRY(const mesh::Predicate where, mesh::Predicate::parse(record.policy.placement.where));
   Peers found;
   Code code = Code::PERMISSION_DENIED;
   std::string reasons;
   size_t refusals = 0;
   for (const mesh::Peer* peer : providers) {
-    const Result<> able = fits(*peer, name, record, rules);
+    const Result<> able = fits(*peer, name, record, where, rules);
     if (able) {
       found.push_back(peer);
       continue;

@@ -3,6 +3,7 @@
 
 #include "core/daemon/fleet/limits.h"
 #include "core/daemon/limits.h"
+#include "core/mesh/limits.h"
 #include "core/module/access.h"
 #include "core/module/codec.h"
 
@@ -45,10 +46,12 @@ struct Exit {
 struct Placement {
   std::vector<std::string> tags = {};  // a host needs all of them
   std::string spread = {};             // KEY: each value of the hosts' tags KEY=VALUE is a failure domain
+  std::string where = {};              // a predicate that a host must match
 
   static void fields(auto& self, auto& field) {
     field("tags", self.tags, {.max = module::kNameBytesMax, .count = kRequiredTagsMax, .text = true});
     field("spread", self.spread, kPolicyName);
+    field("where", self.where, {.max = mesh::kPredicateBytesMax, .text = true});
   }
 };
 

@@ -2,6 +2,7 @@
 
 #include "core/lab/workloads/visit.h"
 #include "core/mesh/mesh.h"
+#include "core/mesh/predicate.h"
 
 namespace aspen::lab {
 namespace {
@@ -36,6 +37,15 @@ std::string compare_catalog(const mesh::Mesh& view, const std::map<NodeId, const
   return "";
 }
 
+bool agrees_with_scan(const mesh::Mesh& view, const std::string& where,
+                      const std::vector<mesh::PeerInfo>& found) {
+  const mesh::Predicate predicate = mesh::Predicate::parse(where).value();
+  std::vector<const mesh::Peer*> scanned = view.catalog();
+  std::erase_if(scanned,
+                [&](const mesh::Peer* peer) { return !peer->live() || !predicate.matches(peer->record); });
+  return std::ranges::equal(scanned, found, {}, &mesh::Peer::id, &mesh::PeerInfo::id);
+}
+
 }  // namespace
 
 void MeshLoad::visit(Random& random) {
@@ -50,6 +60,12 @@ void MeshLoad::visit(Random& random) {
       ASPEN_CO_CHECK(own.offer(offer));
     }
     if (at.random.chance(0.7)) co_return Result<>();
+    const mesh::FindOptions query{.where = fmt::format("level == {}", at.random.below(3)), .cached = true};
+    module::Ordered<> change = own.set_capabilities(fmt::format("level={}", at.random.below(3)));
+    ASPEN_CO_CHECK(co_await change(cx));
+    ASPEN_CO_TRY(const std::vector<mesh::PeerInfo> found, co_await own.select(cx, {}, query));
+    if (!agrees_with_scan(own, query.where, found))
+      world_.violate("find agrees with the catalog", query.where);
     ASPEN_CO_CHECK(co_await own.sync(cx));
     const auto known = own.catalog();
     co_return co_await own.push(cx, {known[at.random.below(known.size())]->id()});

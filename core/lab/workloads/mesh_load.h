@@ -1,7 +1,8 @@
-// Nodes make and withdraw offers while members and storeless nodes fail.
+// Nodes make and withdraw offers, and change their capabilities, while members and storeless nodes fail.
 //
 // Oracle "catalogs converge": soon after the faults end, and without any call from a program, every node in
 // the mesh has the current record of every other as alive, no other node as live, and a matching offer index.
+// Oracle "find agrees with the catalog": a query of the index lists the peers that a scan does.
 #pragma once
 
 #include "core/lab/cluster.h"

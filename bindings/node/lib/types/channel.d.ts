@@ -69,6 +69,13 @@ export interface ChannelPolicy extends SubscriptionLimits {
   subscribeTags?: readonly string[];
   /** The last messages of each channel that late joiners get. */
   retain?: number;
+  /** A predicate that publishers must match. */
+  publishWhere?: string;
+  subscribeWhere?: string;
+  /** Where messages go besides the publisher's subnet. Default: everywhere. */
+  visibility?: 'global' | 'subnet_local' | 'parent_visible' | 'exported';
+  /** With the visibility 'exported': subnets, such as '1.2'. */
+  exportTo?: readonly string[];
 }
 
 export interface SubscriptionStatistics {

@@ -86,6 +86,8 @@ export interface SpawnOptions extends CallOptions {
   parent?: string | undefined;
   /** Tags that its host must have. */
   tags?: readonly string[] | undefined;
+  /** A predicate that its host must match. */
+  where?: string | undefined;
   /** KEY: spreads the kind over the values of the hosts' tags KEY=VALUE. */
   spread?: string | undefined;
 }

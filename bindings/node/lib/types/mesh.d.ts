@@ -35,15 +35,55 @@ export interface Peer {
   readonly tags: readonly string[];
   /** Each is "host:port". */
   readonly addresses: readonly string[];
+  /** By dotted names, such as 'gpu.count'. */
+  readonly capabilities: Readonly<Record<string, boolean | number | string | readonly string[]>>;
+  /** Null without a connection, for this node, and from a watch. */
+  readonly roundTripMs: number | null;
+}
+
+/** Selects peers. */
+export interface FindOptions extends CallOptions {
+  /** A peer must have all of them. */
+  tags?: readonly string[] | undefined;
+  /** A predicate, such as 'gpu and memory_gib >= 16'. */
+  where?: string | undefined;
+  /** Leaves out the peers of other tenants; those without a tag tenant=NAME serve all. */
+  tenant?: string | undefined;
+  /** Likewise for the tag region=NAME. */
+  region?: string | undefined;
+  /** Lists the best first, by load and round-trip time; otherwise by id. */
+  ranked?: boolean | undefined;
+  limit?: number | undefined;
+  /** Answers from the local catalog, without asking the members first. */
+  cached?: boolean | undefined;
+}
+
+/** Whether a peer matches a query. */
+export interface PeerVerdict {
+  readonly id: string;
+  readonly matches: boolean;
+  /** Why not; otherwise empty. */
+  readonly reason: string;
 }
 
 /** The nodes of a network, including this one. A client enters the mesh at its first use. */
 export interface Mesh {
   /** The known peers in every state. */
   peers(options?: CallOptions): Promise<Peer[]>;
-  /** The live peers that have all of `tags`. */
-  find(options?: CallOptions & { tags?: readonly string[] | undefined }): Promise<Peer[]>;
-  /** Delivers a peer when its state, addresses or tags change. A slow reader gets only the latest state of each. */
+  /** The live peers that meet `options`. */
+  find(options?: FindOptions): Promise<Peer[]>;
+  /** The peer of `find` that should answer soonest, by its load and round-trip time. */
+  best(options?: FindOptions): Promise<Peer | null>;
+  /** For each known peer, whether `find` would list it, and if not, why. */
+  explain(options?: FindOptions): Promise<PeerVerdict[]>;
+  /** Merges `changes` into this node's capabilities. Waits for the rate limit. */
+  setCapabilities(changes: Capabilities, options?: CallOptions): Promise<void>;
+  /** Replaces the subnet rules, each TAG:LEVELS such as 'region=eu:1'. Needs the admin permission. */
+  setSubnetRules(rules: readonly string[], options?: CallOptions): Promise<void>;
+  subnetRules(options?: CallOptions): Promise<string[]>;
+  /** The subnet of each live node, such as '1.2.0.0', by node id. */
+  subnets(options?: CallOptions): Promise<Map<string, string>>;
+  /** Delivers a peer when its state or its record changes. A slow reader gets only the latest state of each. */
   watch(options?: CallOptions): Promise<Reader<Peer>>;
   /** Measures one round trip to a node, and says by which path. UNAVAILABLE lists the paths that were tried. */
   ping(node: string, options?: CallOptions): Promise<Ping>;

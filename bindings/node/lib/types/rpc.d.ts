@@ -13,6 +13,8 @@ export interface RpcOptions extends CallOptions {
   provider?: string;
   /** Use only nodes that have all of these tags. */
   tags?: readonly string[];
+  /** Use only nodes that match this predicate. */
+  where?: string;
   /** Allows repeating a call that may have run. */
   idempotencyKey?: string;
   /** Attempts, including the first. */

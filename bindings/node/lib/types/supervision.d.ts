@@ -10,12 +10,16 @@ export interface Child {
   restart?: 'permanent' | 'transient' | 'temporary' | undefined;
   /** Its host needs all of them. */
   tags?: readonly string[] | undefined;
+  /** A predicate that its host must match. */
+  where?: string | undefined;
 }
 
 /** Where and how a group's members run. */
 export interface DaemonGroupOptions extends CallOptions {
   /** A member's host needs all of them. */
   tags?: readonly string[] | undefined;
+  /** A predicate that a member's host must match. */
+  where?: string | undefined;
   /** KEY: spreads the members over the values of the hosts' tags KEY=VALUE. */
   spread?: string | undefined;
   /** The members' events are not logged. Not for standby groups. */
@@ -23,7 +27,7 @@ export interface DaemonGroupOptions extends CallOptions {
 }
 
 /** How a supervisor restarts its children. */
-export interface SupervisorOptions extends Omit<DaemonGroupOptions, 'tags'> {
+export interface SupervisorOptions extends Omit<DaemonGroupOptions, 'tags' | 'where'> {
   /** Restart the child alone (the default), all children, or the child and those after it. */
   strategy?: 'one_for_one' | 'one_for_all' | 'rest_for_one' | undefined;
   /** It gives up after more restarts than this (5) within `periodMs` (60,000). */

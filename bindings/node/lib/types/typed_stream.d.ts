@@ -17,7 +17,7 @@ export type Consumer<T> = Subscription<TypedMessage<T>>;
 export interface ConsumerInfo {
   readonly node: string;
   readonly subscription: number;
-  readonly state: 'active' | 'denied' | 'tags' | 'consumer_limit';
+  readonly state: 'active' | 'denied' | 'tags' | 'subnet' | 'consumer_limit';
   readonly sent: number;
   readonly sentBytes: number;
   readonly dropped: number;
