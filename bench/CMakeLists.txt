@@ -33,6 +33,10 @@ endif()
 add_executable(groups_bench groups_bench.cc)
 target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_json)
 
+# bench/networking runs it.
+add_executable(find_bench find_bench.cc)
+target_link_libraries(find_bench PRIVATE aspen_mesh)
+
 # bench/mesh runs it.
 add_executable(mesh_sim mesh_sim.cc)
 target_link_libraries(mesh_sim PRIVATE aspen_lab ${CMAKE_DL_LIBS})
