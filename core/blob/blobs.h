@@ -14,10 +14,24 @@
 #include "core/blob/types.h"
 #include "core/module/module.h"
 
+namespace aspen::channel {
+class Channels;
+}
+namespace aspen::mesh {
+class Mesh;
+}
+namespace aspen::rpc {
+class Rpc;
+}
+
 namespace aspen::blob {
 
 class Blobs : public module::Module {
  public:
+  // `chunk_bytes` is 0 except in simulations.
+  static std::unique_ptr<Blobs> make(const module::Context& context, mesh::Mesh& mesh,
+                                     channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes);
+
   // Completes when a majority of the replicas is synced. Errors: LIMIT_EXCEEDED; QUOTA_EXCEEDED when the
   // members are full; UNAVAILABLE; IO.
   virtual rt::Task<Result<Info>> put(rt::Cx& cx, Bytes data, PutOptions options) = 0;

@@ -14,6 +14,54 @@ inline constexpr uint64_t kBlobBytesMax = uint64_t{kChunkBytes} * kChunksMax;
 inline constexpr size_t kCallBytesMax = 256u << 20;  // of one put, get, write or read
 inline constexpr uint32_t kReplicasDefault = 3;
 inline constexpr uint32_t kReplicasMax = 7;
-inline constexpr size_t kPinsMax = 1024;  // of one blob
+inline constexpr size_t kHoldersMax = 16;  // including surplus copies
+inline constexpr size_t kPinsMax = 1024;   // of one blob
+inline constexpr size_t kLocationBytesMax = 4096;
+inline constexpr size_t kFilesMax = 250'000;  // on one member
+inline constexpr size_t kPageEntriesMax = 256;
+inline constexpr DurationNs kTtlMax = DurationNs{100} * 365 * 86'400 * kSecond;
+
+// Of one node.
+inline constexpr size_t kWritersMax = 64;
+inline constexpr size_t kReadersMax = 1024;
+inline constexpr size_t kFileServicesMax = 64;
+inline constexpr size_t kPutsMax = 16;  // further ones wait
+inline constexpr size_t kAsksMax = 32;  // likewise
+inline constexpr uint64_t kCacheBytes = 32u << 20;
+inline constexpr size_t kWindowChunks = 6;  // unacknowledged by a holder, or fetched ahead of a reader
+
+// Of one member. Further requests are refused, and retried.
+inline constexpr size_t kRequestsPerPeerMax = 128;
+inline constexpr size_t kUploadsMax = 256;
+inline constexpr size_t kSyncBytes = 32u << 20;  // written to a file between two syncs
+
+inline constexpr DurationNs kConnectTime = 2 * kSecond;
+inline constexpr DurationNs kStoreTime = 5 * kSecond;    // for one use of the catalog or of outside storage
+inline constexpr DurationNs kAnswerTime = 30 * kSecond;  // for a member's reply
+inline constexpr DurationNs kStragglerTime =
+    3 * kSecond;  // for the other holders once a majority has replied
+inline constexpr DurationNs kLongAnswerTime = 86'400 * kSecond;  // for work on a whole blob or on all blobs
+inline constexpr DurationNs kRetryTime = 10 * kSecond;           // of a call without a deadline
+inline constexpr DurationNs kRetryPause = 100 * kMillisecond;
+inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreachable member is asked last
+
+inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed member's copies are replaced
+inline constexpr DurationNs kKeeperPeriod = 5 * kSecond;
+inline constexpr DurationNs kSweepPeriod = 600 * kSecond;
+inline constexpr DurationNs kCollectGrace = 86'400 * kSecond;
+inline constexpr DurationNs kPartTime = 3600 * kSecond;  // for which an interrupted copy can be resumed
+inline constexpr DurationNs kScrubDelay = 60 * kSecond;  // after a start
+inline constexpr DurationNs kScrubPeriod = 86'400 * kSecond;
+inline constexpr DurationNs kScrubPause = 50 * kMillisecond;  // after each chunk
+
+// Shares of a member's capacity. Above the first it moves cold blobs to peers that stay below the second.
+inline constexpr double kHighWater = 0.85;
+inline constexpr double kLowWater = 0.70;
+inline constexpr uint64_t kReserveBytes = 1u << 30;  // left to the store; at most a twentieth of the disk
+
+// A blob's heat counts the times that this node's programs have read it. From kHot on, a member keeps a copy.
+inline constexpr double kHot = 2.5;
+inline constexpr DurationNs kHeatHalfLife = 1800 * kSecond;
+inline constexpr size_t kHeatEntriesMax = 4096;
 
 }  // namespace aspen::blob

@@ -1,5 +1,6 @@
 #include "core/node/modules.h"
 
+#include "core/blob/blobs.h"
 #include "core/bus/buses.h"
 #include "core/channel/channels.h"
 #include "core/coord/collections/collections.h"
@@ -33,7 +34,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   channel::Channels& channels = modules.add(channel::Channels::make(
       context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));
   modules.add(std::make_unique<bus::Buses>(context, modules.get<eventlog::EventLogs>()));
-  modules.add(rpc::Rpc::make(context, mesh));
+  rpc::Rpc& rpc = modules.add(rpc::Rpc::make(context, mesh));
+  modules.add(blob::Blobs::make(context, mesh, channels, rpc, options.blob_chunk_bytes));
   coord::Client& steps = modules.add(coord::Client::make(context));
   modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
   modules.add(std::make_unique<collections::Collections>(context, steps));

@@ -7,6 +7,7 @@
 #include "core/backup/backup_reader.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/blob/files.h"
 #include "core/eventlog/files.h"
 #include "core/group/program_machine.h"
 #include "core/group/protocol.h"
@@ -155,6 +156,16 @@ Result<> check_event_logs(const std::string& path, Problems& problems, Json& fou
   return {};
 }
 
+Result<> check_blobs(const std::string& path, Json& found, Problems& problems,
+                     const std::function<bool()>& stop) {
+  if (std::error_code error; !fs::exists(path, error) && !error) return {};
+  ASPEN_TRY(const auto directory, journal::PosixDirectory::existing(path));
+  ASPEN_TRY(const blob::Verified verified, blob::verify_files(*directory, path, stop));
+  for (const Error& problem : verified.problems) problems.add(problem);
+  if (verified.blobs > 0) found["blobs"] = {{"count", verified.blobs}, {"bytes", verified.bytes}};
+  return {};
+}
+
 Result<VerifyReport> verify_node(const std::string& path, Json head, const std::function<bool()>& stop) {
   Problems problems;
   Json found = Json::object();
@@ -193,6 +204,7 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
       problems.add(groups.error());
     }
   }
+  ASPEN_CHECK(problems.passed(check_blobs(path + "/" + blob::kDirectoryName, found, problems, stop)));
   ASPEN_CHECK(problems.passed(check_event_logs(path, problems, found, stop)));
   if (log) found["log"] = log->json;
   if (state) found["state"] = describe(state->state);

@@ -1,0 +1,1 @@
+aspen_module(blob aspen_rpc aspen_channel aspen_journal aspen_blake3 nlohmann_json::nlohmann_json TEST_LINKS aspen_node)

@@ -1,0 +1,72 @@
+// A member's background work on its copies: repair, replication, collection, and moving blobs towards their
+// readers and away from a full disk.
+//
+// Sweeps of the catalog and notices from other nodes mark blobs as due. The keeper takes one at a time, does
+// the step that plan.h names, and backs off if that fails.
+//
+// Invariant: a copy of a listed blob is deleted only after `replicas` other holders have verified theirs,
+// and only if those are still listed when this member unlists itself.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/blob/parts.h"
+#include "core/blob/plan.h"
+
+namespace aspen::blob {
+
+class Keeper {
+ public:
+  Keeper(Parts& parts, mesh::Mesh& mesh) : parts_(parts), mesh_(mesh) {}
+  rt::Task<Result<>> run(rt::Cx& cx);
+  // Reads every copy once per kScrubPeriod.
+  rt::Task<Result<>> scrub(rt::Cx& cx);
+
+  void set_repair_after(DurationNs time) { repair_after_ = time; }
+  void wake() { wake_.notify_all(); }
+  // Blobs whose last step failed.
+  size_t failing() const;
+  void review(const std::string& digest, DurationNs delay, bool verify = false);
+  // This node's programs have read `share` of the blob.
+  void on_read(const Entry& entry, double share);
+
+  rt::Task<Result<>> tend(rt::Cx& cx, std::string digest, Chore chore);
+  // Adds this member to the holders. Errors: LIMIT_EXCEEDED.
+  Result<> enlist(Entry& entry) const;
+  // Erases the entry and the copies in reach, unless the blob has had a pin within `grace`.
+  rt::Task<Result<bool>> collect(rt::Cx& cx, std::string digest, DurationNs grace);
+
+ private:
+  struct Due {
+    TimeNs at = kNever;
+    DurationNs backoff = 0;
+    bool verify = false;
+  };
+  struct Heat {
+    double value = 0;
+    TimeNs at = 0;
+  };
+
+  double heat(const std::string& digest) const;
+  bool update_members();
+  Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
+  rt::Task<Result<>> sweep(rt::Cx& cx);
+  rt::Task<Result<>> work(rt::Cx& cx);
+  rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify);
+  rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string digest);
+  rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
+  rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
+  rt::Task<Result<>> shed(rt::Cx& cx);
+
+  Parts& parts_;
+  mesh::Mesh& mesh_;
+  DurationNs repair_after_ = kRepairAfter;
+  std::set<NodeId> available_;
+  std::map<NodeId, TimeNs> failed_since_;
+  std::map<std::string, Due> due_;
+  std::map<std::string, Heat> heat_;
+  rt::Notify wake_;
+  bool urgent_ = false;  // something became due while the keeper was busy
+};
+
+}  // namespace aspen::blob

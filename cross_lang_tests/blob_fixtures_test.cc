@@ -1,0 +1,13 @@
+#include "core/blob/protocol.h"
+#include "cross_lang_tests/message_fixture.h"
+
+namespace aspen::blob {
+
+TEST(BlobFixture, Messages) {
+  check_message_fixture<Entry>("blob", "entry");
+  check_message_fixture<Request>("blob", "request");
+  check_message_fixture<Reply>("blob", "reply");
+  check_message_fixture<Saved>("blob", "saved");
+}
+
+}  // namespace aspen::blob
