@@ -48,6 +48,7 @@ node::NodeOptions Cluster::member_options(size_t i) const {
           .ticket = ticket_,
           .log_entries_max = options_.log_entries_max,
           .journal_segment_bytes = kJournalSegmentBytes,
+          .blob_chunk_bytes = options_.blob_chunk_bytes,
           .lease_reads = options_.lease_reads,
           .clock_drift_ppm_max = options_.clock_drift_ppm_max,
           .dead_voter_after = options_.dead_voter_after,
@@ -57,8 +58,10 @@ node::NodeOptions Cluster::member_options(size_t i) const {
 
 void Cluster::start_client(Machine& machine) {
   const bool keeps_key = options_.clients_fail && machine.index() % 2 == 0;
-  machine.start(
-      {.mode = node::Mode::client, .ticket = ticket_, .key_file = keeps_key ? machine.address() : ""});
+  machine.start({.mode = node::Mode::client,
+                 .ticket = ticket_,
+                 .blob_chunk_bytes = options_.blob_chunk_bytes,
+                 .key_file = keeps_key ? machine.address() : ""});
 }
 
 bool Cluster::form() {

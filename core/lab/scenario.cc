@@ -12,6 +12,7 @@
 #include "core/lab/exploration/cancel_injection.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/backup_drill.h"
+#include "core/lab/workloads/blob_load.h"
 #include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/directory_load.h"
@@ -337,6 +338,16 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 200 * kMillisecond,
        .load = load<DaemonLoad>},
+      {.info = {"blob", "blobs are put, read, moved and collected; none is lost and no wrong byte is read"},
+       .nodes = 4,
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true, .blob_chunk_bytes = kLabBlobChunkBytes},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 80 * kMillisecond,
+       .happens = damage_blobs,
+       .load = load<BlobLoad>},
       {.info = {"health", "nodes ask for health and metrics; a frozen majority is reported at once"},
        .clients = 1,
        .duration = 4 * kSecond,
