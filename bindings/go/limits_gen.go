@@ -7,6 +7,9 @@ import "C"
 
 // ModuleLimits is the part of LimitTable that is not about the store.
 type ModuleLimits struct {
+	BlobBytes            uint64 // size of one blob
+	BlobCallBytes        uint64 // bytes of one put, get, write or read
+	BlobPins             uint64 // pins of one blob
 	BusEventBytes        uint64 // size of one event
 	ChannelMessageBytes  uint64 // size of one message
 	ChannelPublishBytes  uint64 // size of one batch, with a small overhead per message
@@ -45,6 +48,9 @@ type ModuleLimits struct {
 }
 
 func moduleLimits() (limits ModuleLimits) {
+	limits.BlobBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BLOB_BYTES))
+	limits.BlobCallBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BLOB_CALL_BYTES))
+	limits.BlobPins = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BLOB_PINS))
 	limits.BusEventBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BUS_EVENT_BYTES))
 	limits.ChannelMessageBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_MESSAGE_BYTES))
 	limits.ChannelPublishBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CHANNEL_PUBLISH_BYTES))

@@ -1413,6 +1413,184 @@ ASPEN_API int32_t aspen_operator_list(aspen_node_t* node, const aspen_admin_opti
 ASPEN_API int32_t aspen_audit_list(aspen_node_t* node, const aspen_admin_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Blobs ------------------------------------------------------------------------------------------ */
+
+/* Large immutable objects, addressed by their BLAKE3 digest in hex and replicated on the members' disks.
+ * A blob is kept while it has a pin, and every put adds one. Without a timeout, a call that moves data
+ * runs as long as it makes progress. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_BLOB_BYTES = 68,      /* size of one blob */
+  ASPEN_LIMIT_BLOB_CALL_BYTES = 69, /* bytes of one put, get, write or read */
+  ASPEN_LIMIT_BLOB_PINS = 70        /* pins of one blob */
+};
+
+/* A stored blob. */
+typedef struct aspen_blob_info {
+  const char* digest; /* BLAKE3 in hex, as b3sum prints it */
+  uint64_t size;
+  uint32_t replicas;          /* the copies wanted; 0 if it is only in outside storage */
+  const char* const* holders; /* node ids; the members that have a copy */
+  size_t holders_count;
+  const char* const* pins;
+  size_t pins_count;
+  const char* location; /* STORE:PATH of a linked blob */
+} aspen_blob_info_t;
+ASPEN_API const aspen_blob_info_t* aspen_op_blob_info(const aspen_op_t* op);
+ASPEN_API const aspen_blob_info_t* const* aspen_op_blob_info_list(const aspen_op_t* op, size_t* count);
+
+/* What a garbage collection deleted. */
+typedef struct aspen_blobs_collected {
+  uint64_t blobs;
+  uint64_t bytes; /* counting each blob once */
+} aspen_blobs_collected_t;
+ASPEN_API const aspen_blobs_collected_t* aspen_op_blobs_collected(const aspen_op_t* op);
+
+/* A blob that is being written. Closing it before it is finished stores nothing. */
+typedef struct aspen_blob_writer aspen_blob_writer_t;
+ASPEN_API aspen_blob_writer_t* aspen_op_take_blob_writer(aspen_op_t* op);
+ASPEN_API void aspen_blob_writer_close(aspen_blob_writer_t* blob_writer);
+ASPEN_API void aspen_blob_writer_free(aspen_blob_writer_t* blob_writer);
+
+/* An open blob. It fetches ahead of sequential reads. */
+typedef struct aspen_blob_reader aspen_blob_reader_t;
+ASPEN_API aspen_blob_reader_t* aspen_op_take_blob_reader(aspen_op_t* op);
+ASPEN_API void aspen_blob_reader_close(aspen_blob_reader_t* blob_reader);
+ASPEN_API void aspen_blob_reader_free(aspen_blob_reader_t* blob_reader);
+
+/* Provides the files of a directory as outside storage, until it is closed. */
+typedef struct aspen_blob_files aspen_blob_files_t;
+ASPEN_API aspen_blob_files_t* aspen_op_take_blob_files(aspen_op_t* op);
+ASPEN_API void aspen_blob_files_close(aspen_blob_files_t* blob_files);
+ASPEN_API void aspen_blob_files_free(aspen_blob_files_t* blob_files);
+
+typedef struct aspen_blob_put_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;  /* 0: the default */
+  uint32_t replicas;   /* 1 to 7; 0: three, or all members of a smaller cluster */
+  const char* pin;     /* the name of the pin that keeps it; empty: `default` */
+  int64_t ttl_ns;      /* of the pin; 0: until it is removed */
+  const char* channel; /* on which the digest is published once the blob is durable */
+} aspen_blob_put_options_t;
+ASPEN_API void aspen_blob_put_options_init(aspen_blob_put_options_t* options, size_t struct_size);
+
+/* Stores a blob. Completes when a majority of its replicas is synced. `data`: at most
+ * ASPEN_LIMIT_BLOB_CALL_BYTES. Result: aspen_op_blob_info. Errors: LIMIT_EXCEEDED, QUOTA_EXCEEDED,
+ * UNAVAILABLE, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_put(aspen_node_t* node, const void* data, size_t data_size,
+                                 const aspen_blob_put_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
+
+typedef struct aspen_blob_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_blob_options_t;
+ASPEN_API void aspen_blob_options_init(aspen_blob_options_t* options, size_t struct_size);
+
+/* Reads `length` verified bytes from `offset`, or fewer at the end. A `length` of 0 means all the rest.
+ * Result: aspen_op_reply. Errors: NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_get(aspen_node_t* node, const char* digest, uint64_t offset, uint64_t length,
+                                 const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
+
+/* Starts a blob that is written in parts. Result: aspen_op_take_blob_writer. Errors: LIMIT_EXCEEDED,
+ * QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_create(aspen_node_t* node, const aspen_blob_put_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Appends bytes, in the order of the calls. Completes when the holders keep up. An error ends the blob.
+ * Errors: LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE. */
+ASPEN_API int32_t aspen_blob_writer_write(aspen_blob_writer_t* blob_writer, const void* data,
+                                          size_t data_size, const aspen_blob_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Ends the blob. Completes when a majority of its replicas is synced. Result: aspen_op_blob_info. Errors:
+ * QUOTA_EXCEEDED, UNAVAILABLE. */
+ASPEN_API int32_t aspen_blob_writer_finish(aspen_blob_writer_t* blob_writer,
+                                           const aspen_blob_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Opens a blob for reading. Result: aspen_op_take_blob_reader. Errors: NOT_FOUND, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_open(aspen_node_t* node, const char* digest, const aspen_blob_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Describes the open blob, without asking a member. Result: aspen_op_blob_info. */
+ASPEN_API int32_t aspen_blob_reader_info(aspen_blob_reader_t* blob_reader,
+                                         const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+/* Reads like blob_get. After an error the reader can still be used. Result: aspen_op_reply. Errors:
+ * NOT_FOUND, CORRUPT, UNAVAILABLE, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_blob_reader_read(aspen_blob_reader_t* blob_reader, uint64_t offset, uint64_t length,
+                                         const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+/* Describes a blob. Result: aspen_op_blob_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_stat(aspen_node_t* node, const char* digest, const aspen_blob_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the blobs that the node may read, by digest. Pass an empty `after` for the first page, then the
+ * last name received; an empty page is the end. Result: aspen_op_blob_info_list. */
+ASPEN_API int32_t aspen_blob_list(aspen_node_t* node, const char* after, const aspen_blob_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_blob_pin_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t ttl_ns;     /* 0: until it is removed */
+} aspen_blob_pin_options_t;
+ASPEN_API void aspen_blob_pin_options_init(aspen_blob_pin_options_t* options, size_t struct_size);
+
+/* Adds a pin, or extends the pin of that name. An empty `name` is the default pin. Result:
+ * aspen_op_blob_info. Errors: NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_pin(aspen_node_t* node, const char* digest, const char* name,
+                                 const aspen_blob_pin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op);
+
+/* Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. Result:
+ * aspen_op_blob_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_unpin(aspen_node_t* node, const char* digest, const char* name,
+                                   const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+typedef struct aspen_blob_collect_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int64_t grace_ns;   /* spares blobs that had a pin within this time */
+} aspen_blob_collect_options_t;
+ASPEN_API void aspen_blob_collect_options_init(aspen_blob_collect_options_t* options, size_t struct_size);
+
+/* Deletes the blobs that have no pin now. Result: aspen_op_blobs_collected. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_collect(aspen_node_t* node, const aspen_blob_collect_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
+ * service. Result: aspen_op_blob_info. Errors: UNAVAILABLE, REMOTE_ERROR, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_link(aspen_node_t* node, const char* location,
+                                  const aspen_blob_put_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+/* Provides the outside storage `store` from the files under `directory`. Result:
+ * aspen_op_take_blob_files. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_serve_files(aspen_node_t* node, const char* store, const char* directory,
+                                         const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+typedef struct aspen_blob_configure_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  uint64_t capacity_bytes; /* of this member's copies; at first, the free space of its disk */
+  uint64_t cache_bytes;    /* of chunks in memory; at first, 32 MiB */
+  int64_t repair_after_ns; /* until a failed member's copies are replaced; at first, 30 s */
+} aspen_blob_configure_options_t;
+ASPEN_API void aspen_blob_configure_options_init(aspen_blob_configure_options_t* options, size_t struct_size);
+
+/* Changes this node's settings until it closes. 0 leaves a setting unchanged. */
+ASPEN_API int32_t aspen_blob_configure(aspen_node_t* node, const aspen_blob_configure_options_t* options,
+                                       aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Event bus -------------------------------------------------------------------------------------- */
 
 /* JSON events in shards, kept in memory, event logs, Redis Streams or NATS JetStream. A shard keeps each

@@ -102,6 +102,121 @@ export function auditList(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<AuditEntry[]>;
 
+/** A blob that is being written. Closing it before it is finished stores nothing. */
+export interface BlobWriterHandle { readonly opaque: 'blob_writer' }
+export function blobWriterClose(handle: BlobWriterHandle): void;
+
+/** An open blob. It fetches ahead of sequential reads. */
+export interface BlobReaderHandle { readonly opaque: 'blob_reader' }
+export function blobReaderClose(handle: BlobReaderHandle): void;
+
+/** Provides the files of a directory as outside storage, until it is closed. */
+export interface BlobFilesHandle { readonly opaque: 'blob_files' }
+export function blobFilesClose(handle: BlobFilesHandle): void;
+
+/** A stored blob. */
+export interface BlobInfo {
+  /** BLAKE3 in hex, as b3sum prints it */
+  digest: string;
+  size: bigint;
+  /** the copies wanted; 0 if it is only in outside storage */
+  replicas: number;
+  /** the members that have a copy */
+  holders: string[];
+  pins: string[];
+  /** STORE:PATH of a linked blob */
+  location: string;
+}
+
+/** What a garbage collection deleted. */
+export interface BlobsCollected {
+  blobs: bigint;
+  /** counting each blob once */
+  bytes: bigint;
+}
+
+/** Stores a blob. Completes when a majority of its replicas is synced. */
+export function blobPut(
+  node: NodeHandle, tag: number, timeoutNs: number, data: Uint8Array, replicas: number, pin: string, ttlNs: number, channel: string,
+): Promise<BlobInfo>;
+
+/** Reads `length` verified bytes from `offset`, or fewer at the end. A `length` of 0 means all the rest. */
+export function blobGet(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string, offset: bigint, length: bigint,
+): Promise<Buffer>;
+
+/** Starts a blob that is written in parts. */
+export function blobCreate(
+  node: NodeHandle, tag: number, timeoutNs: number, replicas: number, pin: string, ttlNs: number, channel: string,
+): Promise<BlobWriterHandle>;
+
+/** Appends bytes, in the order of the calls. Completes when the holders keep up. An error ends the blob. */
+export function blobWriterWrite(
+  blobWriter: BlobWriterHandle, tag: number, timeoutNs: number, data: Uint8Array,
+): Promise<void>;
+
+/** Ends the blob. Completes when a majority of its replicas is synced. */
+export function blobWriterFinish(
+  blobWriter: BlobWriterHandle, tag: number, timeoutNs: number,
+): Promise<BlobInfo>;
+
+/** Opens a blob for reading. */
+export function blobOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string,
+): Promise<BlobReaderHandle>;
+
+/** Describes the open blob, without asking a member. */
+export function blobReaderInfo(
+  blobReader: BlobReaderHandle, tag: number, timeoutNs: number,
+): Promise<BlobInfo>;
+
+/** Reads like blob_get. After an error the reader can still be used. */
+export function blobReaderRead(
+  blobReader: BlobReaderHandle, tag: number, timeoutNs: number, offset: bigint, length: bigint,
+): Promise<Buffer>;
+
+/** Describes a blob. */
+export function blobStat(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string,
+): Promise<BlobInfo>;
+
+/** Lists the blobs that the node may read, by digest. Pass an empty `after` for the first page, then the
+ * last name received; an empty page is the end. */
+export function blobList(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string,
+): Promise<BlobInfo[]>;
+
+/** Adds a pin, or extends the pin of that name. An empty `name` is the default pin. */
+export function blobPin(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string, name: string, ttlNs: number,
+): Promise<BlobInfo>;
+
+/** Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. */
+export function blobUnpin(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string, name: string,
+): Promise<BlobInfo>;
+
+/** Deletes the blobs that have no pin now. */
+export function blobCollect(
+  node: NodeHandle, tag: number, timeoutNs: number, graceNs: number,
+): Promise<BlobsCollected>;
+
+/** Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
+ * service. */
+export function blobLink(
+  node: NodeHandle, tag: number, timeoutNs: number, location: string, replicas: number, pin: string, ttlNs: number, channel: string,
+): Promise<BlobInfo>;
+
+/** Provides the outside storage `store` from the files under `directory`. */
+export function blobServeFiles(
+  node: NodeHandle, tag: number, timeoutNs: number, store: string, directory: string,
+): Promise<BlobFilesHandle>;
+
+/** Changes this node's settings until it closes. 0 leaves a setting unchanged. */
+export function blobConfigure(
+  node: NodeHandle, tag: number, timeoutNs: number, capacityBytes: bigint, cacheBytes: bigint, repairAfterNs: number,
+): Promise<void>;
+
 /** wait for space; BACKPRESSURE at the timeout */
 export const BUS_OVERFLOW_BLOCK: 0;
 

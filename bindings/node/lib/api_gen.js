@@ -95,6 +95,79 @@ exports.operatorList = (...args) => native.operatorList(...args).then(readOperat
 exports.auditList = (...args) => native.auditList(...args).then(readAuditEntryList);
 
 /** @param {unknown[]} flat */
+function readBlobInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      digest: flat[at + 0],
+      size: flat[at + 1],
+      replicas: flat[at + 2],
+      holders: flat[at + 3],
+      pins: flat[at + 4],
+      location: flat[at + 5],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readBlobInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      digest: flat[at + 0],
+      size: flat[at + 1],
+      replicas: flat[at + 2],
+      holders: flat[at + 3],
+      pins: flat[at + 4],
+      location: flat[at + 5],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readBlobsCollected(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      blobs: flat[at + 0],
+      bytes: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+exports.blobWriterClose = native.blobWriterClose;
+exports.blobReaderClose = native.blobReaderClose;
+exports.blobFilesClose = native.blobFilesClose;
+/** @param {unknown[]} args */
+exports.blobPut = (...args) => native.blobPut(...args).then(readBlobInfo);
+exports.blobGet = native.blobGet;
+exports.blobCreate = native.blobCreate;
+exports.blobWriterWrite = native.blobWriterWrite;
+/** @param {unknown[]} args */
+exports.blobWriterFinish = (...args) => native.blobWriterFinish(...args).then(readBlobInfo);
+exports.blobOpen = native.blobOpen;
+/** @param {unknown[]} args */
+exports.blobReaderInfo = (...args) => native.blobReaderInfo(...args).then(readBlobInfo);
+exports.blobReaderRead = native.blobReaderRead;
+/** @param {unknown[]} args */
+exports.blobStat = (...args) => native.blobStat(...args).then(readBlobInfo);
+/** @param {unknown[]} args */
+exports.blobList = (...args) => native.blobList(...args).then(readBlobInfoList);
+/** @param {unknown[]} args */
+exports.blobPin = (...args) => native.blobPin(...args).then(readBlobInfo);
+/** @param {unknown[]} args */
+exports.blobUnpin = (...args) => native.blobUnpin(...args).then(readBlobInfo);
+/** @param {unknown[]} args */
+exports.blobCollect = (...args) => native.blobCollect(...args).then(readBlobsCollected);
+/** @param {unknown[]} args */
+exports.blobLink = (...args) => native.blobLink(...args).then(readBlobInfo);
+exports.blobServeFiles = native.blobServeFiles;
+exports.blobConfigure = native.blobConfigure;
+
+/** @param {unknown[]} flat */
 function readBusEventList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 6) {

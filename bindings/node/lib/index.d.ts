@@ -27,6 +27,7 @@ import type { Bus, BusOptions } from './types/bus.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
 import type * as collections from './types/collections.js';
+import type { Blobs } from './types/blob.js';
 import type { Registry } from './types/registry.js';
 import type { Capabilities, Mesh, NetworkOptions } from './types/mesh.js';
 import type { MonitorMethods } from './types/monitor.js';
@@ -56,6 +57,7 @@ export * from './types/daemon.js';
 export * from './types/supervision.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
+export * from './types/blob.js';
 export * from './types/registry.js';
 export * from './types/mesh.js';
 export * from './types/paths.js';
@@ -435,6 +437,7 @@ export class Node {
 
 export interface Node
   extends ChannelMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods, RpcMethods {
+  readonly blobs: Blobs;
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

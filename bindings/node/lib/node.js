@@ -12,6 +12,7 @@ const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
 const { collections } = require('./collections.js');
+const { Blobs } = require('./blob.js');
 const { Registry } = require('./registry.js');
 const locks = require('./lock.js');
 const { Mesh, capabilityJson } = require('./mesh.js');
@@ -56,6 +57,7 @@ class Node {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
       kv: { value: new KV(handle) },
+      blobs: { value: new Blobs(this.#owner) },
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       admin: { value: new Admin(this.#owner) },

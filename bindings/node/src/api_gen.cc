@@ -180,6 +180,323 @@ Napi::Value audit_list(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_audit_entry_list, flatten_audit_entry>, start);
 }
 
+void flatten_blob_info(FlatArray& to, const aspen_blob_info_t& from) {
+  to.add(from.digest);
+  to.add(from.size);
+  to.add(from.replicas);
+  to.add(from.holders, from.holders_count);
+  to.add(from.pins, from.pins_count);
+  to.add(from.location);
+}
+
+void flatten_blobs_collected(FlatArray& to, const aspen_blobs_collected_t& from) {
+  to.add(from.blobs);
+  to.add(from.bytes);
+}
+
+Napi::Value blob_put(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_data = in.bytes("data");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_pin = in.text("pin");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_channel = in.text("channel");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_put(node, c_data.data(), c_data.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  const auto c_offset = in.bigint("offset");
+  const auto c_length = in.bigint("length");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_get(node, c_digest, c_offset, c_length, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value blob_create(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_pin = in.text("pin");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_channel = in.text("channel");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_create(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_blob_writer, aspen_blob_writer_free>, start);
+}
+
+Napi::Value blob_writer_write(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_blob_writer_t>("blobWriter");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_data = in.bytes("data");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_writer_write(handle, c_data.data(), c_data.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value blob_writer_finish(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_blob_writer_t>("blobWriter");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_writer_finish(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_open(node, c_digest, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_blob_reader, aspen_blob_reader_free>, start);
+}
+
+Napi::Value blob_reader_info(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_blob_reader_t>("blobReader");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_reader_info(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_reader_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_blob_reader_t>("blobReader");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_offset = in.bigint("offset");
+  const auto c_length = in.bigint("length");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_reader_read(handle, c_offset, c_length, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_reply, start);
+}
+
+Napi::Value blob_stat(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_stat(node, c_digest, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_list(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_blob_info_list, flatten_blob_info>, start);
+}
+
+Napi::Value blob_pin(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  const auto c_name = in.text("name");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_pin_options_t options;
+  aspen_blob_pin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_pin(node, c_digest, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_unpin(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_unpin(node, c_digest, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_collect(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_grace_ns = in.number<int64_t>("graceNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_collect_options_t options;
+  aspen_blob_collect_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.grace_ns = c_grace_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_collect(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blobs_collected, flatten_blobs_collected>, start);
+}
+
+Napi::Value blob_link(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_location = in.text("location");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_pin = in.text("pin");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_channel = in.text("channel");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_link(node, c_location, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
+Napi::Value blob_serve_files(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_store = in.text("store");
+  const auto c_directory = in.text("directory");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_serve_files(node, c_store, c_directory, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_blob_files, aspen_blob_files_free>, start);
+}
+
+Napi::Value blob_configure(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_capacity_bytes = in.bigint("capacityBytes");
+  const auto c_cache_bytes = in.bigint("cacheBytes");
+  const auto c_repair_after_ns = in.number<int64_t>("repairAfterNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_configure_options_t options;
+  aspen_blob_configure_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.capacity_bytes = c_capacity_bytes;
+  options.cache_bytes = c_cache_bytes;
+  options.repair_after_ns = c_repair_after_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_configure(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_bus_event(FlatArray& to, const aspen_bus_event_t& from) {
   to.add(from.data, from.data_size);
   to.add(from.shard);
@@ -3505,6 +3822,25 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "operatorKeygen", operator_keygen);
   add_function(exports, "operatorList", operator_list);
   add_function(exports, "auditList", audit_list);
+  add_function(exports, "blobPut", blob_put);
+  add_function(exports, "blobGet", blob_get);
+  add_function(exports, "blobCreate", blob_create);
+  add_function(exports, "blobWriterWrite", blob_writer_write);
+  add_function(exports, "blobWriterFinish", blob_writer_finish);
+  add_function(exports, "blobOpen", blob_open);
+  add_function(exports, "blobReaderInfo", blob_reader_info);
+  add_function(exports, "blobReaderRead", blob_reader_read);
+  add_function(exports, "blobStat", blob_stat);
+  add_function(exports, "blobList", blob_list);
+  add_function(exports, "blobPin", blob_pin);
+  add_function(exports, "blobUnpin", blob_unpin);
+  add_function(exports, "blobCollect", blob_collect);
+  add_function(exports, "blobLink", blob_link);
+  add_function(exports, "blobServeFiles", blob_serve_files);
+  add_function(exports, "blobConfigure", blob_configure);
+  add_function(exports, "blobWriterClose", close_handle<aspen_blob_writer_t, aspen_blob_writer_close>);
+  add_function(exports, "blobReaderClose", close_handle<aspen_blob_reader_t, aspen_blob_reader_close>);
+  add_function(exports, "blobFilesClose", close_handle<aspen_blob_files_t, aspen_blob_files_close>);
   add_function(exports, "busOpen", bus_open);
   add_function(exports, "busEmit", bus_emit);
   add_function(exports, "busFlush", bus_flush);

@@ -27,6 +27,8 @@ from . import tuple as tuple
 from ._admin import Admin
 from ._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
 from ._batch import NestedBatch
+from ._blob_calls import BlobInfo, BlobsCollected
+from ._blobs import BlobFiles, BlobReader, Blobs, BlobWriter
 from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
 from ._calls import NodeOptions, inspect_ticket
@@ -194,6 +196,12 @@ _MESSAGING: Collection[type] = (
     OperatorKey,
     Operators,
     Barrier,
+    BlobFiles,
+    BlobInfo,
+    BlobReader,
+    BlobWriter,
+    Blobs,
+    BlobsCollected,
     Bus,
     BusEvent,
     BusPage,
@@ -307,6 +315,12 @@ __all__ = [
     "BarrierBroken",
     "Batch",
     "BatchResult",
+    "BlobFiles",
+    "BlobInfo",
+    "BlobReader",
+    "BlobWriter",
+    "Blobs",
+    "BlobsCollected",
     "Branch",
     "Bytes",
     "Bus",

@@ -8,6 +8,7 @@ from typing import BinaryIO, Unpack
 
 from . import _daemon_host, _daemons, _mesh, _monitor, _paths, _revocation
 from ._aio_admin import Admin
+from ._aio_blobs import Blobs
 from ._aio_bus import Buses
 from ._aio_pubsub import PubSub
 from ._aio_queue import Queues
@@ -189,6 +190,11 @@ class Messaging(Buses, PubSub, Queues, RpcMethods):
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
+
+    @property
+    def blobs(self) -> Blobs:
+        """As `aspen.Node.blobs`."""
+        return Blobs(self)
 
     @property
     def admin(self) -> Admin:

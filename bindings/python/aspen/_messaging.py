@@ -7,6 +7,7 @@ from typing import BinaryIO, Unpack
 
 from . import _daemon_host, _daemons, _mesh, _monitor, _paths, _revocation
 from ._admin import Admin
+from ._blobs import Blobs
 from ._bus import Buses
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
@@ -198,6 +199,11 @@ class Messaging(Buses, PubSub, Queues, RpcMethods):
     def mesh(self) -> Mesh:
         """The nodes of the network."""
         return Mesh(self)
+
+    @property
+    def blobs(self) -> Blobs:
+        """Large objects, addressed by their content."""
+        return Blobs(self)
 
     @property
     def admin(self) -> Admin:

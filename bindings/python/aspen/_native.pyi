@@ -455,6 +455,122 @@ def audit_list(
     """Lists the administrative actions, oldest first: the latest 1,000 of each kind. Result:
     read_audit_entry_list."""
 
+class BlobWriter:
+    """A blob that is being written. Closing it before it is finished stores nothing."""
+
+    def close(self) -> None: ...
+
+def take_blob_writer(op: Op, /) -> BlobWriter: ...
+
+class BlobReader:
+    """An open blob. It fetches ahead of sequential reads."""
+
+    def close(self) -> None: ...
+
+def take_blob_reader(op: Op, /) -> BlobReader: ...
+
+class BlobFiles:
+    """Provides the files of a directory as outside storage, until it is closed."""
+
+    def close(self) -> None: ...
+
+def take_blob_files(op: Op, /) -> BlobFiles: ...
+
+def read_blob_info(op: Op, /) -> tuple[str, int, int, list[str], list[str], str]:
+    """(digest, size, replicas, holders, pins, location)"""
+
+def read_blob_info_list(op: Op, /) -> list[tuple[str, int, int, list[str], list[str], str]]:
+    """(digest, size, replicas, holders, pins, location)"""
+
+def read_blobs_collected(op: Op, /) -> tuple[int, int]:
+    """(blobs, bytes)"""
+
+def blob_put(
+    node: Node, data: bytes, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Stores a blob. Completes when a majority of its replicas is synced. Result: read_blob_info."""
+
+def blob_get(
+    node: Node, digest: str, offset: int, length: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads `length` verified bytes from `offset`, or fewer at the end. A `length` of 0 means all the
+    rest. Result: Op.reply."""
+
+def blob_create(
+    node: Node, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a blob that is written in parts. Result: take_blob_writer."""
+
+def blob_writer_write(
+    blob_writer: BlobWriter, data: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Appends bytes, in the order of the calls. Completes when the holders keep up. An error ends the
+    blob."""
+
+def blob_writer_finish(
+    blob_writer: BlobWriter, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Ends the blob. Completes when a majority of its replicas is synced. Result: read_blob_info."""
+
+def blob_open(
+    node: Node, digest: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Opens a blob for reading. Result: take_blob_reader."""
+
+def blob_reader_info(
+    blob_reader: BlobReader, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Describes the open blob, without asking a member. Result: read_blob_info."""
+
+def blob_reader_read(
+    blob_reader: BlobReader, offset: int, length: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads like blob_get. After an error the reader can still be used. Result: Op.reply."""
+
+def blob_stat(
+    node: Node, digest: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Describes a blob. Result: read_blob_info."""
+
+def blob_list(
+    node: Node, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the blobs that the node may read, by digest. Pass an empty `after` for the first page, then
+    the last name received; an empty page is the end. Result: read_blob_info_list."""
+
+def blob_pin(
+    node: Node, digest: str, name: str, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds a pin, or extends the pin of that name. An empty `name` is the default pin. Result:
+    read_blob_info."""
+
+def blob_unpin(
+    node: Node, digest: str, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. Result:
+    read_blob_info."""
+
+def blob_collect(
+    node: Node, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes the blobs that have no pin now. Result: read_blobs_collected."""
+
+def blob_link(
+    node: Node, location: str, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
+    service. Result: read_blob_info."""
+
+def blob_serve_files(
+    node: Node, store: str, directory: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Provides the outside storage `store` from the files under `directory`. Result: take_blob_files."""
+
+def blob_configure(
+    node: Node, capacity_bytes: int, cache_bytes: int, repair_after_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Changes this node's settings until it closes. 0 leaves a setting unchanged."""
+
 BUS_OVERFLOW_BLOCK: int
 BUS_OVERFLOW_FAIL: int
 BUS_OVERFLOW_DROP_OLDEST: int

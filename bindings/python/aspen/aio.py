@@ -20,6 +20,7 @@ from . import _batch, _calls, _keeping, _lifetime, _native
 from . import _directory, _index
 from . import _leases
 from ._aio_admin import Admin
+from ._aio_blobs import BlobFiles, BlobReader, Blobs, BlobWriter
 from ._aio_bus import Bus, BusSubscription
 from ._aio_collections import (
     Cell,
@@ -484,6 +485,10 @@ __all__ = [
     "Admin",
     "Barrier",
     "Batch",
+    "BlobFiles",
+    "BlobReader",
+    "BlobWriter",
+    "Blobs",
     "Branch",
     "Bus",
     "BusSubscription",
@@ -538,6 +543,10 @@ __all__ = [
 for _class in (
     Admin,
     Barrier,
+    BlobFiles,
+    BlobReader,
+    BlobWriter,
+    Blobs,
     Branch,
     Bus,
     BusSubscription,

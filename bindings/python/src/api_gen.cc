@@ -130,6 +130,253 @@ Op audit_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_audit_list");
 }
 
+using BlobWriter = Handle<aspen_blob_writer_t, aspen_blob_writer_free>;
+
+using BlobReader = Handle<aspen_blob_reader_t, aspen_blob_reader_free>;
+
+using BlobFiles = Handle<aspen_blob_files_t, aspen_blob_files_free>;
+
+py::tuple blob_info_tuple(const aspen_blob_info_t& from) {
+  return py::make_tuple(to_python(from.digest), to_python(from.size), to_python(from.replicas),
+                        to_python(from.holders, from.holders_count), to_python(from.pins, from.pins_count),
+                        to_python(from.location));
+}
+
+py::tuple blobs_collected_tuple(const aspen_blobs_collected_t& from) {
+  return py::make_tuple(to_python(from.blobs), to_python(from.bytes));
+}
+
+Op blob_put(Node& node, const py::bytes& data, uint32_t replicas, const py::str& pin, int64_t ttl_ns,
+            const py::str& channel, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_data = std::string_view(data);
+  const auto c_replicas = replicas;
+  const auto c_pin = c_text("pin", pin);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_channel = c_text("channel", channel);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_put(node.handle(), c_data.data(), c_data.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_put");
+}
+
+Op blob_get(Node& node, const py::str& digest, uint64_t offset, uint64_t length, int64_t timeout_ns,
+            Queue* queue, uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_offset = offset;
+  const auto c_length = length;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_get(node.handle(), c_digest, c_offset, c_length, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_get");
+}
+
+Op blob_create(Node& node, uint32_t replicas, const py::str& pin, int64_t ttl_ns, const py::str& channel,
+               int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_replicas = replicas;
+  const auto c_pin = c_text("pin", pin);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_channel = c_text("channel", channel);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_create(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_create");
+}
+
+Op blob_writer_write(BlobWriter& blob_writer, const py::bytes& data, int64_t timeout_ns, Queue* queue,
+                     uint64_t tag) {
+  const auto c_data = std::string_view(data);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_writer_write(blob_writer.get(), c_data.data(), c_data.size(), &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_writer_write");
+}
+
+Op blob_writer_finish(BlobWriter& blob_writer, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_writer_finish(blob_writer.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_writer_finish");
+}
+
+Op blob_open(Node& node, const py::str& digest, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_open(node.handle(), c_digest, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_open");
+}
+
+Op blob_reader_info(BlobReader& blob_reader, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_reader_info(blob_reader.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_reader_info");
+}
+
+Op blob_reader_read(BlobReader& blob_reader, uint64_t offset, uint64_t length, int64_t timeout_ns,
+                    Queue* queue, uint64_t tag) {
+  const auto c_offset = offset;
+  const auto c_length = length;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_reader_read(blob_reader.get(), c_offset, c_length, &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_reader_read");
+}
+
+Op blob_stat(Node& node, const py::str& digest, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_stat(node.handle(), c_digest, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_stat");
+}
+
+Op blob_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_list(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_list");
+}
+
+Op blob_pin(Node& node, const py::str& digest, const py::str& name, int64_t ttl_ns, int64_t timeout_ns,
+            Queue* queue, uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_name = c_text("name", name);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_pin_options_t options;
+  aspen_blob_pin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ttl_ns = c_ttl_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_pin(node.handle(), c_digest, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_pin");
+}
+
+Op blob_unpin(Node& node, const py::str& digest, const py::str& name, int64_t timeout_ns, Queue* queue,
+              uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_unpin(node.handle(), c_digest, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_unpin");
+}
+
+Op blob_collect(Node& node, int64_t grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_grace_ns = grace_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_collect_options_t options;
+  aspen_blob_collect_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.grace_ns = c_grace_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_collect(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_collect");
+}
+
+Op blob_link(Node& node, const py::str& location, uint32_t replicas, const py::str& pin, int64_t ttl_ns,
+             const py::str& channel, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_location = c_text("location", location);
+  const auto c_replicas = replicas;
+  const auto c_pin = c_text("pin", pin);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_channel = c_text("channel", channel);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_put_options_t options;
+  aspen_blob_put_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.channel = c_channel;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_link(node.handle(), c_location, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_link");
+}
+
+Op blob_serve_files(Node& node, const py::str& store, const py::str& directory, int64_t timeout_ns,
+                    Queue* queue, uint64_t tag) {
+  const auto c_store = c_text("store", store);
+  const auto c_directory = c_text("directory", directory);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_options_t options;
+  aspen_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_serve_files(node.handle(), c_store, c_directory, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_serve_files");
+}
+
+Op blob_configure(Node& node, uint64_t capacity_bytes, uint64_t cache_bytes, int64_t repair_after_ns,
+                  int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_capacity_bytes = capacity_bytes;
+  const auto c_cache_bytes = cache_bytes;
+  const auto c_repair_after_ns = repair_after_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_configure_options_t options;
+  aspen_blob_configure_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.capacity_bytes = c_capacity_bytes;
+  options.cache_bytes = c_cache_bytes;
+  options.repair_after_ns = c_repair_after_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_blob_configure(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_configure");
+}
+
 using Bus = Handle<aspen_bus_t, aspen_bus_free>;
 
 using BusSubscription = Handle<aspen_bus_subscription_t, aspen_bus_subscription_free>;
@@ -2719,6 +2966,31 @@ void bind_api(py::module_& module) {
   module.def("operator_keygen", &operator_keygen);
   module.def("operator_list", &operator_list);
   module.def("audit_list", &audit_list);
+  bind_handle<BlobWriter, aspen_op_take_blob_writer, aspen_blob_writer_close>(module, "BlobWriter",
+                                                                              "take_blob_writer");
+  bind_handle<BlobReader, aspen_op_take_blob_reader, aspen_blob_reader_close>(module, "BlobReader",
+                                                                              "take_blob_reader");
+  bind_handle<BlobFiles, aspen_op_take_blob_files, aspen_blob_files_close>(module, "BlobFiles",
+                                                                           "take_blob_files");
+  module.def("read_blob_info", &read_record<aspen_op_blob_info, blob_info_tuple>);
+  module.def("read_blob_info_list", &read_records<aspen_op_blob_info_list, blob_info_tuple>);
+  module.def("read_blobs_collected", &read_record<aspen_op_blobs_collected, blobs_collected_tuple>);
+  module.def("blob_put", &blob_put);
+  module.def("blob_get", &blob_get);
+  module.def("blob_create", &blob_create);
+  module.def("blob_writer_write", &blob_writer_write);
+  module.def("blob_writer_finish", &blob_writer_finish);
+  module.def("blob_open", &blob_open);
+  module.def("blob_reader_info", &blob_reader_info);
+  module.def("blob_reader_read", &blob_reader_read);
+  module.def("blob_stat", &blob_stat);
+  module.def("blob_list", &blob_list);
+  module.def("blob_pin", &blob_pin);
+  module.def("blob_unpin", &blob_unpin);
+  module.def("blob_collect", &blob_collect);
+  module.def("blob_link", &blob_link);
+  module.def("blob_serve_files", &blob_serve_files);
+  module.def("blob_configure", &blob_configure);
   module.attr("BUS_OVERFLOW_BLOCK") = 0;
   module.attr("BUS_OVERFLOW_FAIL") = 1;
   module.attr("BUS_OVERFLOW_DROP_OLDEST") = 2;
