@@ -47,18 +47,20 @@ if(ASPEN_TESTS)
   add_test(NAME tools COMMAND tools_test --gtest_brief=1)
   aspen_fuzzer(json_input_fuzz.cc aspen_tools)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data admin_cli aspen_cli channel_cli collection_cli find_cli input_cli member_cli node_cli process_cli sim_cli)
+  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli find_cli input_cli member_cli node_cli process_cli sim_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
   endforeach()
+  aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..300 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
   aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..2000 --faults all)
-  foreach(scenario mesh channel rpc daemon-migration supervision lock queue)
+  foreach(scenario blob mesh channel rpc daemon-migration supervision lock queue)
     aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
   endforeach()
   aspen_long_test(revoke_cli

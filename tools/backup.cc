@@ -103,6 +103,7 @@ void print_report(const Json& report) {
                                                         "key_bytes", "leases", "quotas", "fingerprint"});
     for (const auto& [name, value] : of_part) fields.emplace_back(std::string(part) + " " + name, value);
   }
+  if (report.contains("blobs")) fields.emplace_back("blobs", report["blobs"]["count"].dump());
   print_fields(fields);
   const Json problems = report.value("problems", Json::array());
   for (const Json& problem : problems) {

@@ -41,17 +41,26 @@ Result<Op> MeshClient::wait(Kind kind, int32_t status, Op op) {
   return std::unexpected(std::move(failure));
 }
 
-Result<std::string> MeshClient::read_input() {
+void MeshClient::wait_for_signal() {
+  while (!interrupted_) interrupted_ = signals_->wait(nullptr, -1);
+  signals_->second_interrupt_ends_process();
+}
+
+Result<std::string> MeshClient::read_input(int descriptor, const std::string& path, size_t bytes_max) {
   TOOLS_CHECK(connect(Kind::READ));
-  pollfd ready[] = {{signals_->fd(), POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+  pollfd ready[] = {{signals_->fd(), POLLIN, 0}, {descriptor, POLLIN, 0}};
   while (!interrupted_ && poll(ready, 2, -1) < 0 && errno == EINTR) continue;
   interrupted_ = interrupted_ || signals_->wait(nullptr, 0);
   if (interrupted_) return "";
-  std::string bytes(64u << 10, '\0');
-  const ssize_t size = ::read(STDIN_FILENO, bytes.data(), bytes.size());
-  if (size < 0) return fail(ASPEN_IO, "cannot read standard input: {}", std::strerror(errno));
-  bytes.resize(static_cast<size_t>(size));
-  return bytes;
+  std::string bytes;
+  ssize_t size = 0;
+  bytes.resize_and_overwrite(bytes_max, [&](char* data, size_t) {
+    size = ::read(descriptor, data, bytes_max);
+    return std::max<ssize_t>(size, 0);
+  });
+  if (size >= 0) return bytes;
+  return fail(ASPEN_IO, "cannot read {}: {}", path.empty() ? "standard input" : display(path, 0),
+              std::strerror(errno));
 }
 
 std::string utc_time(uint64_t unix_ms) {

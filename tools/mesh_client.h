@@ -44,7 +44,11 @@ class MeshClient {
     return wait(Kind::READ, status, Op(op));
   }
   // Waits for standard input and returns what is there; empty at its end or after a signal.
-  Result<std::string> read_input();
+  Result<std::string> read_input() { return read_input(0, "", 64u << 10); }
+  // The same for the file `path` (empty: standard input), which is open as `descriptor`.
+  Result<std::string> read_input(int descriptor, const std::string& path, size_t bytes_max);
+  // Requires: an operation has run.
+  void wait_for_signal();
   // False if a signal came first. Requires: an operation has run.
   bool pause(int64_t time_ns) { return !signals_->wait(nullptr, time_ns); }
   // Requires: an operation has run.

@@ -329,6 +329,13 @@ void add_node(Program& program) {
   command->add_option("--cache-bytes", options.cache_bytes, "block cache size (default: 512 MiB)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
+  command
+      ->add_option("--blob-capacity", options.blob_capacity_bytes,
+                   "disk space for blobs (default: all that is free)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
+  Program::add_time(command, "--blob-repair-after", options.blob_repair_after_ns,
+                    "until a failed member's blobs are copied (default: 30s)");
   command->add_flag("--lease-reads", options.lease_reads,
                     "enable leader leases, for reads that request them");
   command->add_flag("--member-reads", options.member_reads,

@@ -110,6 +110,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_force(*this);
   add_kv(*this);
   add_index(*this);
+  add_blob(*this);
   add_dir(*this);
   add_collection(*this);
   add_registry(*this);

@@ -91,6 +91,7 @@ void add_kv_compact(Program& program, CLI::App* kv);
 void add_index(Program& program);
 void add_quota(Program& program);
 void add_queue(Program& program);
+void add_blob(Program& program);
 void add_bus(Program& program);
 void add_dir(Program& program);
 void add_collection(Program& program);

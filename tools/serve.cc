@@ -74,6 +74,16 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
   std::vector<Node> nodes;
   for (const Op& op : ops) nodes.emplace_back(aspen_op_take_node(op.get()));
   if (!opened) return std::unexpected(std::move(opened).error());
+  for (size_t i = 0; i < all.size(); ++i) {
+    aspen_blob_configure_options_t blobs;
+    aspen_blob_configure_options_init(&blobs, sizeof blobs);
+    blobs.capacity_bytes = all[i].blob_capacity_bytes;
+    blobs.repair_after_ns = all[i].blob_repair_after_ns;
+    if (blobs.capacity_bytes == 0 && blobs.repair_after_ns == 0) continue;
+    TOOLS_CHECK(call(Kind::READ, [&](aspen_op_t** op) {
+      return aspen_blob_configure(nodes[i].get(), &blobs, nullptr, 0, op);
+    }));
+  }
   return nodes;
 }
 
