@@ -1,9 +1,9 @@
 // aspen's side of bench/vs_grpc, through aspen.h with one application thread. grpc_load.cc does the same
-// work.
+// work. bench/blob_transfer.py runs the blob loads.
 //
 //   rpc_load serve --dir DIR | --target TICKET
 //   rpc_load echo|count --target TICKET --bytes N --in-flight N --seconds S
-//   rpc_load upload --target TICKET --bytes N --parts N --seconds S
+//   rpc_load upload|blob-get|blob-put --target TICKET --bytes N --parts N --seconds S
 //
 // --unreachable-at HOST:PORT, an address that never answers, leaves other nodes only relayed paths.
 #include <array>
@@ -159,6 +159,45 @@ void answer(aspen_service_t* service, const aspen_rpc_request_t& request) {
   }
 }
 
+// Blobs with different numbers have different content. Returns the digest.
+std::string put_blob(aspen_node_t* node, const LoadOptions& options, size_t number) {
+  std::string part = std::to_string(number);
+  part.resize(options.count("--bytes"), 'x');
+  aspen_op_t* op = await(aspen_blob_create, node, nullptr);
+  aspen_blob_writer_t* writer = aspen_op_take_blob_writer(op);
+  aspen_op_free(op);
+  for (size_t left = options.count("--parts"); left > 0; --left)
+    aspen_op_free(await(aspen_blob_writer_write, writer, part.data(), part.size(), nullptr));
+  op = await(aspen_blob_writer_finish, writer, nullptr);
+  std::string digest = aspen_op_blob_info(op)->digest;
+  aspen_op_free(op);
+  aspen_blob_writer_free(writer);
+  return digest;
+}
+
+void get_blob(aspen_node_t* node, const LoadOptions& options, const std::string& digest) {
+  const size_t bytes = options.count("--bytes");
+  aspen_op_t* op = await(aspen_blob_open, node, digest.c_str(), nullptr);
+  aspen_blob_reader_t* reader = aspen_op_take_blob_reader(op);
+  aspen_op_free(op);
+  for (size_t part = 0, parts = options.count("--parts"); part < parts; ++part) {
+    op = await(aspen_blob_reader_read, reader, part * bytes, bytes, nullptr);
+    size_t size = 0;
+    const uint8_t* data = aspen_op_reply(op, &size);
+    require(size == bytes && data[size - 1] == 'x', "a part is wrong");
+    aspen_op_free(op);
+  }
+  aspen_blob_reader_free(reader);
+}
+
+[[noreturn]] void transfer_blobs(aspen_node_t* node, const LoadOptions& options) {
+  size_t number = 0;
+  const std::string digest = put_blob(node, options, number);
+  Meter meter(options);
+  for (auto started = Meter::Clock::now();; started = meter.completed(started))
+    options.command == "blob-get" ? get_blob(node, options, digest) : void(put_blob(node, options, ++number));
+}
+
 }  // namespace
 }  // namespace aspen::bench::ours
 
@@ -167,5 +206,6 @@ int main(int argc, char** argv) {
   const aspen::bench::LoadOptions options(argc, argv);
   if (options.command == "serve") ours::serve(options);
   aspen_node_t* node = ours::open_node(options);
+  if (options.command.starts_with("blob-")) ours::transfer_blobs(node, options);
   options.command == "upload" ? ours::upload(node, options) : ours::call(node, options);
 }
