@@ -1,5 +1,6 @@
 """The pybind11 shim, on bindings/python/src/api.h, and its part of _native.pyi."""
 
+import keyword
 from collections.abc import Iterator
 
 from .c_header import reader_name
@@ -36,7 +37,11 @@ def operation(op: Operation) -> Iterator[str]:
         yield f"\nOp {op.name}({parameters}, Queue* queue, uint64_t tag) {{"
     else:
         yield f"\nint32_t {op.name}({parameters}) {{"
-    yield from (f"const auto c_{each.name} = {TYPES[each.form][1].format(each.name)};" for each in inputs(op))
+    variables = {f"c_{each.name}" for each in inputs(op)}
+    for each in inputs(op):
+        conversion = TYPES[each.form][1].format(each.name)
+        hidden = conversion.partition("(")[0] in variables  # c_text, by the variable of a field `text`
+        yield f"const auto c_{each.name} = {'python::' * hidden}{conversion};"
     if op.options:
         yield from fill_options(op.options)
         yield "aspen_op_t* op = nullptr;"
@@ -85,6 +90,10 @@ def docstring(text: str) -> str:
     return wrap(f'"""{text}"""', "    ") + "\n"
 
 
+def stub_parameter(field: Field) -> str:
+    return f"{field.name}{'_' * keyword.iskeyword(field.name)}: {TYPES[field.form][2]}"
+
+
 def stub(module: Module) -> Iterator[str]:
     yield from (f"{each.name}: int" for each in module.constants)
     if module.constants:
@@ -97,7 +106,7 @@ def stub(module: Module) -> Iterator[str]:
         yield f"def {python_reader(each)}(op: Op, /) -> {f'list[{row}]' if each.many else row}:"
         yield docstring(f"({commas(*(field.name for field in each.record.fields))})")
     for op in module.operations:
-        parameters = [f"{op.on}: {pascal(op.on)}", *(f"{field.name}: {TYPES[field.form][2]}" for field in inputs(op))]
+        parameters = [f"{op.on}: {pascal(op.on)}", *map(stub_parameter, inputs(op))]
         if op.options:
             parameters += ["queue: Queue | None", "tag: int"]
         yield f"def {op.name}(\n    {commas(*parameters)}, /\n) -> {'Op' if op.options else 'int'}:"
