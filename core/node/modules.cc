@@ -13,6 +13,7 @@
 #include "core/eventlog/event_logs.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
+#include "core/projection/folds.h"
 #include "core/relay/relays.h"
 #include "core/rpc/rpc.h"
 
@@ -42,6 +43,7 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   modules.add(std::make_unique<collections::Registry>(context, steps));
   modules.add(coord::Locks::make(context, steps));
   modules.add(std::make_unique<coord::Numbers>(steps));
+  modules.add(std::make_unique<projection::Folds>(context, modules.get<eventlog::EventLogs>()));
   daemon::Daemons& daemons = modules.add(daemon::Daemons::make(context, mesh, channels));
   modules.add(std::make_unique<daemon::Fleet>(daemons));
   return {};

@@ -1,0 +1,1 @@
+aspen_module(projection aspen_eventlog nlohmann_json::nlohmann_json)
