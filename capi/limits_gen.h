@@ -9,8 +9,10 @@
 #include "core/coord/queue/limits.h"
 #include "core/daemon/fleet/limits.h"
 #include "core/daemon/limits.h"
+#include "core/eventlog/limits.h"
 #include "core/mesh/limits.h"
 #include "core/monitor/limits.h"
+#include "core/projection/limits.h"
 #include "core/rpc/limits.h"
 
 // clang-format off
@@ -52,5 +54,9 @@
   X(BUS_EVENT_BYTES, aspen::bus::kEventBytesMax) \
   X(BLOB_BYTES, aspen::blob::kBlobBytesMax) \
   X(BLOB_CALL_BYTES, aspen::blob::kCallBytesMax) \
-  X(BLOB_PINS, aspen::blob::kPinsMax)
+  X(BLOB_PINS, aspen::blob::kPinsMax) \
+  X(EVENT_LOG_RECORD_BYTES, aspen::eventlog::kRecordBytesMax) \
+  X(EVENT_LOG_BATCH_RECORDS, aspen::eventlog::kBatchRecordsMax) \
+  X(EVENT_LOG_UNLIMITED, aspen::eventlog::kUnlimited) \
+  X(FOLD_STATE_BYTES, aspen::projection::kStateBytesMax)
 // clang-format on

@@ -28,8 +28,12 @@ type ModuleLimits struct {
 	DaemonEffects        uint64 // outputs and timer changes of one event
 	DaemonTimers         uint64 // timers of one daemon
 	DaemonQuarantine     uint64 // quarantined events of one daemon
+	EventLogRecordBytes  uint64 // size of one record, and of one append
+	EventLogBatchRecords uint64 // records in one append or one read
+	EventLogUnlimited    uint64 // a `records_max` or `bytes_max` of this or more removes the limit
 	DaemonGroupMembers   uint64 // members of a supervisor, a replica group or a fork group
 	DaemonRelations      uint64 // links and monitors that one daemon holds
+	FoldStateBytes       uint64 // size of a fold's encoded state, and of a model's export
 	LockNames            uint64 // locks that one call acquires
 	CandidateBytes       uint64 // size of a candidate's value in an election
 	BarrierParties       uint64 // parties of a barrier
@@ -69,8 +73,12 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.DaemonEffects = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_EFFECTS))
 	limits.DaemonTimers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_TIMERS))
 	limits.DaemonQuarantine = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_QUARANTINE))
+	limits.EventLogRecordBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_EVENT_LOG_RECORD_BYTES))
+	limits.EventLogBatchRecords = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_EVENT_LOG_BATCH_RECORDS))
+	limits.EventLogUnlimited = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_EVENT_LOG_UNLIMITED))
 	limits.DaemonGroupMembers = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_GROUP_MEMBERS))
 	limits.DaemonRelations = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_DAEMON_RELATIONS))
+	limits.FoldStateBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_FOLD_STATE_BYTES))
 	limits.LockNames = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_LOCK_NAMES))
 	limits.CandidateBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_CANDIDATE_BYTES))
 	limits.BarrierParties = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_BARRIER_PARTIES))

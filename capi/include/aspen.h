@@ -2525,6 +2525,207 @@ ASPEN_API int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* c
                                       const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
 
+/* ---- Event logs ------------------------------------------------------------------------------------- */
+
+/* Named, append-only logs of records, with offsets from 0. The first append creates a log with the
+ * default settings. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_EVENT_LOG_RECORD_BYTES = 71,  /* size of one record, and of one append */
+  ASPEN_LIMIT_EVENT_LOG_BATCH_RECORDS = 72, /* records in one append or one read */
+  ASPEN_LIMIT_EVENT_LOG_UNLIMITED = 73 /* a `records_max` or `bytes_max` of this or more removes the limit */
+};
+
+/* When an append is acknowledged. */
+enum {
+  ASPEN_LOG_DURABILITY_UNSPECIFIED = 0, /* synced for a new log; unchanged for an existing one */
+  ASPEN_LOG_DURABILITY_SYNCED = 1,      /* after a majority of the replicas has synced it */
+  ASPEN_LOG_DURABILITY_INTERVAL = 2,    /* after a majority has written it; synced within the sync interval */
+  ASPEN_LOG_DURABILITY_MEMORY = 3       /* after a majority has it in memory; never written */
+};
+
+/* Where a read starts. */
+enum {
+  ASPEN_LOG_FROM_OFFSET = 0, /* at `offset` */
+  ASPEN_LOG_FROM_FIRST = 1,  /* at the oldest record that is kept */
+  ASPEN_LOG_FROM_END = 2,    /* at the next record to be appended */
+  ASPEN_LOG_FROM_TIME = 3,   /* at the first record appended at or after `time_ns` */
+  ASPEN_LOG_FROM_CURSOR = 4  /* at the offset saved as `cursor`, or else at the oldest record */
+};
+
+/* A record of an event log. */
+typedef struct aspen_log_record {
+  uint64_t offset;
+  int64_t time_ns; /* of the append, since 1970; never decreases */
+  const void* data;
+  size_t data_size;
+} aspen_log_record_t;
+ASPEN_API const aspen_log_record_t* const* aspen_op_log_record_list(const aspen_op_t* op, size_t* count);
+
+/* The result of an append. */
+typedef struct aspen_log_appended {
+  uint64_t offset;     /* of the first record */
+  uint64_t records;    /* stored by this call */
+  uint64_t duplicates; /* skipped, because the producer had stored them */
+  uint64_t end;        /* a reader that reaches this offset has seen all of them */
+} aspen_log_appended_t;
+ASPEN_API const aspen_log_appended_t* aspen_op_log_appended(const aspen_op_t* op);
+
+/* A log's extent, settings and replicas. */
+typedef struct aspen_log_info {
+  const char* name;
+  uint64_t first; /* the oldest offset that is kept */
+  uint64_t end;   /* the offset of the next record */
+  uint64_t bytes; /* on each replica */
+  uint32_t replicas;
+  int32_t durability; /* ASPEN_LOG_DURABILITY_* */
+  int64_t sync_interval_ns;
+  int64_t age_max_ns;       /* 0: no limit */
+  uint64_t records_max;     /* 0: no limit */
+  uint64_t bytes_max;       /* 0: no limit */
+  const char* leader;       /* a node id; empty if the log is unreachable; then first, end and bytes are 0 */
+  const char* const* nodes; /* node ids; that hold a replica */
+  size_t nodes_count;
+} aspen_log_info_t;
+ASPEN_API const aspen_log_info_t* aspen_op_log_info(const aspen_op_t* op);
+ASPEN_API const aspen_log_info_t* const* aspen_op_log_info_list(const aspen_op_t* op, size_t* count);
+
+/* A consumer's saved position. */
+typedef struct aspen_log_cursor {
+  const char* name;
+  uint64_t offset; /* of the next record to read */
+} aspen_log_cursor_t;
+ASPEN_API const aspen_log_cursor_t* const* aspen_op_log_cursor_list(const aspen_op_t* op, size_t* count);
+
+/* What a log knows of a producer. */
+typedef struct aspen_log_producer {
+  const char* name;
+  uint64_t sequence; /* the highest that is stored; 0 for an unknown producer */
+} aspen_log_producer_t;
+ASPEN_API const aspen_log_producer_t* aspen_op_log_producer(const aspen_op_t* op);
+
+/* A stream of a log's records. */
+typedef struct aspen_log_reader aspen_log_reader_t;
+ASPEN_API aspen_log_reader_t* aspen_op_take_log_reader(aspen_op_t* op);
+ASPEN_API void aspen_log_reader_close(aspen_log_reader_t* log_reader);
+ASPEN_API void aspen_log_reader_free(aspen_log_reader_t* log_reader);
+
+typedef struct aspen_event_log_append_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;  /* 0: the default */
+  uint8_t conditional; /* append only if the first record would get `expected_offset` */
+  uint64_t expected_offset;
+  const char* producer; /* records that this producer has stored already are skipped */
+  uint64_t sequence;    /* the producer's number for the first record; at least 1 */
+} aspen_event_log_append_options_t;
+ASPEN_API void aspen_event_log_append_options_init(aspen_event_log_append_options_t* options,
+                                                   size_t struct_size);
+
+/* Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
+ * `records`: at most ASPEN_LIMIT_EVENT_LOG_RECORD_BYTES each. Result: aspen_op_log_appended. Errors:
+ * FENCED, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_append(aspen_node_t* node, const char* name, const aspen_bytes_t* records,
+                                         size_t records_count,
+                                         const aspen_event_log_append_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_event_log_read_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  int32_t from;       /* ASPEN_LOG_FROM_* */
+  uint64_t offset;
+  int64_t time_ns; /* since 1970 */
+  const char* cursor;
+  uint8_t follow;     /* wait for new records at the end */
+  uint32_t count_max; /* records per batch; 0: the limit */
+} aspen_event_log_read_options_t;
+ASPEN_API void aspen_event_log_read_options_init(aspen_event_log_read_options_t* options, size_t struct_size);
+
+/* Opens a reader. Unless it follows the log, it ends where the log ends now. Result:
+ * aspen_op_take_log_reader. Errors: COMPACTED, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_read(aspen_node_t* node, const char* name,
+                                       const aspen_event_log_read_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_event_log_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_event_log_options_t;
+ASPEN_API void aspen_event_log_options_init(aspen_event_log_options_t* options, size_t struct_size);
+
+/* Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept. An
+ * empty batch is the end of the stream. Result: aspen_op_log_record_list. Errors: COMPACTED, CORRUPT,
+ * NOT_FOUND. */
+ASPEN_API int32_t aspen_log_reader_next(aspen_log_reader_t* log_reader,
+                                        const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                        uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_event_log_configure_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;       /* 0: the default */
+  uint32_t replicas;        /* initially 3; a smaller cluster uses all its members */
+  int32_t durability;       /* ASPEN_LOG_DURABILITY_*; cannot be changed */
+  int64_t sync_interval_ns; /* only with the durability `interval`; initially 1 s */
+  int64_t age_max_ns;       /* retention; 100 years or more removes the limit */
+  uint64_t records_max;     /* retention; ASPEN_LIMIT_EVENT_LOG_UNLIMITED has the value for none */
+  uint64_t bytes_max;       /* retention; likewise */
+} aspen_event_log_configure_options_t;
+ASPEN_API void aspen_event_log_configure_options_init(aspen_event_log_configure_options_t* options,
+                                                      size_t struct_size);
+
+/* Creates a log, or changes the settings that are not 0. Result: aspen_op_log_info. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_configure(aspen_node_t* node, const char* name,
+                                            const aspen_event_log_configure_options_t* options,
+                                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reports a log's extent, settings and replicas. Result: aspen_op_log_info. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_get(aspen_node_t* node, const char* name,
+                                      const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+/* Lists the logs that the node may read, by name. Pass an empty `after` for the first page, then the last
+ * name received; an empty page is the end. Result: aspen_op_log_info_list. */
+ASPEN_API int32_t aspen_event_log_list(aspen_node_t* node, const char* after,
+                                       const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
+/* Removes the records below the offset `before`. Result: aspen_op_log_info. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_trim(aspen_node_t* node, const char* name, uint64_t before,
+                                       const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
+/* Deletes a log with its records, cursors, producers and checkpoints. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_delete(aspen_node_t* node, const char* name,
+                                         const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
+
+/* Reports the highest sequence number that a producer has stored. Result: aspen_op_log_producer. Errors:
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_producer(aspen_node_t* node, const char* name, const char* producer,
+                                           const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Saves a consumer's position: the offset of the next record to read. Errors: NOT_FOUND, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_cursor_save(aspen_node_t* node, const char* name, const char* cursor,
+                                              uint64_t offset, const aspen_event_log_options_t* options,
+                                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists a log's cursors by name. Result: aspen_op_log_cursor_list. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_cursors(aspen_node_t* node, const char* name,
+                                          const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Deletes a cursor, if it exists. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_cursor_delete(aspen_node_t* node, const char* name, const char* cursor,
+                                                const aspen_event_log_options_t* options, aspen_cq_t* queue,
+                                                uint64_t tag, aspen_op_t** op);
+
 /* ---- Supervision and placement ---------------------------------------------------------------------- */
 
 /* Supervisors, links and monitors; replica, fork and standby groups; cordoning and draining the hosts of
@@ -2787,6 +2988,277 @@ ASPEN_API int32_t aspen_host_drain(aspen_node_t* node, const char* id, const asp
 ASPEN_API int32_t aspen_host_drain_wait(aspen_node_t* node, const char* id, uint64_t daemons,
                                         const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                         aspen_op_t** op);
+
+/* ---- Folds ------------------------------------------------------------------------------------------ */
+
+/* State that a node derives from an event log: with the program's function, or with one of two models
+ * that the engine runs. A position is the offset of the first record that is not folded yet. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_FOLD_STATE_BYTES = 74 /* size of a fold's encoded state, and of a model's export */
+};
+
+/* What a work item asks of the program. */
+enum {
+  ASPEN_FOLD_STEP_RESTORE = 1, /* replace the state by the one in `data`; the answer is empty */
+  ASPEN_FOLD_STEP_APPLY = 2,   /* fold the record in `data`; the answer is empty */
+  ASPEN_FOLD_STEP_SNAPSHOT = 3 /* the answer is the encoded state */
+};
+
+/* The ready models. */
+enum {
+  ASPEN_MODEL_KIND_TASKS = 0,   /* `text` is the title, and `marked` means completed */
+  ASPEN_MODEL_KIND_MEMORIES = 1 /* `text` is the content, and `marked` means pinned */
+};
+
+/* What a write does. */
+enum {
+  ASPEN_MODEL_ACTION_CREATE = 0, /* adds an item; an empty id is replaced by a random one */
+  ASPEN_MODEL_ACTION_UPDATE = 1, /* changes the given fields */
+  ASPEN_MODEL_ACTION_REMOVE = 2  /* deletes the item */
+};
+
+/* Whether an item is completed or pinned. */
+enum {
+  ASPEN_MODEL_MARK_ANY = 0, /* either in a query; unchanged in a write */
+  ASPEN_MODEL_MARK_YES = 1, /* it is */
+  ASPEN_MODEL_MARK_NO = 2   /* it is not */
+};
+
+/* The order of a query's results. */
+enum {
+  ASPEN_MODEL_ORDER_CREATED = 0, /* by the time of creation */
+  ASPEN_MODEL_ORDER_UPDATED = 1, /* by the time of the last change */
+  ASPEN_MODEL_ORDER_ID = 2       /* by the bytes of the id */
+};
+
+/* One step that the program runs for a fold. */
+typedef struct aspen_fold_work {
+  uint64_t id;     /* identifies the item in its answer */
+  int32_t kind;    /* ASPEN_FOLD_STEP_* */
+  uint64_t offset; /* of the record */
+  int64_t time_ns; /* of the record's append, since 1970 */
+  const void* data;
+  size_t data_size;
+} aspen_fold_work_t;
+ASPEN_API const aspen_fold_work_t* const* aspen_op_fold_work_list(const aspen_op_t* op, size_t* count);
+
+/* A fold's encoded state. */
+typedef struct aspen_fold_state {
+  uint64_t position;
+  const void* data;
+  size_t data_size;
+} aspen_fold_state_t;
+ASPEN_API const aspen_fold_state_t* const* aspen_op_fold_state_list(const aspen_op_t* op, size_t* count);
+
+/* A fold's progress. */
+typedef struct aspen_fold_info {
+  uint64_t position;
+  uint64_t checkpoint_position; /* of the last checkpoint that it loaded or saved */
+  uint64_t skipped;             /* records that failed since it was opened */
+  const char* skip_reason;      /* of the last of them */
+  const char* failure;          /* why it stopped; empty while it runs */
+  const char* checkpoint_error; /* empty unless the last periodic checkpoint failed */
+} aspen_fold_info_t;
+ASPEN_API const aspen_fold_info_t* aspen_op_fold_info(const aspen_op_t* op);
+
+/* A task or a memory. */
+typedef struct aspen_model_item {
+  const char* id;
+  const char* text;
+  const char* const* tags;
+  size_t tags_count;
+  const char* source; /* of a memory */
+  uint8_t marked;
+  uint64_t created_us; /* since 1970 */
+  uint64_t updated_us;
+  uint8_t removed; /* in a watch: it was deleted or no longer matches; only `id` is set */
+} aspen_model_item_t;
+ASPEN_API const aspen_model_item_t* aspen_op_model_item(const aspen_op_t* op);
+ASPEN_API const aspen_model_item_t* const* aspen_op_model_item_list(const aspen_op_t* op, size_t* count);
+
+/* A number of items. */
+typedef struct aspen_model_count {
+  uint64_t count;
+} aspen_model_count_t;
+ASPEN_API const aspen_model_count_t* aspen_op_model_count(const aspen_op_t* op);
+
+/* A running fold or model. */
+typedef struct aspen_fold aspen_fold_t;
+ASPEN_API aspen_fold_t* aspen_op_take_fold(aspen_op_t* op);
+ASPEN_API void aspen_fold_close(aspen_fold_t* fold);
+ASPEN_API void aspen_fold_free(aspen_fold_t* fold);
+
+/* A stream of a fold's states. */
+typedef struct aspen_fold_watch aspen_fold_watch_t;
+ASPEN_API aspen_fold_watch_t* aspen_op_take_fold_watch(aspen_op_t* op);
+ASPEN_API void aspen_fold_watch_close(aspen_fold_watch_t* fold_watch);
+ASPEN_API void aspen_fold_watch_free(aspen_fold_watch_t* fold_watch);
+
+/* A snapshot of a model's matching items, and a stream of their changes. */
+typedef struct aspen_model_watch aspen_model_watch_t;
+ASPEN_API aspen_model_watch_t* aspen_op_take_model_watch(aspen_op_t* op);
+ASPEN_API void aspen_model_watch_close(aspen_model_watch_t* model_watch);
+ASPEN_API void aspen_model_watch_free(aspen_model_watch_t* model_watch);
+
+typedef struct aspen_fold_open_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;             /* 0: the default */
+  const char* checkpoint;         /* the name to resume from and to save under; empty: no checkpoints */
+  int64_t checkpoint_interval_ns; /* 0: 10 s, and 10 s more for each MiB of state */
+  uint64_t start;                 /* the first offset, unless there is a checkpoint */
+  uint8_t skip_errors;            /* count a failed record and continue, instead of stopping */
+} aspen_fold_open_options_t;
+ASPEN_API void aspen_fold_open_options_init(aspen_fold_open_options_t* options, size_t struct_size);
+
+/* Starts a fold of the log `name`, whose state the program holds. Result: aspen_op_take_fold. Errors:
+ * COMPACTED, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_fold_open(aspen_node_t* node, const char* name,
+                                  const aspen_fold_open_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+typedef struct aspen_fold_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_fold_options_t;
+ASPEN_API void aspen_fold_options_init(aspen_fold_options_t* options, size_t struct_size);
+
+/* Waits for work. Run the items in order, and answer the last one. The next batch comes after that. An
+ * empty batch means that the handle is closed. Result: aspen_op_fold_work_list. */
+ASPEN_API int32_t aspen_fold_next(aspen_fold_t* fold, const aspen_fold_options_t* options, aspen_cq_t* queue,
+                                  uint64_t tag, aspen_op_t** op);
+
+/* Completes a batch, if `work` is its last item. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_fold_answer(aspen_fold_t* fold, uint64_t work, const void* answer,
+                                    size_t answer_size);
+
+/* Fails an item and ends its batch: the earlier items count as done, and the later ones must not be run.
+ * Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_fold_fail(aspen_fold_t* fold, uint64_t work, const char* message);
+
+typedef struct aspen_fold_wait_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint64_t position;  /* to wait for: an append's offset plus 1; 0: the end of the log */
+  uint8_t local;      /* with a `position` of 0, do not ask for the end of the log */
+} aspen_fold_wait_options_t;
+ASPEN_API void aspen_fold_wait_options_init(aspen_fold_wait_options_t* options, size_t struct_size);
+
+/* Waits until the fold reaches a position. If it stops before that, this fails with the reason. Result:
+ * aspen_op_fold_info. Errors: REMOTE_ERROR, COMPACTED, NOT_FOUND. */
+ASPEN_API int32_t aspen_fold_wait(aspen_fold_t* fold, const aspen_fold_wait_options_t* options,
+                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reports a fold's progress, also after it has failed. Result: aspen_op_fold_info. */
+ASPEN_API int32_t aspen_fold_get(aspen_fold_t* fold, const aspen_fold_options_t* options, aspen_cq_t* queue,
+                                 uint64_t tag, aspen_op_t** op);
+
+/* Saves a checkpoint that includes every record appended before the call. Result: aspen_op_fold_info.
+ * Errors: REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_fold_checkpoint(aspen_fold_t* fold, const aspen_fold_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Deletes a checkpoint of the log `name`, if it exists. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_fold_checkpoint_delete(aspen_node_t* node, const char* name, const char* checkpoint,
+                                               const aspen_fold_options_t* options, aspen_cq_t* queue,
+                                               uint64_t tag, aspen_op_t** op);
+
+/* Waits like aspen_fold_wait, and starts a watch. Result: aspen_op_take_fold_watch. Errors: REMOTE_ERROR,
+ * LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_fold_watch_open(aspen_fold_t* fold, const aspen_fold_wait_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns the current state first, and then waits for one that differs from the last. An empty batch is
+ * the end of the stream. Result: aspen_op_fold_state_list. Errors: REMOTE_ERROR, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_fold_watch_next(aspen_fold_watch_t* fold_watch, const aspen_fold_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Starts a model of the log `name`. Of the calls on a fold, those that wait, report or checkpoint apply
+ * to it. `kind`: ASPEN_MODEL_KIND_*. Result: aspen_op_take_fold. Errors: COMPACTED, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_model_open(aspen_node_t* node, int32_t kind, const char* name,
+                                   const aspen_fold_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+typedef struct aspen_model_write_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t has_text;
+  const char* text;
+  uint8_t has_tags;
+  const char* const* tags;
+  size_t tags_count;
+  uint8_t has_source;
+  const char* source;
+  int32_t mark; /* ASPEN_MODEL_MARK_* */
+} aspen_model_write_options_t;
+ASPEN_API void aspen_model_write_options_init(aspen_model_write_options_t* options, size_t struct_size);
+
+/* Appends an event and waits until it is folded. Returns the item, or for a removal the item as it was.
+ * `action`: ASPEN_MODEL_ACTION_*. Result: aspen_op_model_item. Errors: ALREADY_EXISTS, NOT_FOUND,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_model_write(aspen_fold_t* fold, int32_t action, const char* id,
+                                    const aspen_model_write_options_t* options, aspen_cq_t* queue,
+                                    uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_model_query_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;     /* 0: the default */
+  const char* const* ids; /* one of these */
+  size_t ids_count;
+  const char* contains;    /* in the text, ignoring ASCII case */
+  const char* const* tags; /* all of these */
+  size_t tags_count;
+  const char* const* any_tags; /* at least one of these */
+  size_t any_tags_count;
+  const char* source;
+  int32_t mark;               /* ASPEN_MODEL_MARK_* */
+  uint64_t created_since_us;  /* inclusive */
+  uint64_t created_before_us; /* exclusive; 0: no bound */
+  uint64_t updated_since_us;
+  uint64_t updated_before_us;
+  int32_t order; /* ASPEN_MODEL_ORDER_* */
+  uint8_t reverse;
+  uint32_t limit;    /* 0: none */
+  uint64_t position; /* as for aspen_fold_wait */
+  uint8_t local;     /* likewise */
+} aspen_model_query_options_t;
+ASPEN_API void aspen_model_query_options_init(aspen_model_query_options_t* options, size_t struct_size);
+
+/* Returns the items that meet every condition that is not 0 or empty. Result: aspen_op_model_item_list. */
+ASPEN_API int32_t aspen_model_query(aspen_fold_t* fold, const aspen_model_query_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Counts the items that a query would return. Result: aspen_op_model_count. */
+ASPEN_API int32_t aspen_model_query_count(aspen_fold_t* fold, const aspen_model_query_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Runs a query without a limit and, in the same step, starts to collect the changes of its result.
+ * Result: aspen_op_take_model_watch. Errors: LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_model_watch_open(aspen_fold_t* fold, const aspen_model_query_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Returns, once, the items that matched when the watch was opened. Result: aspen_op_model_item_list. */
+ASPEN_API int32_t aspen_model_watch_snapshot(aspen_model_watch_t* model_watch,
+                                             const aspen_fold_options_t* options, aspen_cq_t* queue,
+                                             uint64_t tag, aspen_op_t** op);
+
+/* Waits for changes. An item that changed several times appears once, in its latest state. An empty batch
+ * is the end of the stream. Result: aspen_op_model_item_list. */
+ASPEN_API int32_t aspen_model_watch_next(aspen_model_watch_t* model_watch,
+                                         const aspen_fold_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+/* Returns all items as JSON Lines. Result: aspen_op_reply. */
+ASPEN_API int32_t aspen_model_export(aspen_fold_t* fold, const aspen_fold_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Checks all lines of an export, and then adds or replaces their items in batches. Result:
+ * aspen_op_model_count. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_model_import(aspen_fold_t* fold, const void* lines, size_t lines_size,
+                                     const aspen_fold_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
 
 /* ---- Group reads ------------------------------------------------------------------------------------ */
 

@@ -965,6 +965,157 @@ export function daemonVerify(
   node: NodeHandle, tag: number, timeoutNs: number, causes: readonly Uint8Array[], data: readonly Uint8Array[],
 ): Promise<CausalLink[]>;
 
+/** synced for a new log; unchanged for an existing one */
+export const LOG_DURABILITY_UNSPECIFIED: 0;
+
+/** after a majority of the replicas has synced it */
+export const LOG_DURABILITY_SYNCED: 1;
+
+/** after a majority has written it; synced within the sync interval */
+export const LOG_DURABILITY_INTERVAL: 2;
+
+/** after a majority has it in memory; never written */
+export const LOG_DURABILITY_MEMORY: 3;
+
+/** at `offset` */
+export const LOG_FROM_OFFSET: 0;
+
+/** at the oldest record that is kept */
+export const LOG_FROM_FIRST: 1;
+
+/** at the next record to be appended */
+export const LOG_FROM_END: 2;
+
+/** at the first record appended at or after `time_ns` */
+export const LOG_FROM_TIME: 3;
+
+/** at the offset saved as `cursor`, or else at the oldest record */
+export const LOG_FROM_CURSOR: 4;
+
+/** A stream of a log's records. */
+export interface LogReaderHandle { readonly opaque: 'log_reader' }
+export function logReaderClose(handle: LogReaderHandle): void;
+
+/** A record of an event log. */
+export interface LogRecord {
+  offset: bigint;
+  /** of the append, since 1970; never decreases */
+  timeNs: number;
+  data: Buffer;
+}
+
+/** The result of an append. */
+export interface LogAppended {
+  /** of the first record */
+  offset: bigint;
+  /** stored by this call */
+  records: bigint;
+  /** skipped, because the producer had stored them */
+  duplicates: bigint;
+  /** a reader that reaches this offset has seen all of them */
+  end: bigint;
+}
+
+/** A log's extent, settings and replicas. */
+export interface LogInfo {
+  name: string;
+  /** the oldest offset that is kept */
+  first: bigint;
+  /** the offset of the next record */
+  end: bigint;
+  /** on each replica */
+  bytes: bigint;
+  replicas: number;
+  durability: number;
+  syncIntervalNs: number;
+  /** 0: no limit */
+  ageMaxNs: number;
+  /** 0: no limit */
+  recordsMax: bigint;
+  /** 0: no limit */
+  bytesMax: bigint;
+  /** empty if the log is unreachable; then first, end and bytes are 0 */
+  leader: string;
+  /** that hold a replica */
+  nodes: string[];
+}
+
+/** A consumer's saved position. */
+export interface LogCursor {
+  name: string;
+  /** of the next record to read */
+  offset: bigint;
+}
+
+/** What a log knows of a producer. */
+export interface LogProducer {
+  name: string;
+  /** the highest that is stored; 0 for an unknown producer */
+  sequence: bigint;
+}
+
+/** Appends records at consecutive offsets, all or none. A node's appends to one log keep their order. */
+export function eventLogAppend(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, records: readonly Uint8Array[], conditional: boolean, expectedOffset: bigint, producer: string, sequence: bigint,
+): Promise<LogAppended>;
+
+/** Opens a reader. Unless it follows the log, it ends where the log ends now. */
+export function eventLogRead(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, from: number, offset: bigint, timeNs: number, cursor: string, follow: boolean, countMax: number,
+): Promise<LogReaderHandle>;
+
+/** Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept. An
+ * empty batch is the end of the stream. */
+export function logReaderNext(
+  logReader: LogReaderHandle, tag: number, timeoutNs: number,
+): Promise<LogRecord[]>;
+
+/** Creates a log, or changes the settings that are not 0. */
+export function eventLogConfigure(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, durability: number, syncIntervalNs: number, ageMaxNs: number, recordsMax: bigint, bytesMax: bigint,
+): Promise<LogInfo>;
+
+/** Reports a log's extent, settings and replicas. */
+export function eventLogGet(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<LogInfo>;
+
+/** Lists the logs that the node may read, by name. Pass an empty `after` for the first page, then the last
+ * name received; an empty page is the end. */
+export function eventLogList(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string,
+): Promise<LogInfo[]>;
+
+/** Removes the records below the offset `before`. */
+export function eventLogTrim(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, before: bigint,
+): Promise<LogInfo>;
+
+/** Deletes a log with its records, cursors, producers and checkpoints. */
+export function eventLogDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Reports the highest sequence number that a producer has stored. */
+export function eventLogProducer(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, producer: string,
+): Promise<LogProducer>;
+
+/** Saves a consumer's position: the offset of the next record to read. */
+export function eventLogCursorSave(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, cursor: string, offset: bigint,
+): Promise<void>;
+
+/** Lists a log's cursors by name. */
+export function eventLogCursors(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<LogCursor[]>;
+
+/** Deletes a cursor, if it exists. */
+export function eventLogCursorDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, cursor: string,
+): Promise<void>;
+
 /** A stream of one daemon's exits. */
 export interface DaemonExitsHandle { readonly opaque: 'daemon_exits' }
 export function daemonExitsClose(handle: DaemonExitsHandle): void;
@@ -1147,6 +1298,213 @@ export function hostDrain(
 export function hostDrainWait(
   node: NodeHandle, tag: number, timeoutNs: number, id: string, daemons: bigint,
 ): Promise<HostInfo>;
+
+/** replace the state by the one in `data`; the answer is empty */
+export const FOLD_STEP_RESTORE: 1;
+
+/** fold the record in `data`; the answer is empty */
+export const FOLD_STEP_APPLY: 2;
+
+/** the answer is the encoded state */
+export const FOLD_STEP_SNAPSHOT: 3;
+
+/** `text` is the title, and `marked` means completed */
+export const MODEL_KIND_TASKS: 0;
+
+/** `text` is the content, and `marked` means pinned */
+export const MODEL_KIND_MEMORIES: 1;
+
+/** adds an item; an empty id is replaced by a random one */
+export const MODEL_ACTION_CREATE: 0;
+
+/** changes the given fields */
+export const MODEL_ACTION_UPDATE: 1;
+
+/** deletes the item */
+export const MODEL_ACTION_REMOVE: 2;
+
+/** either in a query; unchanged in a write */
+export const MODEL_MARK_ANY: 0;
+
+/** it is */
+export const MODEL_MARK_YES: 1;
+
+/** it is not */
+export const MODEL_MARK_NO: 2;
+
+/** by the time of creation */
+export const MODEL_ORDER_CREATED: 0;
+
+/** by the time of the last change */
+export const MODEL_ORDER_UPDATED: 1;
+
+/** by the bytes of the id */
+export const MODEL_ORDER_ID: 2;
+
+/** A running fold or model. */
+export interface FoldHandle { readonly opaque: 'fold' }
+export function foldClose(handle: FoldHandle): void;
+
+/** A stream of a fold's states. */
+export interface FoldWatchHandle { readonly opaque: 'fold_watch' }
+export function foldWatchClose(handle: FoldWatchHandle): void;
+
+/** A snapshot of a model's matching items, and a stream of their changes. */
+export interface ModelWatchHandle { readonly opaque: 'model_watch' }
+export function modelWatchClose(handle: ModelWatchHandle): void;
+
+/** One step that the program runs for a fold. */
+export interface FoldWork {
+  /** identifies the item in its answer */
+  id: bigint;
+  kind: number;
+  /** of the record */
+  offset: bigint;
+  /** of the record's append, since 1970 */
+  timeNs: number;
+  data: Buffer;
+}
+
+/** A fold's encoded state. */
+export interface FoldState {
+  position: bigint;
+  data: Buffer;
+}
+
+/** A fold's progress. */
+export interface FoldInfo {
+  position: bigint;
+  /** of the last checkpoint that it loaded or saved */
+  checkpointPosition: bigint;
+  /** records that failed since it was opened */
+  skipped: bigint;
+  /** of the last of them */
+  skipReason: string;
+  /** why it stopped; empty while it runs */
+  failure: string;
+  /** empty unless the last periodic checkpoint failed */
+  checkpointError: string;
+}
+
+/** A task or a memory. */
+export interface ModelItem {
+  id: string;
+  text: string;
+  tags: string[];
+  /** of a memory */
+  source: string;
+  marked: boolean;
+  /** since 1970 */
+  createdUs: bigint;
+  updatedUs: bigint;
+  /** in a watch: it was deleted or no longer matches; only `id` is set */
+  removed: boolean;
+}
+
+/** A number of items. */
+export interface ModelCount {
+  count: bigint;
+}
+
+/** Starts a fold of the log `name`, whose state the program holds. */
+export function foldOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, checkpoint: string, checkpointIntervalNs: number, start: bigint, skipErrors: boolean,
+): Promise<FoldHandle>;
+
+/** Waits for work. Run the items in order, and answer the last one. The next batch comes after that. An
+ * empty batch means that the handle is closed. */
+export function foldNext(
+  fold: FoldHandle, tag: number, timeoutNs: number,
+): Promise<FoldWork[]>;
+
+/** Completes a batch, if `work` is its last item. Does not wait, and ignores a request that has ended. */
+export function foldAnswer(
+  fold: FoldHandle, work: bigint, answer: Uint8Array,
+): number;
+
+/** Fails an item and ends its batch: the earlier items count as done, and the later ones must not be run.
+ * Does not wait, and ignores a request that has ended. */
+export function foldFail(
+  fold: FoldHandle, work: bigint, message: string,
+): number;
+
+/** Waits until the fold reaches a position. If it stops before that, this fails with the reason. */
+export function foldWait(
+  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean,
+): Promise<FoldInfo>;
+
+/** Reports a fold's progress, also after it has failed. */
+export function foldGet(
+  fold: FoldHandle, tag: number, timeoutNs: number,
+): Promise<FoldInfo>;
+
+/** Saves a checkpoint that includes every record appended before the call. */
+export function foldCheckpoint(
+  fold: FoldHandle, tag: number, timeoutNs: number,
+): Promise<FoldInfo>;
+
+/** Deletes a checkpoint of the log `name`, if it exists. */
+export function foldCheckpointDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, checkpoint: string,
+): Promise<void>;
+
+/** Waits like aspen_fold_wait, and starts a watch. */
+export function foldWatchOpen(
+  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean,
+): Promise<FoldWatchHandle>;
+
+/** Returns the current state first, and then waits for one that differs from the last. An empty batch is
+ * the end of the stream. */
+export function foldWatchNext(
+  foldWatch: FoldWatchHandle, tag: number, timeoutNs: number,
+): Promise<FoldState[]>;
+
+/** Starts a model of the log `name`. Of the calls on a fold, those that wait, report or checkpoint apply
+ * to it. */
+export function modelOpen(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: number, name: string,
+): Promise<FoldHandle>;
+
+/** Appends an event and waits until it is folded. Returns the item, or for a removal the item as it was. */
+export function modelWrite(
+  fold: FoldHandle, tag: number, timeoutNs: number, action: number, id: string, hasText: boolean, text: string, hasTags: boolean, tags: readonly string[], hasSource: boolean, source: string, mark: number,
+): Promise<ModelItem>;
+
+/** Returns the items that meet every condition that is not 0 or empty. */
+export function modelQuery(
+  fold: FoldHandle, tag: number, timeoutNs: number, ids: readonly string[], contains: string, tags: readonly string[], anyTags: readonly string[], source: string, mark: number, createdSinceUs: bigint, createdBeforeUs: bigint, updatedSinceUs: bigint, updatedBeforeUs: bigint, order: number, reverse: boolean, limit: number, position: bigint, local: boolean,
+): Promise<ModelItem[]>;
+
+/** Counts the items that a query would return. */
+export function modelQueryCount(
+  fold: FoldHandle, tag: number, timeoutNs: number, ids: readonly string[], contains: string, tags: readonly string[], anyTags: readonly string[], source: string, mark: number, createdSinceUs: bigint, createdBeforeUs: bigint, updatedSinceUs: bigint, updatedBeforeUs: bigint, order: number, reverse: boolean, limit: number, position: bigint, local: boolean,
+): Promise<ModelCount>;
+
+/** Runs a query without a limit and, in the same step, starts to collect the changes of its result. */
+export function modelWatchOpen(
+  fold: FoldHandle, tag: number, timeoutNs: number, ids: readonly string[], contains: string, tags: readonly string[], anyTags: readonly string[], source: string, mark: number, createdSinceUs: bigint, createdBeforeUs: bigint, updatedSinceUs: bigint, updatedBeforeUs: bigint, order: number, reverse: boolean, limit: number, position: bigint, local: boolean,
+): Promise<ModelWatchHandle>;
+
+/** Returns, once, the items that matched when the watch was opened. */
+export function modelWatchSnapshot(
+  modelWatch: ModelWatchHandle, tag: number, timeoutNs: number,
+): Promise<ModelItem[]>;
+
+/** Waits for changes. An item that changed several times appears once, in its latest state. An empty batch
+ * is the end of the stream. */
+export function modelWatchNext(
+  modelWatch: ModelWatchHandle, tag: number, timeoutNs: number,
+): Promise<ModelItem[]>;
+
+/** Returns all items as JSON Lines. */
+export function modelExport(
+  fold: FoldHandle, tag: number, timeoutNs: number,
+): Promise<Buffer>;
+
+/** Checks all lines of an export, and then adds or replaces their items in batches. */
+export function modelImport(
+  fold: FoldHandle, tag: number, timeoutNs: number, lines: Uint8Array,
+): Promise<ModelCount>;
 
 /** a leader has a quorum and this node has caught up */
 export const GROUP_CONDITION_ONLINE: 0;

@@ -647,6 +647,132 @@ exports.daemonDiscard = native.daemonDiscard;
 exports.daemonVerify = (...args) => native.daemonVerify(...args).then(readCausalLinkList);
 
 /** @param {unknown[]} flat */
+function readLogAppended(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      offset: flat[at + 0],
+      records: flat[at + 1],
+      duplicates: flat[at + 2],
+      end: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLogRecordList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      offset: flat[at + 0],
+      timeNs: flat[at + 1],
+      data: flat[at + 2],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readLogInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 12) {
+    records.push({
+      name: flat[at + 0],
+      first: flat[at + 1],
+      end: flat[at + 2],
+      bytes: flat[at + 3],
+      replicas: flat[at + 4],
+      durability: flat[at + 5],
+      syncIntervalNs: flat[at + 6],
+      ageMaxNs: flat[at + 7],
+      recordsMax: flat[at + 8],
+      bytesMax: flat[at + 9],
+      leader: flat[at + 10],
+      nodes: flat[at + 11],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLogInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 12) {
+    records.push({
+      name: flat[at + 0],
+      first: flat[at + 1],
+      end: flat[at + 2],
+      bytes: flat[at + 3],
+      replicas: flat[at + 4],
+      durability: flat[at + 5],
+      syncIntervalNs: flat[at + 6],
+      ageMaxNs: flat[at + 7],
+      recordsMax: flat[at + 8],
+      bytesMax: flat[at + 9],
+      leader: flat[at + 10],
+      nodes: flat[at + 11],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readLogProducer(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      name: flat[at + 0],
+      sequence: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLogCursorList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      name: flat[at + 0],
+      offset: flat[at + 1],
+    });
+  }
+  return records;
+}
+
+exports.LOG_DURABILITY_UNSPECIFIED = 0;
+exports.LOG_DURABILITY_SYNCED = 1;
+exports.LOG_DURABILITY_INTERVAL = 2;
+exports.LOG_DURABILITY_MEMORY = 3;
+exports.LOG_FROM_OFFSET = 0;
+exports.LOG_FROM_FIRST = 1;
+exports.LOG_FROM_END = 2;
+exports.LOG_FROM_TIME = 3;
+exports.LOG_FROM_CURSOR = 4;
+exports.logReaderClose = native.logReaderClose;
+/** @param {unknown[]} args */
+exports.eventLogAppend = (...args) => native.eventLogAppend(...args).then(readLogAppended);
+exports.eventLogRead = native.eventLogRead;
+/** @param {unknown[]} args */
+exports.logReaderNext = (...args) => native.logReaderNext(...args).then(readLogRecordList);
+/** @param {unknown[]} args */
+exports.eventLogConfigure = (...args) => native.eventLogConfigure(...args).then(readLogInfo);
+/** @param {unknown[]} args */
+exports.eventLogGet = (...args) => native.eventLogGet(...args).then(readLogInfo);
+/** @param {unknown[]} args */
+exports.eventLogList = (...args) => native.eventLogList(...args).then(readLogInfoList);
+/** @param {unknown[]} args */
+exports.eventLogTrim = (...args) => native.eventLogTrim(...args).then(readLogInfo);
+exports.eventLogDelete = native.eventLogDelete;
+/** @param {unknown[]} args */
+exports.eventLogProducer = (...args) => native.eventLogProducer(...args).then(readLogProducer);
+exports.eventLogCursorSave = native.eventLogCursorSave;
+/** @param {unknown[]} args */
+exports.eventLogCursors = (...args) => native.eventLogCursors(...args).then(readLogCursorList);
+exports.eventLogCursorDelete = native.eventLogCursorDelete;
+
+/** @param {unknown[]} flat */
 function readDaemonGroup(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 4) {
@@ -771,6 +897,144 @@ exports.hostUncordon = native.hostUncordon;
 exports.hostDrain = (...args) => native.hostDrain(...args).then(readHostInfo);
 /** @param {unknown[]} args */
 exports.hostDrainWait = (...args) => native.hostDrainWait(...args).then(readHostInfo);
+
+/** @param {unknown[]} flat */
+function readFoldWorkList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      id: flat[at + 0],
+      kind: flat[at + 1],
+      offset: flat[at + 2],
+      timeNs: flat[at + 3],
+      data: flat[at + 4],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readFoldInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      position: flat[at + 0],
+      checkpointPosition: flat[at + 1],
+      skipped: flat[at + 2],
+      skipReason: flat[at + 3],
+      failure: flat[at + 4],
+      checkpointError: flat[at + 5],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readFoldStateList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      position: flat[at + 0],
+      data: flat[at + 1],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readModelItem(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 8) {
+    records.push({
+      id: flat[at + 0],
+      text: flat[at + 1],
+      tags: flat[at + 2],
+      source: flat[at + 3],
+      marked: flat[at + 4],
+      createdUs: flat[at + 5],
+      updatedUs: flat[at + 6],
+      removed: flat[at + 7],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readModelItemList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 8) {
+    records.push({
+      id: flat[at + 0],
+      text: flat[at + 1],
+      tags: flat[at + 2],
+      source: flat[at + 3],
+      marked: flat[at + 4],
+      createdUs: flat[at + 5],
+      updatedUs: flat[at + 6],
+      removed: flat[at + 7],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readModelCount(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      count: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+exports.FOLD_STEP_RESTORE = 1;
+exports.FOLD_STEP_APPLY = 2;
+exports.FOLD_STEP_SNAPSHOT = 3;
+exports.MODEL_KIND_TASKS = 0;
+exports.MODEL_KIND_MEMORIES = 1;
+exports.MODEL_ACTION_CREATE = 0;
+exports.MODEL_ACTION_UPDATE = 1;
+exports.MODEL_ACTION_REMOVE = 2;
+exports.MODEL_MARK_ANY = 0;
+exports.MODEL_MARK_YES = 1;
+exports.MODEL_MARK_NO = 2;
+exports.MODEL_ORDER_CREATED = 0;
+exports.MODEL_ORDER_UPDATED = 1;
+exports.MODEL_ORDER_ID = 2;
+exports.foldClose = native.foldClose;
+exports.foldWatchClose = native.foldWatchClose;
+exports.modelWatchClose = native.modelWatchClose;
+exports.foldOpen = native.foldOpen;
+/** @param {unknown[]} args */
+exports.foldNext = (...args) => native.foldNext(...args).then(readFoldWorkList);
+exports.foldAnswer = native.foldAnswer;
+exports.foldFail = native.foldFail;
+/** @param {unknown[]} args */
+exports.foldWait = (...args) => native.foldWait(...args).then(readFoldInfo);
+/** @param {unknown[]} args */
+exports.foldGet = (...args) => native.foldGet(...args).then(readFoldInfo);
+/** @param {unknown[]} args */
+exports.foldCheckpoint = (...args) => native.foldCheckpoint(...args).then(readFoldInfo);
+exports.foldCheckpointDelete = native.foldCheckpointDelete;
+exports.foldWatchOpen = native.foldWatchOpen;
+/** @param {unknown[]} args */
+exports.foldWatchNext = (...args) => native.foldWatchNext(...args).then(readFoldStateList);
+exports.modelOpen = native.modelOpen;
+/** @param {unknown[]} args */
+exports.modelWrite = (...args) => native.modelWrite(...args).then(readModelItem);
+/** @param {unknown[]} args */
+exports.modelQuery = (...args) => native.modelQuery(...args).then(readModelItemList);
+/** @param {unknown[]} args */
+exports.modelQueryCount = (...args) => native.modelQueryCount(...args).then(readModelCount);
+exports.modelWatchOpen = native.modelWatchOpen;
+/** @param {unknown[]} args */
+exports.modelWatchSnapshot = (...args) => native.modelWatchSnapshot(...args).then(readModelItemList);
+/** @param {unknown[]} args */
+exports.modelWatchNext = (...args) => native.modelWatchNext(...args).then(readModelItemList);
+exports.modelExport = native.modelExport;
+/** @param {unknown[]} args */
+exports.modelImport = (...args) => native.modelImport(...args).then(readModelCount);
 
 /** @param {unknown[]} flat */
 function readGroupLeader(flat) {

@@ -26,6 +26,7 @@ import type { Admin } from './types/admin.js';
 import type { Bus, BusOptions } from './types/bus.js';
 import type { ChannelMethods } from './types/channel.js';
 import type { Daemons } from './types/daemon.js';
+import type { EventLogMethods } from './types/event_log.js';
 import type * as collections from './types/collections.js';
 import type { Blobs } from './types/blob.js';
 import type { Registry } from './types/registry.js';
@@ -54,6 +55,8 @@ export * from './types/admin.js';
 export * from './types/bus.js';
 export * from './types/channel.js';
 export * from './types/daemon.js';
+export * from './types/event_log.js';
+export * from './types/fold.js';
 export * from './types/supervision.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
@@ -436,7 +439,8 @@ export class Node {
 }
 
 export interface Node
-  extends ChannelMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods, RpcMethods {
+  extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
+    RpcMethods {
   readonly blobs: Blobs;
   readonly mesh: Mesh;
   readonly registry: Registry;

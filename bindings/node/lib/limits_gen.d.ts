@@ -43,10 +43,18 @@ export interface ModuleLimits {
   readonly daemonTimers: number;
   /** quarantined events of one daemon */
   readonly daemonQuarantine: number;
+  /** size of one record, and of one append */
+  readonly eventLogRecordBytes: number;
+  /** records in one append or one read */
+  readonly eventLogBatchRecords: number;
+  /** a `records_max` or `bytes_max` of this or more removes the limit */
+  readonly eventLogUnlimited: number;
   /** members of a supervisor, a replica group or a fork group */
   readonly daemonGroupMembers: number;
   /** links and monitors that one daemon holds */
   readonly daemonRelations: number;
+  /** size of a fold's encoded state, and of a model's export */
+  readonly foldStateBytes: number;
   /** locks that one call acquires */
   readonly lockNames: number;
   /** size of a candidate's value in an election */

@@ -8,6 +8,8 @@ const typedStreams = require('./typed_stream.js');
 const { openBus } = require('./bus.js');
 const { Daemons } = require('./daemon.js');
 const { handOver } = require('./supervision.js');
+const { EventLog, listEventLogs } = require('./event_log.js');
+const { Memories, Tasks } = require('./model.js');
 const { openGroup } = require('./group.js');
 const { backup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
@@ -221,6 +223,22 @@ class Node {
   async backup(target, options) {
     warnUnknown('node.backup', options, 'backup');
     return backup(this.#handle, target, options);
+  }
+
+  eventLog(name) {
+    return new EventLog(this.#owner, name);
+  }
+
+  eventLogs(options) {
+    return listEventLogs(this.#owner, options);
+  }
+
+  tasks(name, options) {
+    return Tasks.open(this.#owner, name, options);
+  }
+
+  memories(name, options) {
+    return Memories.open(this.#owner, name, options);
   }
 
   queue(name, settings) {

@@ -1690,6 +1690,282 @@ Napi::Value daemon_verify(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_causal_link_list, flatten_causal_link>, start);
 }
 
+void flatten_log_record(FlatArray& to, const aspen_log_record_t& from) {
+  to.add(from.offset);
+  to.add(from.time_ns);
+  to.add(from.data, from.data_size);
+}
+
+void flatten_log_appended(FlatArray& to, const aspen_log_appended_t& from) {
+  to.add(from.offset);
+  to.add(from.records);
+  to.add(from.duplicates);
+  to.add(from.end);
+}
+
+void flatten_log_info(FlatArray& to, const aspen_log_info_t& from) {
+  to.add(from.name);
+  to.add(from.first);
+  to.add(from.end);
+  to.add(from.bytes);
+  to.add(from.replicas);
+  to.add(from.durability);
+  to.add(from.sync_interval_ns);
+  to.add(from.age_max_ns);
+  to.add(from.records_max);
+  to.add(from.bytes_max);
+  to.add(from.leader);
+  to.add(from.nodes, from.nodes_count);
+}
+
+void flatten_log_cursor(FlatArray& to, const aspen_log_cursor_t& from) {
+  to.add(from.name);
+  to.add(from.offset);
+}
+
+void flatten_log_producer(FlatArray& to, const aspen_log_producer_t& from) {
+  to.add(from.name);
+  to.add(from.sequence);
+}
+
+Napi::Value event_log_append(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_records = in.bytes_list("records");
+  const auto c_conditional = in.flag("conditional");
+  const auto c_expected_offset = in.bigint("expectedOffset");
+  const auto c_producer = in.text("producer");
+  const auto c_sequence = in.bigint("sequence");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_append_options_t options;
+  aspen_event_log_append_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.conditional = c_conditional;
+  options.expected_offset = c_expected_offset;
+  options.producer = c_producer;
+  options.sequence = c_sequence;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_append(node, c_name, c_records.data(), c_records.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_appended, flatten_log_appended>, start);
+}
+
+Napi::Value event_log_read(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_from = in.number<int32_t>("from");
+  const auto c_offset = in.bigint("offset");
+  const auto c_time_ns = in.number<int64_t>("timeNs");
+  const auto c_cursor = in.text("cursor");
+  const auto c_follow = in.flag("follow");
+  const auto c_count_max = in.number<uint32_t>("countMax");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_read_options_t options;
+  aspen_event_log_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.from = c_from;
+  options.offset = c_offset;
+  options.time_ns = c_time_ns;
+  options.cursor = c_cursor;
+  options.follow = c_follow;
+  options.count_max = c_count_max;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_read(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_log_reader, aspen_log_reader_free>, start);
+}
+
+Napi::Value log_reader_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_log_reader_t>("logReader");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_log_reader_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_log_record_list, flatten_log_record>, start);
+}
+
+Napi::Value event_log_configure(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_durability = in.number<int32_t>("durability");
+  const auto c_sync_interval_ns = in.number<int64_t>("syncIntervalNs");
+  const auto c_age_max_ns = in.number<int64_t>("ageMaxNs");
+  const auto c_records_max = in.bigint("recordsMax");
+  const auto c_bytes_max = in.bigint("bytesMax");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_configure_options_t options;
+  aspen_event_log_configure_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.durability = c_durability;
+  options.sync_interval_ns = c_sync_interval_ns;
+  options.age_max_ns = c_age_max_ns;
+  options.records_max = c_records_max;
+  options.bytes_max = c_bytes_max;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_configure(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_info, flatten_log_info>, start);
+}
+
+Napi::Value event_log_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_get(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_info, flatten_log_info>, start);
+}
+
+Napi::Value event_log_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_list(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_log_info_list, flatten_log_info>, start);
+}
+
+Napi::Value event_log_trim(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_before = in.bigint("before");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_trim(node, c_name, c_before, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_info, flatten_log_info>, start);
+}
+
+Napi::Value event_log_delete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_delete(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value event_log_producer(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_producer = in.text("producer");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_producer(node, c_name, c_producer, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_producer, flatten_log_producer>, start);
+}
+
+Napi::Value event_log_cursor_save(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_cursor = in.text("cursor");
+  const auto c_offset = in.bigint("offset");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_cursor_save(node, c_name, c_cursor, c_offset, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value event_log_cursors(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_cursors(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_log_cursor_list, flatten_log_cursor>, start);
+}
+
+Napi::Value event_log_cursor_delete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_cursor = in.text("cursor");
+  if (!in.valid()) return in.throw_error();
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_cursor_delete(node, c_name, c_cursor, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_daemon_group(FlatArray& to, const aspen_daemon_group_t& from) {
   to.add(from.name);
   to.add(from.kind);
@@ -2220,6 +2496,469 @@ Napi::Value host_drain_wait(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_record<aspen_op_host_info, flatten_host_info>, start);
+}
+
+void flatten_fold_work(FlatArray& to, const aspen_fold_work_t& from) {
+  to.add(from.id);
+  to.add(from.kind);
+  to.add(from.offset);
+  to.add(from.time_ns);
+  to.add(from.data, from.data_size);
+}
+
+void flatten_fold_state(FlatArray& to, const aspen_fold_state_t& from) {
+  to.add(from.position);
+  to.add(from.data, from.data_size);
+}
+
+void flatten_fold_info(FlatArray& to, const aspen_fold_info_t& from) {
+  to.add(from.position);
+  to.add(from.checkpoint_position);
+  to.add(from.skipped);
+  to.add(from.skip_reason);
+  to.add(from.failure);
+  to.add(from.checkpoint_error);
+}
+
+void flatten_model_item(FlatArray& to, const aspen_model_item_t& from) {
+  to.add(from.id);
+  to.add(from.text);
+  to.add(from.tags, from.tags_count);
+  to.add(from.source);
+  to.add(from.marked);
+  to.add(from.created_us);
+  to.add(from.updated_us);
+  to.add(from.removed);
+}
+
+void flatten_model_count(FlatArray& to, const aspen_model_count_t& from) {
+  to.add(from.count);
+}
+
+Napi::Value fold_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_checkpoint = in.text("checkpoint");
+  const auto c_checkpoint_interval_ns = in.number<int64_t>("checkpointIntervalNs");
+  const auto c_start = in.bigint("start");
+  const auto c_skip_errors = in.flag("skipErrors");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_open_options_t options;
+  aspen_fold_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.checkpoint = c_checkpoint;
+  options.checkpoint_interval_ns = c_checkpoint_interval_ns;
+  options.start = c_start;
+  options.skip_errors = c_skip_errors;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_open(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_fold, aspen_fold_free>, start);
+}
+
+Napi::Value fold_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_fold_work_list, flatten_fold_work>, start);
+}
+
+Napi::Value fold_answer(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_work = in.bigint("work");
+  const auto c_answer = in.bytes("answer");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_fold_answer(handle, c_work, c_answer.data(), c_answer.size()));
+}
+
+Napi::Value fold_fail(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_work = in.bigint("work");
+  const auto c_message = in.error_text("message");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_fold_fail(handle, c_work, c_message));
+}
+
+Napi::Value fold_wait(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_position = in.bigint("position");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_wait_options_t options;
+  aspen_fold_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.position = c_position;
+  options.local = c_local;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_wait(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_fold_info, flatten_fold_info>, start);
+}
+
+Napi::Value fold_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_get(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_fold_info, flatten_fold_info>, start);
+}
+
+Napi::Value fold_checkpoint(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_checkpoint(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_fold_info, flatten_fold_info>, start);
+}
+
+Napi::Value fold_checkpoint_delete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_checkpoint = in.text("checkpoint");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_checkpoint_delete(node, c_name, c_checkpoint, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value fold_watch_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_position = in.bigint("position");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_wait_options_t options;
+  aspen_fold_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.position = c_position;
+  options.local = c_local;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_watch_open(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_handle<aspen_op_take_fold_watch, aspen_fold_watch_free>, start);
+}
+
+Napi::Value fold_watch_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_watch_t>("foldWatch");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_fold_watch_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_fold_state_list, flatten_fold_state>, start);
+}
+
+Napi::Value model_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.number<int32_t>("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_open(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_fold, aspen_fold_free>, start);
+}
+
+Napi::Value model_write(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_action = in.number<int32_t>("action");
+  const auto c_id = in.text("id");
+  const auto c_has_text = in.flag("hasText");
+  const auto c_text = in.text("text");
+  const auto c_has_tags = in.flag("hasTags");
+  const auto c_tags = in.text_list("tags");
+  const auto c_has_source = in.flag("hasSource");
+  const auto c_source = in.text("source");
+  const auto c_mark = in.number<int32_t>("mark");
+  if (!in.valid()) return in.throw_error();
+  aspen_model_write_options_t options;
+  aspen_model_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.has_text = c_has_text;
+  options.text = c_text;
+  options.has_tags = c_has_tags;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.has_source = c_has_source;
+  options.source = c_source;
+  options.mark = c_mark;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_write(handle, c_action, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_model_item, flatten_model_item>, start);
+}
+
+Napi::Value model_query(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_ids = in.text_list("ids");
+  const auto c_contains = in.text("contains");
+  const auto c_tags = in.text_list("tags");
+  const auto c_any_tags = in.text_list("anyTags");
+  const auto c_source = in.text("source");
+  const auto c_mark = in.number<int32_t>("mark");
+  const auto c_created_since_us = in.bigint("createdSinceUs");
+  const auto c_created_before_us = in.bigint("createdBeforeUs");
+  const auto c_updated_since_us = in.bigint("updatedSinceUs");
+  const auto c_updated_before_us = in.bigint("updatedBeforeUs");
+  const auto c_order = in.number<int32_t>("order");
+  const auto c_reverse = in.flag("reverse");
+  const auto c_limit = in.number<uint32_t>("limit");
+  const auto c_position = in.bigint("position");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_query(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_model_item_list, flatten_model_item>, start);
+}
+
+Napi::Value model_query_count(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_ids = in.text_list("ids");
+  const auto c_contains = in.text("contains");
+  const auto c_tags = in.text_list("tags");
+  const auto c_any_tags = in.text_list("anyTags");
+  const auto c_source = in.text("source");
+  const auto c_mark = in.number<int32_t>("mark");
+  const auto c_created_since_us = in.bigint("createdSinceUs");
+  const auto c_created_before_us = in.bigint("createdBeforeUs");
+  const auto c_updated_since_us = in.bigint("updatedSinceUs");
+  const auto c_updated_before_us = in.bigint("updatedBeforeUs");
+  const auto c_order = in.number<int32_t>("order");
+  const auto c_reverse = in.flag("reverse");
+  const auto c_limit = in.number<uint32_t>("limit");
+  const auto c_position = in.bigint("position");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_query_count(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_model_count, flatten_model_count>, start);
+}
+
+Napi::Value model_watch_open(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_ids = in.text_list("ids");
+  const auto c_contains = in.text("contains");
+  const auto c_tags = in.text_list("tags");
+  const auto c_any_tags = in.text_list("anyTags");
+  const auto c_source = in.text("source");
+  const auto c_mark = in.number<int32_t>("mark");
+  const auto c_created_since_us = in.bigint("createdSinceUs");
+  const auto c_created_before_us = in.bigint("createdBeforeUs");
+  const auto c_updated_since_us = in.bigint("updatedSinceUs");
+  const auto c_updated_before_us = in.bigint("updatedBeforeUs");
+  const auto c_order = in.number<int32_t>("order");
+  const auto c_reverse = in.flag("reverse");
+  const auto c_limit = in.number<uint32_t>("limit");
+  const auto c_position = in.bigint("position");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_watch_open(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_handle<aspen_op_take_model_watch, aspen_model_watch_free>, start);
+}
+
+Napi::Value model_watch_snapshot(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_model_watch_t>("modelWatch");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_watch_snapshot(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_model_item_list, flatten_model_item>, start);
+}
+
+Napi::Value model_watch_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_model_watch_t>("modelWatch");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_watch_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_model_item_list, flatten_model_item>, start);
+}
+
+Napi::Value model_export(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_export(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_reply, start);
+}
+
+Napi::Value model_import(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_fold_t>("fold");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_lines = in.bytes("lines");
+  if (!in.valid()) return in.throw_error();
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_model_import(handle, c_lines.data(), c_lines.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_model_count, flatten_model_count>, start);
 }
 
 void flatten_group_leader(FlatArray& to, const aspen_group_leader_t& from) {
@@ -3900,6 +4639,19 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonDiscard", daemon_discard);
   add_function(exports, "daemonVerify", daemon_verify);
   add_function(exports, "daemonHostClose", close_handle<aspen_daemon_host_t, aspen_daemon_host_close>);
+  add_function(exports, "eventLogAppend", event_log_append);
+  add_function(exports, "eventLogRead", event_log_read);
+  add_function(exports, "logReaderNext", log_reader_next);
+  add_function(exports, "eventLogConfigure", event_log_configure);
+  add_function(exports, "eventLogGet", event_log_get);
+  add_function(exports, "eventLogList", event_log_list);
+  add_function(exports, "eventLogTrim", event_log_trim);
+  add_function(exports, "eventLogDelete", event_log_delete);
+  add_function(exports, "eventLogProducer", event_log_producer);
+  add_function(exports, "eventLogCursorSave", event_log_cursor_save);
+  add_function(exports, "eventLogCursors", event_log_cursors);
+  add_function(exports, "eventLogCursorDelete", event_log_cursor_delete);
+  add_function(exports, "logReaderClose", close_handle<aspen_log_reader_t, aspen_log_reader_close>);
   add_function(exports, "daemonSupervise", daemon_supervise);
   add_function(exports, "daemonReplicaGroup", daemon_replica_group);
   add_function(exports, "daemonForkGroup", daemon_fork_group);
@@ -3927,6 +4679,28 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "hostDrain", host_drain);
   add_function(exports, "hostDrainWait", host_drain_wait);
   add_function(exports, "daemonExitsClose", close_handle<aspen_daemon_exits_t, aspen_daemon_exits_close>);
+  add_function(exports, "foldOpen", fold_open);
+  add_function(exports, "foldNext", fold_next);
+  add_function(exports, "foldAnswer", fold_answer);
+  add_function(exports, "foldFail", fold_fail);
+  add_function(exports, "foldWait", fold_wait);
+  add_function(exports, "foldGet", fold_get);
+  add_function(exports, "foldCheckpoint", fold_checkpoint);
+  add_function(exports, "foldCheckpointDelete", fold_checkpoint_delete);
+  add_function(exports, "foldWatchOpen", fold_watch_open);
+  add_function(exports, "foldWatchNext", fold_watch_next);
+  add_function(exports, "modelOpen", model_open);
+  add_function(exports, "modelWrite", model_write);
+  add_function(exports, "modelQuery", model_query);
+  add_function(exports, "modelQueryCount", model_query_count);
+  add_function(exports, "modelWatchOpen", model_watch_open);
+  add_function(exports, "modelWatchSnapshot", model_watch_snapshot);
+  add_function(exports, "modelWatchNext", model_watch_next);
+  add_function(exports, "modelExport", model_export);
+  add_function(exports, "modelImport", model_import);
+  add_function(exports, "foldClose", close_handle<aspen_fold_t, aspen_fold_close>);
+  add_function(exports, "foldWatchClose", close_handle<aspen_fold_watch_t, aspen_fold_watch_close>);
+  add_function(exports, "modelWatchClose", close_handle<aspen_model_watch_t, aspen_model_watch_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);
   add_function(exports, "lockAcquire", lock_acquire);

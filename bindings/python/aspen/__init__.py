@@ -54,8 +54,12 @@ from ._daemon_event import DaemonEvent
 from ._daemon_host import Daemon
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._directory import Directory
+from ._event_log import EventLog, LogReader
+from ._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord
 from ._fence import Fence
 from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
+from ._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
+from ._fold_calls import FoldInfo, FoldOptions, FoldUpdate
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
 from ._keeping import Quota
@@ -68,6 +72,7 @@ from ._machine import Command, GroupLeader, StateMachine
 from ._mesh import FindOptions, MeshPeer, PeerVerdict
 from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
 from ._network import NetworkOptions
+from ._model_calls import Memory, ModelChange, ModelQuery, Task
 from ._monitor import Finding, Health
 from ._paths import NatStatus, Ping
 from ._pubsub import Consumer, Producer, Subscription
@@ -246,6 +251,21 @@ _MESSAGING: Collection[type] = (
     Migration,
     NatStatus,
     Ping,
+    EventLog,
+    Fold,
+    FoldWatch,
+    LogReader,
+    Memories,
+    ModelWatch,
+    Tasks,
+    Appended,
+    EventLogInfo,
+    FoldInfo,
+    FoldUpdate,
+    EventRecord,
+    Memory,
+    ModelChange,
+    Task,
     DeadLetter,
     Queue,
     QueueInfo,
@@ -373,6 +393,24 @@ __all__ = [
     "Endpoint",
     "Entry",
     "Event",
+    "Appended",
+    "EventLog",
+    "EventLogInfo",
+    "EventLogSettings",
+    "Fold",
+    "FoldInfo",
+    "FoldOptions",
+    "FoldUpdate",
+    "FoldWatch",
+    "LogReader",
+    "EventRecord",
+    "Memories",
+    "Memory",
+    "ModelChange",
+    "ModelQuery",
+    "ModelWatch",
+    "Task",
+    "Tasks",
     "Expect",
     "Expectation",
     "Fence",

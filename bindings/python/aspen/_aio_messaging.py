@@ -10,6 +10,7 @@ from . import _daemon_host, _daemons, _mesh, _monitor, _paths, _revocation
 from ._aio_admin import Admin
 from ._aio_blobs import Blobs
 from ._aio_bus import Buses
+from ._aio_event_log import EventLogs
 from ._aio_pubsub import PubSub
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
@@ -183,7 +184,7 @@ class Daemons(Supervising):
         return [info async for info in Items(self._node, _daemons.Listing(self._node, timeout))]
 
 
-class Messaging(Buses, PubSub, Queues, RpcMethods):
+class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property

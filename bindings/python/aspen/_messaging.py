@@ -12,6 +12,7 @@ from ._bus import Buses
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import Serving
+from ._event_log import EventLogs
 from ._handles import Handle
 from ._lifetime import NodeBase
 from ._mesh import FindOptions, MeshPeer, PeerVerdict
@@ -192,7 +193,7 @@ class Daemons(Supervising):
         return list(walk(_daemons.Listing(self._node, timeout)))
 
 
-class Messaging(Buses, PubSub, Queues, RpcMethods):
+class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property

@@ -1020,6 +1020,107 @@ def daemon_verify(
     """Checks that daemons' outputs, in order of arrival, are unchanged and have no gaps or repetitions.
     Result: read_causal_link_list."""
 
+LOG_DURABILITY_UNSPECIFIED: int
+LOG_DURABILITY_SYNCED: int
+LOG_DURABILITY_INTERVAL: int
+LOG_DURABILITY_MEMORY: int
+LOG_FROM_OFFSET: int
+LOG_FROM_FIRST: int
+LOG_FROM_END: int
+LOG_FROM_TIME: int
+LOG_FROM_CURSOR: int
+
+class LogReader:
+    """A stream of a log's records."""
+
+    def close(self) -> None: ...
+
+def take_log_reader(op: Op, /) -> LogReader: ...
+
+def read_log_appended(op: Op, /) -> tuple[int, int, int, int]:
+    """(offset, records, duplicates, end)"""
+
+def read_log_record_list(op: Op, /) -> list[tuple[int, int, bytes]]:
+    """(offset, time_ns, data)"""
+
+def read_log_info(op: Op, /) -> tuple[str, int, int, int, int, int, int, int, int, int, str, list[str]]:
+    """(name, first, end, bytes, replicas, durability, sync_interval_ns, age_max_ns, records_max,
+    bytes_max, leader, nodes)"""
+
+def read_log_info_list(op: Op, /) -> list[tuple[str, int, int, int, int, int, int, int, int, int, str, list[str]]]:
+    """(name, first, end, bytes, replicas, durability, sync_interval_ns, age_max_ns, records_max,
+    bytes_max, leader, nodes)"""
+
+def read_log_producer(op: Op, /) -> tuple[str, int]:
+    """(name, sequence)"""
+
+def read_log_cursor_list(op: Op, /) -> list[tuple[str, int]]:
+    """(name, offset)"""
+
+def event_log_append(
+    node: Node, name: str, records: list[bytes], conditional: bool, expected_offset: int, producer: str, sequence: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
+    Result: read_log_appended."""
+
+def event_log_read(
+    node: Node, name: str, from_: int, offset: int, time_ns: int, cursor: str, follow: bool, count_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Opens a reader. Unless it follows the log, it ends where the log ends now. Result:
+    take_log_reader."""
+
+def log_reader_next(
+    log_reader: LogReader, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept.
+    An empty batch is the end of the stream. Result: read_log_record_list."""
+
+def event_log_configure(
+    node: Node, name: str, replicas: int, durability: int, sync_interval_ns: int, age_max_ns: int, records_max: int, bytes_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Creates a log, or changes the settings that are not 0. Result: read_log_info."""
+
+def event_log_get(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reports a log's extent, settings and replicas. Result: read_log_info."""
+
+def event_log_list(
+    node: Node, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the logs that the node may read, by name. Pass an empty `after` for the first page, then the
+    last name received; an empty page is the end. Result: read_log_info_list."""
+
+def event_log_trim(
+    node: Node, name: str, before: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes the records below the offset `before`. Result: read_log_info."""
+
+def event_log_delete(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a log with its records, cursors, producers and checkpoints."""
+
+def event_log_producer(
+    node: Node, name: str, producer: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reports the highest sequence number that a producer has stored. Result: read_log_producer."""
+
+def event_log_cursor_save(
+    node: Node, name: str, cursor: str, offset: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Saves a consumer's position: the offset of the next record to read."""
+
+def event_log_cursors(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists a log's cursors by name. Result: read_log_cursor_list."""
+
+def event_log_cursor_delete(
+    node: Node, name: str, cursor: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a cursor, if it exists."""
+
 class DaemonExits:
     """A stream of one daemon's exits."""
 
@@ -1186,6 +1287,166 @@ def host_drain_wait(
 ) -> Op:
     """Waits until a draining node is drained or no longer has `daemons` daemons. Fails if none of them
     can move. Result: read_host_info."""
+
+FOLD_STEP_RESTORE: int
+FOLD_STEP_APPLY: int
+FOLD_STEP_SNAPSHOT: int
+MODEL_KIND_TASKS: int
+MODEL_KIND_MEMORIES: int
+MODEL_ACTION_CREATE: int
+MODEL_ACTION_UPDATE: int
+MODEL_ACTION_REMOVE: int
+MODEL_MARK_ANY: int
+MODEL_MARK_YES: int
+MODEL_MARK_NO: int
+MODEL_ORDER_CREATED: int
+MODEL_ORDER_UPDATED: int
+MODEL_ORDER_ID: int
+
+class Fold:
+    """A running fold or model."""
+
+    def close(self) -> None: ...
+
+def take_fold(op: Op, /) -> Fold: ...
+
+class FoldWatch:
+    """A stream of a fold's states."""
+
+    def close(self) -> None: ...
+
+def take_fold_watch(op: Op, /) -> FoldWatch: ...
+
+class ModelWatch:
+    """A snapshot of a model's matching items, and a stream of their changes."""
+
+    def close(self) -> None: ...
+
+def take_model_watch(op: Op, /) -> ModelWatch: ...
+
+def read_fold_work_list(op: Op, /) -> list[tuple[int, int, int, int, bytes]]:
+    """(id, kind, offset, time_ns, data)"""
+
+def read_fold_info(op: Op, /) -> tuple[int, int, int, str, str, str]:
+    """(position, checkpoint_position, skipped, skip_reason, failure, checkpoint_error)"""
+
+def read_fold_state_list(op: Op, /) -> list[tuple[int, bytes]]:
+    """(position, data)"""
+
+def read_model_item(op: Op, /) -> tuple[str, str, list[str], str, bool, int, int, bool]:
+    """(id, text, tags, source, marked, created_us, updated_us, removed)"""
+
+def read_model_item_list(op: Op, /) -> list[tuple[str, str, list[str], str, bool, int, int, bool]]:
+    """(id, text, tags, source, marked, created_us, updated_us, removed)"""
+
+def read_model_count(op: Op, /) -> tuple[int]:
+    """(count)"""
+
+def fold_open(
+    node: Node, name: str, checkpoint: str, checkpoint_interval_ns: int, start: int, skip_errors: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a fold of the log `name`, whose state the program holds. Result: take_fold."""
+
+def fold_next(
+    fold: Fold, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for work. Run the items in order, and answer the last one. The next batch comes after that.
+    An empty batch means that the handle is closed. Result: read_fold_work_list."""
+
+def fold_answer(
+    fold: Fold, work: int, answer: bytes, /
+) -> int:
+    """Completes a batch, if `work` is its last item. Does not wait, and ignores a request that has
+    ended."""
+
+def fold_fail(
+    fold: Fold, work: int, message: str, /
+) -> int:
+    """Fails an item and ends its batch: the earlier items count as done, and the later ones must not be
+    run. Does not wait, and ignores a request that has ended."""
+
+def fold_wait(
+    fold: Fold, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until the fold reaches a position. If it stops before that, this fails with the reason.
+    Result: read_fold_info."""
+
+def fold_get(
+    fold: Fold, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reports a fold's progress, also after it has failed. Result: read_fold_info."""
+
+def fold_checkpoint(
+    fold: Fold, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Saves a checkpoint that includes every record appended before the call. Result: read_fold_info."""
+
+def fold_checkpoint_delete(
+    node: Node, name: str, checkpoint: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a checkpoint of the log `name`, if it exists."""
+
+def fold_watch_open(
+    fold: Fold, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits like aspen_fold_wait, and starts a watch. Result: take_fold_watch."""
+
+def fold_watch_next(
+    fold_watch: FoldWatch, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the current state first, and then waits for one that differs from the last. An empty batch
+    is the end of the stream. Result: read_fold_state_list."""
+
+def model_open(
+    node: Node, kind: int, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a model of the log `name`. Of the calls on a fold, those that wait, report or checkpoint
+    apply to it. Result: take_fold."""
+
+def model_write(
+    fold: Fold, action: int, id: str, has_text: bool, text: str, has_tags: bool, tags: list[str], has_source: bool, source: str, mark: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Appends an event and waits until it is folded. Returns the item, or for a removal the item as it
+    was. Result: read_model_item."""
+
+def model_query(
+    fold: Fold, ids: list[str], contains: str, tags: list[str], any_tags: list[str], source: str, mark: int, created_since_us: int, created_before_us: int, updated_since_us: int, updated_before_us: int, order: int, reverse: bool, limit: int, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns the items that meet every condition that is not 0 or empty. Result:
+    read_model_item_list."""
+
+def model_query_count(
+    fold: Fold, ids: list[str], contains: str, tags: list[str], any_tags: list[str], source: str, mark: int, created_since_us: int, created_before_us: int, updated_since_us: int, updated_before_us: int, order: int, reverse: bool, limit: int, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Counts the items that a query would return. Result: read_model_count."""
+
+def model_watch_open(
+    fold: Fold, ids: list[str], contains: str, tags: list[str], any_tags: list[str], source: str, mark: int, created_since_us: int, created_before_us: int, updated_since_us: int, updated_before_us: int, order: int, reverse: bool, limit: int, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Runs a query without a limit and, in the same step, starts to collect the changes of its result.
+    Result: take_model_watch."""
+
+def model_watch_snapshot(
+    model_watch: ModelWatch, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns, once, the items that matched when the watch was opened. Result: read_model_item_list."""
+
+def model_watch_next(
+    model_watch: ModelWatch, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for changes. An item that changed several times appears once, in its latest state. An empty
+    batch is the end of the stream. Result: read_model_item_list."""
+
+def model_export(
+    fold: Fold, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Returns all items as JSON Lines. Result: Op.reply."""
+
+def model_import(
+    fold: Fold, lines: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Checks all lines of an export, and then adds or replaces their items in batches. Result:
+    read_model_count."""
 
 GROUP_CONDITION_ONLINE: int
 GROUP_CONDITION_LEADER: int

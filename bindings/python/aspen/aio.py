@@ -46,6 +46,8 @@ from ._aio_coord import (
     Semaphore,
     Sequence,
 )
+from ._aio_event_log import EventLog, LogReader
+from ._aio_fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
 from ._aio_group import Group, ended, open_group
 from ._aio_lease import Lease
 from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration
@@ -502,6 +504,13 @@ __all__ = [
     "Daemons",
     "Duplex",
     "Election",
+    "EventLog",
+    "Fold",
+    "FoldWatch",
+    "LogReader",
+    "Memories",
+    "ModelWatch",
+    "Tasks",
     "Group",
     "Held",
     "Items",
@@ -554,6 +563,13 @@ for _class in (
     DaemonGroup,
     Counter,
     Election,
+    EventLog,
+    Fold,
+    FoldWatch,
+    LogReader,
+    Memories,
+    ModelWatch,
+    Tasks,
     Group,
     Cell,
     CollectionWatch,

@@ -1301,6 +1301,224 @@ Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::ve
   return made(status, op, "aspen_daemon_verify");
 }
 
+using LogReader = Handle<aspen_log_reader_t, aspen_log_reader_free>;
+
+py::tuple log_record_tuple(const aspen_log_record_t& from) {
+  return py::make_tuple(to_python(from.offset), to_python(from.time_ns),
+                        to_python(from.data, from.data_size));
+}
+
+py::tuple log_appended_tuple(const aspen_log_appended_t& from) {
+  return py::make_tuple(to_python(from.offset), to_python(from.records), to_python(from.duplicates),
+                        to_python(from.end));
+}
+
+py::tuple log_info_tuple(const aspen_log_info_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.first), to_python(from.end),
+                        to_python(from.bytes), to_python(from.replicas), to_python(from.durability),
+                        to_python(from.sync_interval_ns), to_python(from.age_max_ns),
+                        to_python(from.records_max), to_python(from.bytes_max), to_python(from.leader),
+                        to_python(from.nodes, from.nodes_count));
+}
+
+py::tuple log_cursor_tuple(const aspen_log_cursor_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.offset));
+}
+
+py::tuple log_producer_tuple(const aspen_log_producer_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.sequence));
+}
+
+Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes>& records, bool conditional,
+                    uint64_t expected_offset, const py::str& producer, uint64_t sequence, int64_t timeout_ns,
+                    Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_records = c_bytes_list(records);
+  const auto c_conditional = static_cast<uint8_t>(conditional);
+  const auto c_expected_offset = expected_offset;
+  const auto c_producer = c_text("producer", producer);
+  const auto c_sequence = sequence;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_append_options_t options;
+  aspen_event_log_append_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.conditional = c_conditional;
+  options.expected_offset = c_expected_offset;
+  options.producer = c_producer;
+  options.sequence = c_sequence;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_event_log_append(node.handle(), c_name, c_records.data(), c_records.size(),
+                                                &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_append");
+}
+
+Op event_log_read(Node& node, const py::str& name, int32_t from, uint64_t offset, int64_t time_ns,
+                  const py::str& cursor, bool follow, uint32_t count_max, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_from = from;
+  const auto c_offset = offset;
+  const auto c_time_ns = time_ns;
+  const auto c_cursor = c_text("cursor", cursor);
+  const auto c_follow = static_cast<uint8_t>(follow);
+  const auto c_count_max = count_max;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_read_options_t options;
+  aspen_event_log_read_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.from = c_from;
+  options.offset = c_offset;
+  options.time_ns = c_time_ns;
+  options.cursor = c_cursor;
+  options.follow = c_follow;
+  options.count_max = c_count_max;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_read(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_read");
+}
+
+Op log_reader_next(LogReader& log_reader, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_log_reader_next(log_reader.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_log_reader_next");
+}
+
+Op event_log_configure(Node& node, const py::str& name, uint32_t replicas, int32_t durability,
+                       int64_t sync_interval_ns, int64_t age_max_ns, uint64_t records_max, uint64_t bytes_max,
+                       int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_replicas = replicas;
+  const auto c_durability = durability;
+  const auto c_sync_interval_ns = sync_interval_ns;
+  const auto c_age_max_ns = age_max_ns;
+  const auto c_records_max = records_max;
+  const auto c_bytes_max = bytes_max;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_configure_options_t options;
+  aspen_event_log_configure_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.durability = c_durability;
+  options.sync_interval_ns = c_sync_interval_ns;
+  options.age_max_ns = c_age_max_ns;
+  options.records_max = c_records_max;
+  options.bytes_max = c_bytes_max;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_configure(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_configure");
+}
+
+Op event_log_get(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_get(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_get");
+}
+
+Op event_log_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_list(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_list");
+}
+
+Op event_log_trim(Node& node, const py::str& name, uint64_t before, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_before = before;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_trim(node.handle(), c_name, c_before, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_trim");
+}
+
+Op event_log_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_delete");
+}
+
+Op event_log_producer(Node& node, const py::str& name, const py::str& producer, int64_t timeout_ns,
+                      Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_producer = c_text("producer", producer);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_producer(node.handle(), c_name, c_producer, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_producer");
+}
+
+Op event_log_cursor_save(Node& node, const py::str& name, const py::str& cursor, uint64_t offset,
+                         int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_cursor = c_text("cursor", cursor);
+  const auto c_offset = offset;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_event_log_cursor_save(node.handle(), c_name, c_cursor, c_offset, &options,
+                                                     queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_cursor_save");
+}
+
+Op event_log_cursors(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_cursors(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_cursors");
+}
+
+Op event_log_cursor_delete(Node& node, const py::str& name, const py::str& cursor, int64_t timeout_ns,
+                           Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_cursor = c_text("cursor", cursor);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_event_log_options_t options;
+  aspen_event_log_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_event_log_cursor_delete(node.handle(), c_name, c_cursor, &options,
+                                                       queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_cursor_delete");
+}
+
 using DaemonExits = Handle<aspen_daemon_exits_t, aspen_daemon_exits_free>;
 
 py::tuple daemon_group_tuple(const aspen_daemon_group_t& from) {
@@ -1721,6 +1939,382 @@ Op host_drain_wait(Node& node, const py::str& id, uint64_t daemons, int64_t time
   const int32_t status =
       aspen_host_drain_wait(node.handle(), c_id, c_daemons, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_host_drain_wait");
+}
+
+using Fold = Handle<aspen_fold_t, aspen_fold_free>;
+
+using FoldWatch = Handle<aspen_fold_watch_t, aspen_fold_watch_free>;
+
+using ModelWatch = Handle<aspen_model_watch_t, aspen_model_watch_free>;
+
+py::tuple fold_work_tuple(const aspen_fold_work_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.kind), to_python(from.offset),
+                        to_python(from.time_ns), to_python(from.data, from.data_size));
+}
+
+py::tuple fold_state_tuple(const aspen_fold_state_t& from) {
+  return py::make_tuple(to_python(from.position), to_python(from.data, from.data_size));
+}
+
+py::tuple fold_info_tuple(const aspen_fold_info_t& from) {
+  return py::make_tuple(to_python(from.position), to_python(from.checkpoint_position),
+                        to_python(from.skipped), to_python(from.skip_reason), to_python(from.failure),
+                        to_python(from.checkpoint_error));
+}
+
+py::tuple model_item_tuple(const aspen_model_item_t& from) {
+  return py::make_tuple(to_python(from.id), to_python(from.text), to_python(from.tags, from.tags_count),
+                        to_python(from.source), to_python(from.marked), to_python(from.created_us),
+                        to_python(from.updated_us), to_python(from.removed));
+}
+
+py::tuple model_count_tuple(const aspen_model_count_t& from) {
+  return py::make_tuple(to_python(from.count));
+}
+
+Op fold_open(Node& node, const py::str& name, const py::str& checkpoint, int64_t checkpoint_interval_ns,
+             uint64_t start, bool skip_errors, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_checkpoint = c_text("checkpoint", checkpoint);
+  const auto c_checkpoint_interval_ns = checkpoint_interval_ns;
+  const auto c_start = start;
+  const auto c_skip_errors = static_cast<uint8_t>(skip_errors);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_open_options_t options;
+  aspen_fold_open_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.checkpoint = c_checkpoint;
+  options.checkpoint_interval_ns = c_checkpoint_interval_ns;
+  options.start = c_start;
+  options.skip_errors = c_skip_errors;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_open(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_open");
+}
+
+Op fold_next(Fold& fold, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_next(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_next");
+}
+
+int32_t fold_answer(Fold& fold, uint64_t work, const py::bytes& answer) {
+  const auto c_work = work;
+  const auto c_answer = std::string_view(answer);
+  return aspen_fold_answer(fold.get(), c_work, c_answer.data(), c_answer.size());
+}
+
+int32_t fold_fail(Fold& fold, uint64_t work, const py::str& message) {
+  const auto c_work = work;
+  const auto c_message = ErrorText(message);
+  return aspen_fold_fail(fold.get(), c_work, c_message);
+}
+
+Op fold_wait(Fold& fold, uint64_t position, bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_position = position;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_wait_options_t options;
+  aspen_fold_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.position = c_position;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_wait(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_wait");
+}
+
+Op fold_get(Fold& fold, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_get(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_get");
+}
+
+Op fold_checkpoint(Fold& fold, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_checkpoint(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_checkpoint");
+}
+
+Op fold_checkpoint_delete(Node& node, const py::str& name, const py::str& checkpoint, int64_t timeout_ns,
+                          Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_checkpoint = c_text("checkpoint", checkpoint);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_checkpoint_delete(node.handle(), c_name, c_checkpoint, &options,
+                                                      queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_checkpoint_delete");
+}
+
+Op fold_watch_open(Fold& fold, uint64_t position, bool local, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
+  const auto c_position = position;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_wait_options_t options;
+  aspen_fold_wait_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.position = c_position;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_watch_open(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_watch_open");
+}
+
+Op fold_watch_next(FoldWatch& fold_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_fold_watch_next(fold_watch.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_fold_watch_next");
+}
+
+Op model_open(Node& node, int32_t kind, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = kind;
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_model_open(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_open");
+}
+
+Op model_write(Fold& fold, int32_t action, const py::str& id, bool has_text, const py::str& text,
+               bool has_tags, const std::vector<py::str>& tags, bool has_source, const py::str& source,
+               int32_t mark, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_action = action;
+  const auto c_id = python::c_text("id", id);
+  const auto c_has_text = static_cast<uint8_t>(has_text);
+  const auto c_text = python::c_text("text", text);
+  const auto c_has_tags = static_cast<uint8_t>(has_tags);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_has_source = static_cast<uint8_t>(has_source);
+  const auto c_source = python::c_text("source", source);
+  const auto c_mark = mark;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_model_write_options_t options;
+  aspen_model_write_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.has_text = c_has_text;
+  options.text = c_text;
+  options.has_tags = c_has_tags;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.has_source = c_has_source;
+  options.source = c_source;
+  options.mark = c_mark;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_model_write(fold.get(), c_action, c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_write");
+}
+
+Op model_query(Fold& fold, const std::vector<py::str>& ids, const py::str& contains,
+               const std::vector<py::str>& tags, const std::vector<py::str>& any_tags, const py::str& source,
+               int32_t mark, uint64_t created_since_us, uint64_t created_before_us, uint64_t updated_since_us,
+               uint64_t updated_before_us, int32_t order, bool reverse, uint32_t limit, uint64_t position,
+               bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_ids = c_text_list("ids", ids);
+  const auto c_contains = c_text("contains", contains);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_any_tags = c_text_list("any_tags", any_tags);
+  const auto c_source = c_text("source", source);
+  const auto c_mark = mark;
+  const auto c_created_since_us = created_since_us;
+  const auto c_created_before_us = created_before_us;
+  const auto c_updated_since_us = updated_since_us;
+  const auto c_updated_before_us = updated_before_us;
+  const auto c_order = order;
+  const auto c_reverse = static_cast<uint8_t>(reverse);
+  const auto c_limit = limit;
+  const auto c_position = position;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_model_query(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_query");
+}
+
+Op model_query_count(Fold& fold, const std::vector<py::str>& ids, const py::str& contains,
+                     const std::vector<py::str>& tags, const std::vector<py::str>& any_tags,
+                     const py::str& source, int32_t mark, uint64_t created_since_us,
+                     uint64_t created_before_us, uint64_t updated_since_us, uint64_t updated_before_us,
+                     int32_t order, bool reverse, uint32_t limit, uint64_t position, bool local,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_ids = c_text_list("ids", ids);
+  const auto c_contains = c_text("contains", contains);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_any_tags = c_text_list("any_tags", any_tags);
+  const auto c_source = c_text("source", source);
+  const auto c_mark = mark;
+  const auto c_created_since_us = created_since_us;
+  const auto c_created_before_us = created_before_us;
+  const auto c_updated_since_us = updated_since_us;
+  const auto c_updated_before_us = updated_before_us;
+  const auto c_order = order;
+  const auto c_reverse = static_cast<uint8_t>(reverse);
+  const auto c_limit = limit;
+  const auto c_position = position;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_model_query_count(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_query_count");
+}
+
+Op model_watch_open(Fold& fold, const std::vector<py::str>& ids, const py::str& contains,
+                    const std::vector<py::str>& tags, const std::vector<py::str>& any_tags,
+                    const py::str& source, int32_t mark, uint64_t created_since_us,
+                    uint64_t created_before_us, uint64_t updated_since_us, uint64_t updated_before_us,
+                    int32_t order, bool reverse, uint32_t limit, uint64_t position, bool local,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_ids = c_text_list("ids", ids);
+  const auto c_contains = c_text("contains", contains);
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_any_tags = c_text_list("any_tags", any_tags);
+  const auto c_source = c_text("source", source);
+  const auto c_mark = mark;
+  const auto c_created_since_us = created_since_us;
+  const auto c_created_before_us = created_before_us;
+  const auto c_updated_since_us = updated_since_us;
+  const auto c_updated_before_us = updated_before_us;
+  const auto c_order = order;
+  const auto c_reverse = static_cast<uint8_t>(reverse);
+  const auto c_limit = limit;
+  const auto c_position = position;
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_model_query_options_t options;
+  aspen_model_query_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.ids = c_ids.data();
+  options.ids_count = c_ids.size();
+  options.contains = c_contains;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.any_tags = c_any_tags.data();
+  options.any_tags_count = c_any_tags.size();
+  options.source = c_source;
+  options.mark = c_mark;
+  options.created_since_us = c_created_since_us;
+  options.created_before_us = c_created_before_us;
+  options.updated_since_us = c_updated_since_us;
+  options.updated_before_us = c_updated_before_us;
+  options.order = c_order;
+  options.reverse = c_reverse;
+  options.limit = c_limit;
+  options.position = c_position;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_model_watch_open(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_watch_open");
+}
+
+Op model_watch_snapshot(ModelWatch& model_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_model_watch_snapshot(model_watch.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_watch_snapshot");
+}
+
+Op model_watch_next(ModelWatch& model_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_model_watch_next(model_watch.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_watch_next");
+}
+
+Op model_export(Fold& fold, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_model_export(fold.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_export");
+}
+
+Op model_import(Fold& fold, const py::bytes& lines, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_lines = std::string_view(lines);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_fold_options_t options;
+  aspen_fold_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_model_import(fold.get(), c_lines.data(), c_lines.size(), &options,
+                                            queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_model_import");
 }
 
 py::tuple group_leader_tuple(const aspen_group_leader_t& from) {
@@ -3134,6 +3728,35 @@ void bind_api(py::module_& module) {
   module.def("daemon_quarantined", &daemon_quarantined);
   module.def("daemon_discard", &daemon_discard);
   module.def("daemon_verify", &daemon_verify);
+  module.attr("LOG_DURABILITY_UNSPECIFIED") = 0;
+  module.attr("LOG_DURABILITY_SYNCED") = 1;
+  module.attr("LOG_DURABILITY_INTERVAL") = 2;
+  module.attr("LOG_DURABILITY_MEMORY") = 3;
+  module.attr("LOG_FROM_OFFSET") = 0;
+  module.attr("LOG_FROM_FIRST") = 1;
+  module.attr("LOG_FROM_END") = 2;
+  module.attr("LOG_FROM_TIME") = 3;
+  module.attr("LOG_FROM_CURSOR") = 4;
+  bind_handle<LogReader, aspen_op_take_log_reader, aspen_log_reader_close>(module, "LogReader",
+                                                                           "take_log_reader");
+  module.def("read_log_appended", &read_record<aspen_op_log_appended, log_appended_tuple>);
+  module.def("read_log_record_list", &read_records<aspen_op_log_record_list, log_record_tuple>);
+  module.def("read_log_info", &read_record<aspen_op_log_info, log_info_tuple>);
+  module.def("read_log_info_list", &read_records<aspen_op_log_info_list, log_info_tuple>);
+  module.def("read_log_producer", &read_record<aspen_op_log_producer, log_producer_tuple>);
+  module.def("read_log_cursor_list", &read_records<aspen_op_log_cursor_list, log_cursor_tuple>);
+  module.def("event_log_append", &event_log_append);
+  module.def("event_log_read", &event_log_read);
+  module.def("log_reader_next", &log_reader_next);
+  module.def("event_log_configure", &event_log_configure);
+  module.def("event_log_get", &event_log_get);
+  module.def("event_log_list", &event_log_list);
+  module.def("event_log_trim", &event_log_trim);
+  module.def("event_log_delete", &event_log_delete);
+  module.def("event_log_producer", &event_log_producer);
+  module.def("event_log_cursor_save", &event_log_cursor_save);
+  module.def("event_log_cursors", &event_log_cursors);
+  module.def("event_log_cursor_delete", &event_log_cursor_delete);
   bind_handle<DaemonExits, aspen_op_take_daemon_exits, aspen_daemon_exits_close>(module, "DaemonExits",
                                                                                  "take_daemon_exits");
   module.def("read_daemon_group", &read_record<aspen_op_daemon_group, daemon_group_tuple>);
@@ -3168,6 +3791,50 @@ void bind_api(py::module_& module) {
   module.def("host_uncordon", &host_uncordon);
   module.def("host_drain", &host_drain);
   module.def("host_drain_wait", &host_drain_wait);
+  module.attr("FOLD_STEP_RESTORE") = 1;
+  module.attr("FOLD_STEP_APPLY") = 2;
+  module.attr("FOLD_STEP_SNAPSHOT") = 3;
+  module.attr("MODEL_KIND_TASKS") = 0;
+  module.attr("MODEL_KIND_MEMORIES") = 1;
+  module.attr("MODEL_ACTION_CREATE") = 0;
+  module.attr("MODEL_ACTION_UPDATE") = 1;
+  module.attr("MODEL_ACTION_REMOVE") = 2;
+  module.attr("MODEL_MARK_ANY") = 0;
+  module.attr("MODEL_MARK_YES") = 1;
+  module.attr("MODEL_MARK_NO") = 2;
+  module.attr("MODEL_ORDER_CREATED") = 0;
+  module.attr("MODEL_ORDER_UPDATED") = 1;
+  module.attr("MODEL_ORDER_ID") = 2;
+  bind_handle<Fold, aspen_op_take_fold, aspen_fold_close>(module, "Fold", "take_fold");
+  bind_handle<FoldWatch, aspen_op_take_fold_watch, aspen_fold_watch_close>(module, "FoldWatch",
+                                                                           "take_fold_watch");
+  bind_handle<ModelWatch, aspen_op_take_model_watch, aspen_model_watch_close>(module, "ModelWatch",
+                                                                              "take_model_watch");
+  module.def("read_fold_work_list", &read_records<aspen_op_fold_work_list, fold_work_tuple>);
+  module.def("read_fold_info", &read_record<aspen_op_fold_info, fold_info_tuple>);
+  module.def("read_fold_state_list", &read_records<aspen_op_fold_state_list, fold_state_tuple>);
+  module.def("read_model_item", &read_record<aspen_op_model_item, model_item_tuple>);
+  module.def("read_model_item_list", &read_records<aspen_op_model_item_list, model_item_tuple>);
+  module.def("read_model_count", &read_record<aspen_op_model_count, model_count_tuple>);
+  module.def("fold_open", &fold_open);
+  module.def("fold_next", &fold_next);
+  module.def("fold_answer", &fold_answer);
+  module.def("fold_fail", &fold_fail);
+  module.def("fold_wait", &fold_wait);
+  module.def("fold_get", &fold_get);
+  module.def("fold_checkpoint", &fold_checkpoint);
+  module.def("fold_checkpoint_delete", &fold_checkpoint_delete);
+  module.def("fold_watch_open", &fold_watch_open);
+  module.def("fold_watch_next", &fold_watch_next);
+  module.def("model_open", &model_open);
+  module.def("model_write", &model_write);
+  module.def("model_query", &model_query);
+  module.def("model_query_count", &model_query_count);
+  module.def("model_watch_open", &model_watch_open);
+  module.def("model_watch_snapshot", &model_watch_snapshot);
+  module.def("model_watch_next", &model_watch_next);
+  module.def("model_export", &model_export);
+  module.def("model_import", &model_import);
   module.attr("GROUP_CONDITION_ONLINE") = 0;
   module.attr("GROUP_CONDITION_LEADER") = 1;
   module.attr("GROUP_CONDITION_LEADER_CHANGED") = 2;
