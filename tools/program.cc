@@ -104,6 +104,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_bus(*this);
   add_rpc(*this);
   add_queue(*this);
+  add_event_log(*this);
   add_daemon(*this);
   add_supervision(*this);
   add_hosts(*this);

@@ -93,6 +93,7 @@ void add_quota(Program& program);
 void add_queue(Program& program);
 void add_blob(Program& program);
 void add_bus(Program& program);
+void add_event_log(Program& program);
 void add_dir(Program& program);
 void add_collection(Program& program);
 void add_registry(Program& program);
