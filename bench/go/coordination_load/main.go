@@ -1,5 +1,5 @@
-// Command coordination_load is the load generator of bench/coordination. It runs the same closed loop against each
-// system, through that system's Go client, and prints one JSON document.
+// Command coordination_load is the load generator of bench/coordination and bench/event_logs. It runs the same closed
+// loop against each system, through that system's Go client, and prints one JSON document.
 package main
 
 import (
@@ -14,11 +14,11 @@ import (
 )
 
 var (
-	work     = flag.String("work", "", "aspen-lock, etcd-lock, aspen-queue or jetstream-queue")
-	target   = flag.String("target", "", "a file with aspen's ticket, or the peer's address")
-	name     = flag.String("name", "bench", "of the lock or queue")
+	work     = flag.String("work", "", "a system and a load, such as aspen-lock or jetstream-queue")
+	target   = flag.String("target", "", "a file with aspen's ticket, a data directory, or the peer's address")
+	name     = flag.String("name", "bench", "of the lock, queue or log")
 	clients  = flag.Int("clients", 1, "concurrent loops")
-	backlog  = flag.Int("backlog", 0, "items that wait in the queue throughout")
+	backlog  = flag.Int("backlog", 0, "items that wait in the queue throughout, or records to fill a log to")
 	prefetch = flag.Int("prefetch", 0, "the most items that are taken ahead; 0: each client takes its own")
 	seconds  = flag.Float64("seconds", 1, "to measure, after a fifth as long of warm-up")
 )
@@ -68,8 +68,13 @@ func measure(run step) map[string]float64 {
 
 func main() {
 	flag.Parse()
+	if *work == "aspen-fill" {
+		check(json.NewEncoder(os.Stdout).Encode(fillLog(context.Background())))
+		return
+	}
 	prepare := map[string]func(context.Context) (step, func()){
 		"aspen-lock": aspenLock, "etcd-lock": etcdLock, "aspen-queue": aspenQueue, "jetstream-queue": jetStreamQueue,
+		"aspen-log": aspenLog, "embedded-log": embeddedLog, "jetstream-log": jetStreamLog, "redis-log": redisLog,
 	}[*work]
 	if prepare == nil {
 		log.Fatalf("unknown -work %q", *work)

@@ -75,11 +75,11 @@ func aspenQueue(ctx context.Context) (step, func()) {
 }
 
 // createStream retries until the cluster has formed, and returns a connection to the stream's leader.
-func createStream(ctx context.Context) jetstream.JetStream {
+func createStream(ctx context.Context, retention jetstream.RetentionPolicy) jetstream.JetStream {
 	first := must(jetstream.New(must(nats.Connect(*target))))
 	defer first.Conn().Close()
 	config := jetstream.StreamConfig{
-		Name: *name, Retention: jetstream.WorkQueuePolicy, Storage: jetstream.FileStorage, Replicas: 3,
+		Name: *name, Retention: retention, Storage: jetstream.FileStorage, Replicas: 3,
 	}
 	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		attempt, cancel := context.WithTimeout(ctx, 2*time.Second)
@@ -96,7 +96,7 @@ func createStream(ctx context.Context) jetstream.JetStream {
 }
 
 func jetStreamQueue(ctx context.Context) (step, func()) {
-	js := createStream(ctx)
+	js := createStream(ctx, jetstream.WorkQueuePolicy)
 	for range *backlog {
 		must(js.PublishAsync(*name, payload()))
 	}
