@@ -141,6 +141,8 @@ Result<int> bus_emit(const Common& common, const BusArguments& arguments) {
 Result<int> bus_read(const Common& common, const BusArguments& arguments) {
   TOOLS_TRY(std::string filter, read_value(arguments.filter));
   TOOLS_TRY(filter, decode_text_file(filter));
+  if (filter.empty() && !arguments.filter.empty())
+    return fail(kUsage, "the filter is empty; {{}} matches all events");
   BusClient client(common);
   TOOLS_CHECK(client.open(arguments));
   std::string cursor = arguments.cursor;

@@ -193,7 +193,13 @@ std::string escape_controls(std::string_view text) {
 }
 
 std::string safe_message(std::string_view text) {
-  return escape_controls(redact_tickets(text));
+  std::string safe = redact_tickets(text);
+  for (size_t at = safe.find("://"); at != std::string::npos; at = safe.find("://", at)) {
+    at += 3;
+    const size_t login = safe.substr(at, safe.find(' ', at) - at).rfind('@');
+    if (login != std::string::npos) safe.replace(at, login, "<hidden>");
+  }
+  return escape_controls(safe);
 }
 
 std::string_view trimmed(std::string_view text) {

@@ -33,7 +33,7 @@ Result<std::string> read_value(const std::string& argument, size_t bytes_max = 0
 
 // Like display, but keeps backslashes, so it can be applied to text that is already escaped.
 std::string escape_controls(std::string_view text);
-// For errors and logs: also redacts tickets.
+// For errors and logs: also redacts tickets, and the user and password of a URL.
 std::string safe_message(std::string_view text);
 
 std::string_view trimmed(std::string_view text);

@@ -188,7 +188,7 @@ class RedisBroker final : public Broker {
     if (reply->type != REDIS_REPLY_ERROR) return reply;
     const std::string_view message(reply->str, std::min<size_t>(reply->len, 300));
     if (message.starts_with("NOAUTH"))
-      return fail(Code::PERMISSION_DENIED, "the server needs a password; use redis://:PASSWORD@HOST");
+      return fail(Code::PERMISSION_DENIED, "the server needs a password; put it in the URL, before an @");
     return fail(redis_code(message), "{}", message);
   }
 
