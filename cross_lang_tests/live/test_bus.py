@@ -126,7 +126,10 @@ def test_contract(kind, back_ends, tmp_path, request):
         assert [n for where, n in events if where == shard] == list(range(shard + 1, 5001, 3))
     assert sorted(followed + ask(second, "follow", 10)) == list(range(100, 5001, 100))
     resumed = ask(second, "poll", before["cursor"])
-    assert sorted(before["events"] + resumed["events"]) == sorted(events) if durable else resumed["failure"] == "NotFound"
+    if durable:
+        assert sorted(before["events"] + resumed["events"]) == sorted(events)
+    else:
+        assert resumed["failure"] == "NotFound"
 
 
 @pytest.mark.parametrize("kind", BACK_ENDS)
@@ -180,6 +183,48 @@ def test_errors_name_the_broker_and_never_the_password(kind, back_ends, node):
     assert [event.value for event in bus.poll()] == [2, 3]
 
 
+@pytest.mark.long
+def test_jetstream_replay_fills_gaps_after_the_duplicate_window(back_ends, node, tmp_path):
+    back_end = back_ends("nats")
+
+    def stream_api(verb, body):
+        login, text = json.dumps({"verbose": False, "user": "default", "pass": PASSWORD}), json.dumps(body)
+        request = f"PUB $JS.API.STREAM.{verb}.aspen-bus-gaps-0 reply {len(text)}\r\n{text}"
+        with socket.create_connection(("127.0.0.1", back_end.port), timeout=60) as connection:
+            connection.sendall(f"CONNECT {login}\r\nSUB reply 1\r\n{request}\r\n".encode())
+            reply = next(json.loads(line) for line in connection.makefile() if line.startswith("{"))
+        assert "error" not in reply
+        return reply
+
+    with node.bus("gaps", back_end.url, nonce_file=tmp_path / "nonce") as bus:
+        stream_api("UPDATE", stream_api("INFO", {})["config"] | {"duplicate_window": 100_000_000})
+        bus.emit_batch([1, 2], sequence=1)
+        bus.flush()
+        bus.emit_batch([3, 4, 5], sequence=3)
+    stream_api("MSG.DELETE", {"seq": 4})  # as if the server had refused one message of the last batch
+    back_end.send(signal.SIGKILL)
+    time.sleep(0.1)  # a restart forgets the message ids that are older than the window
+    back_end.start()
+    with node.bus("gaps", back_end.url, nonce_file=tmp_path / "nonce") as bus:
+        bus.emit_batch([1, 2, 3, 4, 5, 6], sequence=1)
+        bus.flush()
+        assert [event.value for event in bus.poll(skip_removed=True)] == [1, 2, 3, 5, 4, 6]
+
+
+def test_tickets_apply_to_a_bus_on_event_logs(back_ends):
+    with aspen.connect(back_ends("log").ticket) as admin:
+        with admin.bus("app/b", "log://", shards=2) as bus:
+            bus.emit(1)
+        with aspen.connect(admin.ticket(allow=["log-read:app/"])) as reader:
+            with pytest.raises(aspen.PermissionDenied):
+                reader.bus("other", "log://")
+            bus = reader.bus("app/b", "log://")
+            assert [event.value for event in bus.poll()] == [1]
+            bus.emit(2)
+            with pytest.raises(aspen.PermissionDenied, match="log-write"):
+                bus.flush()
+
+
 @pytest.mark.parametrize("kind", ["log", "redis"])
 def test_command(kind, back_ends, tmp_path):
     back_end = back_ends(kind)
@@ -196,3 +241,5 @@ def test_command(kind, back_ends, tmp_path):
     assert json.loads(first.stdout) == {"n": 2}
     rest = run("read", "cli", "--cursor", first.stderr.split()[-1], "--follow", "--count", "1", "-o", "json")
     assert json.loads(rest.stdout).items() >= {"event": {"n": 3}, "offset": 2}.items()
+    misplaced = run("read", "cli", f"redis://:{PASSWORD}@127.0.0.1").stderr
+    assert "unexpected argument `redis://<hidden>@127.0.0.1`" in misplaced

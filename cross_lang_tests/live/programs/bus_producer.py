@@ -16,16 +16,16 @@ bus = node.bus("contract", url, shards=3, nonce_file=os.path.join(directory, "no
 subscription = bus.subscribe(filter={"round": True})
 
 
-def emit(first, last):
+def emit(first: int, last: int) -> None:
     bus.emit_batch(({"n": n, "round": n % 100 == 0} for n in range(first, last + 1)), sequence=first)
 
 
-def flush(timeout):
+def flush(timeout: float) -> object:
     bus.flush(timeout=timeout)
     return dataclasses.asdict(bus.statistics())
 
 
-def poll(cursor):
+def poll(cursor: str | None) -> object:
     events, more = [], True
     while more:
         page = bus.poll(cursor, limit=700)
@@ -34,7 +34,7 @@ def poll(cursor):
     return {"events": events, "cursor": cursor}
 
 
-def follow(count):
+def follow(count: int) -> object:
     return [subscription.next(timeout=60).value["n"] for _ in range(count)]
 
 
