@@ -9,12 +9,14 @@
 #include "core/coord/extension.h"
 #include "core/daemon/fleet/fleet.h"
 #include "core/daemon/row_access.h"
+#include "core/discovery/discovery.h"
 #include "core/eventlog/hosting.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
 #include "core/monitor/monitor.h"
 #include "core/net/address.h"
 #include "core/node/auditor.h"
+#include "core/node/discovery_host.h"
 #include "core/node/group_reads.h"
 #include "core/node/module_disk.h"
 #include "core/node/modules.h"
@@ -218,6 +220,8 @@ Result<> Engine::make_modules() {
        .small_files = options_.journal_segment_bytes > 0 && options_.journal_segment_bytes < (1u << 20)}));
   router_->may_retry = [this] { return check_grant(); };
   ASPEN_CHECK(add_modules(*modules_, context, options_, identity_->has_log));
+  modules_->add(discovery::Discovery::make(context, options_.network,
+                                           make_discovery_host(*this, platform_.loop(), options_)));
   modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
                                                modules_->get<daemon::Fleet>().orders()));
   // Last, so that it reports only on modules that run.
@@ -260,6 +264,7 @@ Result<> Engine::open_endpoint() {
   options.on_connected = [this](net::Connection& connection) {
     revocations_->connection_began(connection);
     if (!connection.connected()) return;
+    modules_->get<discovery::Discovery>().connection_began(connection);
     router_->on_connected(connection);
     peers_->on_connected(connection);
     modules_->on_connected(connection);
@@ -365,6 +370,10 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   ASPEN_CO_CHECK(make_modules());
   ASPEN_CO_CHECK(open_endpoint());
   modules_->get<relay::Relays>().attach(endpoint_.get());
+  discovery::Discovery& finder = modules_->get<discovery::Discovery>();
+  ASPEN_CO_CHECK(
+      finder.attach(endpoint_.get(), address_, identity_->invitation.value_or(crypto::Ticket()).peers));
+  router_->members_are_searched = finder.can_search();
   identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
   if (has_replica()) ASPEN_CO_CHECK(open_logs());

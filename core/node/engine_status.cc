@@ -3,6 +3,8 @@
 #include <nlohmann/json.hpp>
 
 #include "core/crypto/tag_rules.h"
+#include "core/discovery/discovery.h"
+#include "core/mesh/mesh.h"
 #include "core/node/engine.h"
 
 namespace aspen::node {
@@ -49,6 +51,18 @@ std::map<std::string, module::Counters> unlabelled(const module::ModuleSet& modu
   for (auto& [name, counters] : all)
     std::erase_if(counters, [](const auto& one) { return one.first.contains(' '); });
   return all;
+}
+
+// They go first: of a member's addresses, older releases use the last.
+void add_other_addresses(std::vector<crypto::TicketPeer>& peers, const mesh::Mesh& mesh) {
+  for (const crypto::TicketPeer& member : std::vector(peers)) {
+    const mesh::Peer* peer = mesh.peer(member.node);
+    if (peer == nullptr) continue;
+    for (const std::string& address : peer->record.addresses) {
+      if (address == member.address || peers.size() >= limits::kTicketPeersMax) continue;
+      peers.insert(peers.begin(), {member.node, address});
+    }
+  }
 }
 
 const char* mode_name(Mode mode) {
@@ -194,7 +208,8 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted, std::vector<cryp
        text = crypto::format_ticket(ticket)) {
     ticket.peers.pop_back();
     if (ticket.peers.empty() && ticket.chain.back().tags) {
-      return fail(Code::LIMIT_EXCEEDED, "the ticket would be over {} characters; list fewer tags or permissions",
+      return fail(Code::LIMIT_EXCEEDED,
+                  "the ticket would be over {} characters; list fewer tags or permissions",
                   limits::kTicketBytesMax);
     }
   }
@@ -208,6 +223,8 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted) const {
     const bool here = member.node == key_->id();
     peers.push_back({member.node, here ? address_ : member.address});
   }
+  if (modules_->get<discovery::Discovery>().has_mapping())
+    add_other_addresses(peers, modules_->get<mesh::Mesh>());
   return ticket(wanted, std::move(peers));
 }
 
