@@ -16,7 +16,7 @@ configure: setup
 	@cmake --preset release >build/cmake.log 2>&1 || { cat build/cmake.log; exit 1; }
 
 command: configure ## build only build/release/bin/aspen and build/release/lib/libaspen.so
-	@cmake --build --preset release --target aspen_command
+	@cmake --build --preset release --target aspen_command aspen_plugins
 
 build: configure ## build those, the simulator (aspen-sim), the examples and the benchmarks
 	@cmake --build --preset release --target product

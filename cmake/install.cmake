@@ -3,6 +3,9 @@
 include(CMakePackageConfigHelpers)
 
 install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+if(TARGET aspen_dht)
+  install(TARGETS aspen_dht LIBRARY DESTINATION lib OPTIONAL)
+endif()
 install(FILES capi/include/aspen.h DESTINATION include)
 install(FILES LICENSE DESTINATION share/doc/aspen)
 if(TARGET aspen_command)

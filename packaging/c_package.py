@@ -26,6 +26,7 @@ def write_deb(tree: Path, root: Path) -> None:
         "Maintainer": "The aspen maintainers",
         "Installed-Size": run("du", "-sk", root).split()[0],
         "Depends": ", ".join([*runtime, "libgcc-s1", "zlib1g"]),
+        "Suggests": "libtorrent-rasterbar2.0, libnatpmp1, libminiupnpc17 | libminiupnpc18",
         "Section": "database",
         "Priority": "optional",
         "Description": f"{PROJECT['description']}\n Contains the aspen command, the shared library and the C header.",

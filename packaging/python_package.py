@@ -7,10 +7,14 @@ from pathlib import Path
 from bundle import Bundle
 from common import OUT, ROOT, VERSION, run
 
+# Only the DHT plug-in needs these, and takes them from the system.
+NOT_BUNDLED = ("libtorrent-rasterbar.so.*", "libssl.so.*", "libcrypto.so.*")
+
 
 def write_wheel(python: str, work: Path) -> Bundle:
     run(sys.executable, "-m", "pip", "--python", python, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
-    run("auditwheel", "repair", "--zip-compression-level=0", "-w", work / "repaired", *work.glob("built/*.whl"))
+    repair = ["auditwheel", "repair", "--zip-compression-level=0", *(f"--exclude={name}" for name in NOT_BUNDLED)]
+    run(*repair, "-w", work / "repaired", *work.glob("built/*.whl"))
     run("wheel", "unpack", "--dest", work, *work.glob("repaired/*.whl"))
     tree = work / f"aspen-{VERSION}"
     bundle = Bundle(tree)
