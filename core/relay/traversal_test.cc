@@ -171,7 +171,7 @@ TEST_F(Relaying, ANodeOutsideTheMeshAsksItsPeersWhoRelays) {
   open_stream();
 }
 
-TEST_F(Relaying, KeepsToItsRateAndServesSmallPacketsMeanwhile) {
+TEST_F(Relaying, KeepsToItsRate) {
   constexpr uint64_t kRate = 100'000;
   TestHost& relay = world.add(NatClass::open, {.relay = true, .bytes_per_second = kRate});
   start();
@@ -181,6 +181,22 @@ TEST_F(Relaying, KeepsToItsRateAndServesSmallPacketsMeanwhile) {
   const double allowed = kRate * in_seconds(world.env.now() - began) + 2 * kBytesPerSecondMin;
   EXPECT_LT(static_cast<double>(relay.statistics().forwarded_bytes), allowed);
   EXPECT_GT(relay.statistics().dropped_packets, 0u);
+}
+
+// In virtual time, so that a held acknowledgement or a pacing pause would show as a delay.
+TEST_F(Relaying, AnEchoCostsFourPacketsAndNoWaiting) {
+  constexpr DurationNs kHop = 10 * kMicrosecond;
+  constexpr int kEchoes = 200;
+  world.network.faults.delay_min = world.network.faults.delay_max = kHop;
+  world.add_relay();
+  start();
+  ASSERT_NO_FATAL_FAILURE(open_stream());
+  world.wait(kPunchTime + 100 * kMillisecond);
+  const TimeNs began = world.env.now();
+  const uint64_t sent = world.network.sent;
+  for (int i = 0; i < kEchoes; ++i) ASSERT_TRUE(echoes(world, *client, 32));
+  EXPECT_LE(world.env.now() - began, 4 * kHop * kEchoes * 11 / 10);
+  EXPECT_LE(world.network.sent - sent, 4u * kEchoes * 11 / 10);
 }
 
 TEST_F(Relaying, AFailedDialListsItsPaths) {
