@@ -9,6 +9,7 @@ import socket
 import subprocess
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from harness import QUICK_SECONDS, SECONDS, Result, Trial, measure_row
 
@@ -19,7 +20,7 @@ def calls(command: str, relayed: bool, trial: Trial) -> Result:
     ticket = trial.start(member, dir=f"{trial.directory}/node", listen="127.0.0.1:0").read()["ticket"]
     silent = trial.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
     silent.bind(("127.0.0.1", 0))
-    hidden = {"unreachable_at": f"127.0.0.1:{silent.getsockname()[1]}"} if relayed else {}
+    hidden: dict[str, Any] = {"unreachable_at": f"127.0.0.1:{silent.getsockname()[1]}"} if relayed else {}
     trial.start([load, "serve"], target=ticket, **hidden).read()
     caller = trial.start([load, "echo"], target=ticket, bytes=32, in_flight=1, seconds=trial.seconds, **hidden)
     result = trial.measure(caller)

@@ -99,5 +99,6 @@ class NatNetwork:
         via = address.removesuffix("2") + "1"
         command("ip", "link", "add", router_link, "netns", router, "type", "veth", "peer", "name", link, "netns", space)
         for where, device, own in (router, router_link, via), (space, link, address):
-            command("ip", "-n", where, "-batch", "-", given=f"address add {own}/24 dev {device}\nlink set {device} up\n")
+            steps = f"address add {own}/24 dev {device}\nlink set {device} up\n"
+            command("ip", "-n", where, "-batch", "-", given=steps)
         command("ip", "-n", space, "route", "add", "default", "via", via)

@@ -17,7 +17,8 @@ def test_an_embedded_node_reaches_only_itself(node):
 
 
 def test_nodes_that_cannot_dial_each_other_use_the_relay(tmp_path):
-    with aspen.found(tmp_path, listen="127.0.0.1:0", relay=True) as relay, socket.socket(type=socket.SOCK_DGRAM) as mute:
+    mute = socket.socket(type=socket.SOCK_DGRAM)
+    with mute, aspen.found(tmp_path, listen="127.0.0.1:0", relay=True) as relay:
         mute.bind(("127.0.0.1", 0))
         hidden = {"listen": "127.0.0.1:0", "advertise": f"127.0.0.1:{mute.getsockname()[1]}", "nat": "off"}
         with aspen.connect(relay.ticket(), **hidden) as a, aspen.connect(relay.ticket(), **hidden) as b:
