@@ -29,7 +29,7 @@ namespace {
 constexpr size_t kMembers = 3;
 constexpr size_t kChanges = 10;
 constexpr size_t kDeaths = 5;
-constexpr DurationNs kJoinTime = 5 * kSecond;
+constexpr DurationNs kJoinTime = kSecond;
 constexpr DurationNs kSettleTime = 40 * kSecond;
 constexpr DurationNs kIdleTime = 20 * kSecond;
 constexpr DurationNs kPatience = 60 * kSecond;
