@@ -38,7 +38,7 @@ endif()
 include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon admin discovery group kv_service backup eventlog projection node lab)
+foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs admin discovery group kv_service backup eventlog projection node lab)
   add_subdirectory(core/${folder})
 endforeach()
 add_subdirectory(capi)

@@ -3303,6 +3303,343 @@ ASPEN_API int32_t aspen_group_wait(aspen_node_t* node, uint64_t group, int32_t c
                                    const aspen_group_wait_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
 
+/* ---- Jobs ------------------------------------------------------------------------------------------- */
+
+/* Durable jobs, workflows, schedules and hooks. A job's id is KIND/NUMBER. `json` says that a value is a
+ * JSON document, not raw bytes. Times that end in _ms count from the Unix epoch, and 0 means none. */
+
+/* A job that was submitted. */
+typedef struct aspen_jobs_submitted {
+  const char* id;
+} aspen_jobs_submitted_t;
+ASPEN_API const aspen_jobs_submitted_t* const* aspen_op_jobs_submitted_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
+/* A job's result. */
+typedef struct aspen_jobs_value {
+  const void* data;
+  size_t data_size;
+  uint8_t json;
+} aspen_jobs_value_t;
+ASPEN_API const aspen_jobs_value_t* aspen_op_jobs_value(const aspen_op_t* op);
+
+/* The result of a cancellation. */
+typedef struct aspen_jobs_cancelled {
+  uint8_t changed; /* 0: the job had ended or was ending */
+} aspen_jobs_cancelled_t;
+ASPEN_API const aspen_jobs_cancelled_t* aspen_op_jobs_cancelled(const aspen_op_t* op);
+
+/* A job's state. */
+typedef struct aspen_jobs_info {
+  const char* id;
+  const char* kind;
+  const char* state; /* blocked, delayed, ready, running, succeeded, failed or cancelled */
+  int64_t priority;
+  const char* const* tags;
+  size_t tags_count;
+  uint32_t attempt; /* how often it was started */
+  uint32_t attempts_max;
+  uint32_t steps;     /* recorded by a workflow */
+  uint32_t percent;   /* its last reported progress */
+  const char* note;   /* likewise */
+  const char* error;  /* why it or its last attempt failed */
+  const char* worker; /* a node id; of its last attempt */
+  int64_t submitted_ms;
+  int64_t started_ms; /* of its last attempt */
+  int64_t finished_ms;
+  int64_t tick_ms;     /* the tick for which a schedule submitted it */
+  const void* payload; /* empty in a list */
+  size_t payload_size;
+  uint8_t json;
+  const char* result_blob; /* the digest of a large result */
+} aspen_jobs_info_t;
+ASPEN_API const aspen_jobs_info_t* aspen_op_jobs_info(const aspen_op_t* op);
+ASPEN_API const aspen_jobs_info_t* const* aspen_op_jobs_info_list(const aspen_op_t* op, size_t* count);
+
+/* A line of a job's log. */
+typedef struct aspen_jobs_log_line {
+  uint64_t number; /* from 1; a gap means that lines were deleted */
+  int64_t time_ms;
+  uint32_t attempt;
+  const char* text;
+} aspen_jobs_log_line_t;
+ASPEN_API const aspen_jobs_log_line_t* const* aspen_op_jobs_log_line_list(const aspen_op_t* op,
+                                                                          size_t* count);
+
+/* How many retained jobs of a kind are in each state. */
+typedef struct aspen_jobs_kind_info {
+  const char* name;
+  uint64_t blocked;
+  uint64_t delayed;
+  uint64_t ready;
+  uint64_t running;
+  uint64_t succeeded;
+  uint64_t failed;
+  uint64_t cancelled;
+  uint64_t workers;
+  uint64_t schedules;
+} aspen_jobs_kind_info_t;
+ASPEN_API const aspen_jobs_kind_info_t* const* aspen_op_jobs_kind_info_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
+/* A schedule. */
+typedef struct aspen_jobs_schedule_info {
+  const char* kind;
+  const char* name;
+  int64_t every_ns;
+  const char* cron;
+  const char* time_zone;
+  const char* missed;
+  int64_t next_ms;
+  const char* last_job;
+  uint64_t refused; /* ticks without a job, because the kind was full */
+} aspen_jobs_schedule_info_t;
+ASPEN_API const aspen_jobs_schedule_info_t* const* aspen_op_jobs_schedule_info_list(const aspen_op_t* op,
+                                                                                    size_t* count);
+
+/* A time that a cron expression matches. */
+typedef struct aspen_jobs_tick {
+  int64_t time_ms;
+} aspen_jobs_tick_t;
+ASPEN_API const aspen_jobs_tick_t* const* aspen_op_jobs_tick_list(const aspen_op_t* op, size_t* count);
+
+/* A hook. */
+typedef struct aspen_jobs_hook_info {
+  const char* kind;
+  const char* name;
+  uint8_t members;
+  const void* prefix;
+  size_t prefix_size;
+} aspen_jobs_hook_info_t;
+ASPEN_API const aspen_jobs_hook_info_t* const* aspen_op_jobs_hook_info_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
+/* The start of an attempt, or a request to stop it. Every attempt must be answered, also a stopped one. */
+typedef struct aspen_jobs_request {
+  uint64_t token; /* identifies the attempt */
+  uint8_t cancel; /* 1: stop it; the other fields are empty */
+  const char* id;
+  const void* payload;
+  size_t payload_size;
+  uint8_t json;
+  uint32_t attempt;     /* from 1 */
+  uint8_t compensating; /* replay the workflow, then compensate its steps, last first */
+  int64_t tick_ms;      /* the tick for which a schedule submitted it */
+} aspen_jobs_request_t;
+ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
+
+/* What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
+typedef struct aspen_jobs_step {
+  const char* key;  /* identifies the step in its record and its compensation */
+  uint8_t stop;     /* leave the workflow's function, and answer the attempt */
+  uint8_t recorded; /* continue with `data` */
+  const void* data;
+  size_t data_size;
+  uint8_t json;
+} aspen_jobs_step_t;
+ASPEN_API const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op);
+
+/* Receives jobs of one kind. After it is closed, the attempts already received can still be answered. */
+typedef struct aspen_jobs_worker aspen_jobs_worker_t;
+ASPEN_API aspen_jobs_worker_t* aspen_op_take_jobs_worker(aspen_op_t* op);
+ASPEN_API void aspen_jobs_worker_close(aspen_jobs_worker_t* jobs_worker);
+ASPEN_API void aspen_jobs_worker_free(aspen_jobs_worker_t* jobs_worker);
+
+typedef struct aspen_jobs_submit_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  int64_t priority;        /* -100 to 100; higher runs first */
+  const char* const* tags; /* only a worker that has all of them runs the job */
+  size_t tags_count;
+  uint32_t attempts_max;      /* failed attempts before the job fails; 0: 3 */
+  int64_t backoff_ns;         /* delay before the first retry, which then doubles; 0: 1 s */
+  int64_t attempt_timeout_ns; /* after which an attempt fails; 0: none */
+  int64_t retention_ns;       /* how long the finished job is kept; 0: 24 h */
+  int64_t delay_ns;           /* before the first attempt */
+  const char* dedup_id;       /* while a job with this id is retained, it is returned instead */
+  const char* const* after;   /* ids of jobs that must succeed first */
+  size_t after_count;
+} aspen_jobs_submit_options_t;
+ASPEN_API void aspen_jobs_submit_options_init(aspen_jobs_submit_options_t* options, size_t struct_size);
+
+/* Submits one job per payload, all or none. Completes when they are durable. Result:
+ * aspen_op_jobs_submitted_list. Errors: LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_submit(aspen_node_t* node, const char* kind, const aspen_bytes_t* payloads,
+                                    size_t payloads_count, uint8_t json,
+                                    const aspen_jobs_submit_options_t* options, aspen_cq_t* queue,
+                                    uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_jobs_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_jobs_options_t;
+ASPEN_API void aspen_jobs_options_init(aspen_jobs_options_t* options, size_t struct_size);
+
+/* Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. Result:
+ * aspen_op_jobs_value. Errors: REMOTE_ERROR, NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_result(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Cancels a job, and asks a running attempt to stop. A workflow first compensates its steps. Result:
+ * aspen_op_jobs_cancelled. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_cancel(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Reports a job's state and payload. Result: aspen_op_jobs_info. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_get(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
+                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists jobs by kind and number. An empty `kind` or `state` means all. `after` is an id. Pass an empty
+ * `after` for the first page, then the last name received; an empty page is the end. Result:
+ * aspen_op_jobs_info_list. */
+ASPEN_API int32_t aspen_jobs_list(aspen_node_t* node, const char* kind, const char* state, const char* after,
+                                  const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+/* Reads the lines of a job's log whose number is above `after`. Result: aspen_op_jobs_log_line_list.
+ * Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_logs(aspen_node_t* node, const char* id, uint64_t after,
+                                  const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+/* Lists the kinds of jobs by name. Pass an empty `after` for the first page, then the last name received;
+ * an empty page is the end. Result: aspen_op_jobs_kind_info_list. */
+ASPEN_API int32_t aspen_jobs_kinds(aspen_node_t* node, const char* after, const aspen_jobs_options_t* options,
+                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_jobs_schedule_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  int64_t priority;        /* -100 to 100; higher runs first */
+  const char* const* tags; /* only a worker that has all of them runs the job */
+  size_t tags_count;
+  uint32_t attempts_max;      /* failed attempts before the job fails; 0: 3 */
+  int64_t backoff_ns;         /* delay before the first retry, which then doubles; 0: 1 s */
+  int64_t attempt_timeout_ns; /* after which an attempt fails; 0: none */
+  int64_t retention_ns;       /* how long the finished job is kept; 0: 24 h */
+  int64_t every_ns;           /* the interval; or else give `cron` */
+  const char* cron;           /* five fields, or a name such as @daily */
+  const char* time_zone;      /* of `cron`, such as Europe/Berlin; empty: UTC */
+  const char* missed;         /* missed ticks fire: once (the default), skip or all */
+} aspen_jobs_schedule_options_t;
+ASPEN_API void aspen_jobs_schedule_options_init(aspen_jobs_schedule_options_t* options, size_t struct_size);
+
+/* Creates or replaces a schedule. If its times are unchanged, so is its next tick. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_schedule_set(aspen_node_t* node, const char* kind, const char* name,
+                                          const void* payload, size_t payload_size, uint8_t json,
+                                          const aspen_jobs_schedule_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Removes a schedule. Its jobs stay. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_schedule_remove(aspen_node_t* node, const char* kind, const char* name,
+                                             const aspen_jobs_options_t* options, aspen_cq_t* queue,
+                                             uint64_t tag, aspen_op_t** op);
+
+/* Lists the schedules after the given one, by kind and name. An empty page is the end. Result:
+ * aspen_op_jobs_schedule_info_list. */
+ASPEN_API int32_t aspen_jobs_schedules(aspen_node_t* node, const char* after_kind, const char* after_name,
+                                       const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                       aspen_op_t** op);
+
+/* Computes the first `ticks_max` ticks after a time; 0 means now. Result: aspen_op_jobs_tick_list. */
+ASPEN_API int32_t aspen_jobs_cron_ticks(aspen_node_t* node, const char* cron, const char* time_zone,
+                                        int64_t after_ms, uint32_t ticks_max,
+                                        const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                        aspen_op_t** op);
+
+typedef struct aspen_jobs_hook_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  int64_t priority;        /* -100 to 100; higher runs first */
+  const char* const* tags; /* only a worker that has all of them runs the job */
+  size_t tags_count;
+  uint32_t attempts_max;      /* failed attempts before the job fails; 0: 3 */
+  int64_t backoff_ns;         /* delay before the first retry, which then doubles; 0: 1 s */
+  int64_t attempt_timeout_ns; /* after which an attempt fails; 0: none */
+  int64_t retention_ns;       /* how long the finished job is kept; 0: 24 h */
+} aspen_jobs_hook_options_t;
+ASPEN_API void aspen_jobs_hook_options_init(aspen_jobs_hook_options_t* options, size_t struct_size);
+
+/* Creates or replaces a hook, which submits a job for each change of a key with the prefix, or of the
+ * store's members. Needs the permission admin. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_hook_set(aspen_node_t* node, const char* kind, const char* name,
+                                      const void* prefix, size_t prefix_size, uint8_t members,
+                                      const aspen_jobs_hook_options_t* options, aspen_cq_t* queue,
+                                      uint64_t tag, aspen_op_t** op);
+
+/* Removes a hook. Its jobs stay. Errors: NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_hook_remove(aspen_node_t* node, const char* kind, const char* name,
+                                         const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+/* Lists all hooks by kind and name. Result: aspen_op_jobs_hook_info_list. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_hooks(aspen_node_t* node, const aspen_jobs_options_t* options, aspen_cq_t* queue,
+                                   uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_jobs_work_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  uint32_t concurrency;    /* the most unanswered attempts; 0: one */
+  int64_t lease_ns;        /* how long a dead worker keeps its jobs; 0: 10 s */
+  const char* const* tags; /* in addition to the node's */
+  size_t tags_count;
+  uint8_t workflow; /* its jobs have steps */
+} aspen_jobs_work_options_t;
+ASPEN_API void aspen_jobs_work_options_init(aspen_jobs_work_options_t* options, size_t struct_size);
+
+/* Starts a worker for a kind. Result: aspen_op_take_jobs_worker. Errors: LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_jobs_work(aspen_node_t* node, const char* kind,
+                                  const aspen_jobs_work_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                  aspen_op_t** op);
+
+/* Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
+ * batch means that the handle is closed. Result: aspen_op_jobs_request_list. */
+ASPEN_API int32_t aspen_jobs_worker_next(aspen_jobs_worker_t* jobs_worker,
+                                         const aspen_jobs_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+
+/* Answers an attempt with the job's result. One above 64 KiB is stored as a blob. Does not wait, and
+ * ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_succeed(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                            const void* result, size_t result_size, uint8_t json);
+
+/* Answers an attempt with an error. A permanent one prevents further attempts. Does not wait, and ignores
+ * a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_fail(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                         const char* message, uint8_t permanent);
+
+/* Reports an attempt's progress, from 0 to 100. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_progress(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                             uint32_t percent, const char* note);
+
+/* Appends lines to the job's log. Does not wait, and ignores a request that has ended. */
+ASPEN_API int32_t aspen_jobs_worker_log(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* text);
+
+/* Begins a workflow's step. A compensable one must be compensated if the workflow fails. Result:
+ * aspen_op_jobs_step. */
+ASPEN_API int32_t aspen_jobs_worker_step(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* name,
+                                         uint8_t compensable, const aspen_jobs_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Begins the compensation of the step `key`, which is a step too. Result: aspen_op_jobs_step. */
+ASPEN_API int32_t aspen_jobs_worker_compensate(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                               const char* key, const aspen_jobs_options_t* options,
+                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Records a step that has run. Completes when that is durable. Errors: FENCED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_jobs_worker_record(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* key,
+                                           const void* value, size_t value_size, uint8_t json,
+                                           const aspen_jobs_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* A step that ends the attempt, and starts another after the duration. There it is `recorded`. Result:
+ * aspen_op_jobs_step. */
+ASPEN_API int32_t aspen_jobs_worker_sleep(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                          int64_t duration_ns, const aspen_jobs_options_t* options,
+                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- Locks, elections and barriers ------------------------------------------------------------------ */
 
 /* They are held under a lease that the node renews. Waiters are served in order, and an acquire that

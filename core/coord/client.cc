@@ -4,6 +4,7 @@
 #include "core/coord/lease_pool.h"
 #include "core/coord/limits.h"
 #include "core/module/access.h"
+#include "core/module/object_name.h"
 
 namespace aspen::coord {
 namespace {
@@ -63,8 +64,10 @@ class StepClient final : public Client {
   }
 
   Result<> check(Kind kind, std::string_view name) const override {
-    ASPEN_CHECK(module::check_name((std::string(to_string(kind)) + " name").c_str(), name));
-    const Result<> allowed = context_.identity.membership.require(crypto::Permission::coordinate, name);
+    const module::ObjectName object(name);
+    ASPEN_CHECK(module::check_name((std::string(to_string(kind)) + " name").c_str(),
+                                   kind == Kind::job_board ? object.name : name));
+    const Result<> allowed = object.authorize(context_.identity.membership);
     if (allowed) return {};
     return fail(Code::PERMISSION_DENIED, "cannot use {}: {}", describe(kind, name), allowed.error().message);
   }

@@ -1,5 +1,6 @@
 // The rules of each kind of object.
 #include "core/coord/barrier_rules.h"
+#include "core/coord/board/rules.h"
 #include "core/coord/collections/rules.h"
 #include "core/coord/lock_rules.h"
 #include "core/coord/number_rules.h"
@@ -15,6 +16,8 @@ const Rules* rules_of(Kind kind) {
       return &kLockRules;
     case Kind::queue:
       return &kQueueRules;
+    case Kind::job_board:
+      return &kJobBoardRules;
     case Kind::map:
     case Kind::set:
     case Kind::list:

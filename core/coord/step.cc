@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/module/access.h"
+#include "core/module/object_name.h"
 #include "core/module/system_store.h"
 
 namespace aspen::coord {
@@ -20,8 +21,12 @@ kv::Op to_op(const Step& step) {
 }
 
 Result<Step> to_step(const kv::Op& op) {
-  ASPEN_CHECK(module::check_name("name", op.key));
+  const module::ObjectName object(op.key);
+  ASPEN_CHECK(module::check_name("name", object.name));
   ASPEN_TRY(Step step, codec::decode<Step>(op.value, "step"));
+  if (step.action != Step::Action::drop && (step.kind == Kind::job_board) != object.is_job_kind())
+    return fail(Code::INVALID_ARGUMENT, "name {} is not valid for a {}",
+                quoted(op.key, module::kNameBytesMax), to_string(step.kind));
   step.name = op.key;
   return step;
 }
@@ -59,6 +64,7 @@ Bytes timer_key(WallNs time, BytesView rest) {
 }
 
 std::string describe(Kind kind, std::string_view name) {
+  if (kind == Kind::job_board) name = module::ObjectName(name).name;
   return fmt::format("{} {}", to_string(kind), quoted(name, module::kNameBytesMax));
 }
 

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "core/base/mutant.h"
+#include "core/module/object_name.h"
 #include "core/module/system_store.h"
 
 namespace aspen::node {
@@ -86,6 +87,7 @@ struct AreaRow {
 };
 
 constexpr KeyRule kCoordinateRule{Need::named_keys, Permission::coordinate};
+constexpr KeyRule kJobRule{Need::named_keys, Permission::job};
 constexpr KeyRule kDaemonRule{Need::named_keys, Permission::daemon};
 
 // The system keyspace. An area without a row is denied.
@@ -94,6 +96,9 @@ constexpr AreaRow kAreas[] = {
     {module::Area::queue, kCoordinateRule, {Need::leader}},
     {module::Area::collection, kCoordinateRule, {Need::leader}},
     {module::Area::registry, kCoordinateRule, {Need::leader}},
+    {module::Area::job, kJobRule, {Need::leader}},
+    {module::Area::job_schedule, kJobRule, {Need::leader}},
+    {module::Area::job_hook, {Need::admin}, {Need::admin}},
     {module::Area::channel_policy, {Need::ticket}, {Need::admin}},
     {module::Area::daemon_record, kDaemonRule, kDaemonRule},
     {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
@@ -131,8 +136,13 @@ bool range_under(BytesView prefix, BytesView start, BytesView end) {
 // One key, or with `end` a range, which one of the ticket's prefixes must cover.
 Result<> check_keys(const crypto::Membership& who, KeyUse use, BytesView start, std::optional<BytesView> end,
                     kv::Keyspace keyspace) {
-  const BytesView area = start.substr(0, keyspace == kv::Keyspace::system ? 1 : 0);
-  ASPEN_TRY(const KeyRule rule, key_rule(use, area, keyspace));
+  BytesView area = start.substr(0, keyspace == kv::Keyspace::system ? 1 : 0);
+  ASPEN_TRY(KeyRule rule, key_rule(use, area, keyspace));
+  if (area == module::system_key(module::Area::coord, {}) &&
+      module::ObjectName(start.substr(1)).is_job_kind()) {
+    area = start.substr(0, 1 + module::kJobKindMark.size());
+    rule = kJobRule;
+  }
   if (end && !range_under(area, start, *end)) {
     return fail(Code::PERMISSION_DENIED, "a range of the system keyspace must stay within one area");
   }
@@ -154,7 +164,7 @@ Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspac
     case kv::Op::Kind::transaction:
       return check_keys(who, op.nested.at(0), keyspace);
     case kv::Op::Kind::step:
-      return who.require(Permission::coordinate, op.key);
+      return module::ObjectName(op.key).authorize(who);
     case kv::Op::Kind::get:
       return key(KeyUse::read);
     case kv::Op::Kind::range:
@@ -198,6 +208,11 @@ Result<> check_keys(const crypto::Membership& who, const Request& request) {
 
 std::vector<Bytes> step_lease_scope(const Caller& caller) {
   std::vector<Bytes> scope = caller.ticket->prefixes(Permission::coordinate);
+  if (!caller.ticket->allows(Permission::coordinate, module::kJobKindMark)) {
+    for (const Bytes& prefix : caller.ticket->prefixes(Permission::job))
+      scope.push_back((Bytes(module::kJobKindMark) + prefix).substr(0, limits::kGrantScopeBytesMax));
+    std::ranges::sort(scope);
+  }
   for (Bytes& prefix : scope) prefix.insert(0, kv::kStepLeaseMark);
   return scope;
 }
@@ -223,7 +238,8 @@ Result<> check_permission(const Caller& caller, const Asked& asked, BytesView pr
     case Need::reader:
       return who.require_some(Permission::kv_read);
     case Need::lessee:
-      if (kv::is_step_lease(prefix, asked.keyspace)) return who.require_some(Permission::coordinate);
+      if (kv::is_step_lease(prefix, asked.keyspace))
+        return who.prefixes(Permission::job).empty() ? who.require_some(Permission::coordinate) : Result<>();
       if (std::is_same_v<Asked, Request> && !renewal_scope(caller, asked.keyspace).empty()) return {};
       return who.require_some(lease_permission(asked.keyspace));
     case Need::prefix_admin:

@@ -1,6 +1,8 @@
 #include "core/kv_service/step_service.h"
 
 #include "core/kv/extension.h"
+#include "core/module/object_name.h"
+#include "core/module/system_store.h"
 
 namespace aspen::node {
 
@@ -36,8 +38,12 @@ Result<kv::GetReply> StepService::read(const Bytes& key) const {
 void StepService::wait(const Caller& caller, BytesView body, Answer answer) {
   const auto begin = [&]() -> Result<> {
     ASPEN_TRY(kv::GetRequest request, kv::decode_get_request(body));
-    ASPEN_TRY(const BytesView name, replica_.machine().extension()->awaited_name(request.key));
-    ASPEN_CHECK(caller.ticket->require(crypto::Permission::coordinate, name));
+    if (request.key.starts_with(module::system_key(module::Area::job, {}))) {
+      ASPEN_CHECK(authorize_read(caller, request.key, request.key + '\0', kv::Keyspace::system));
+    } else {
+      ASPEN_TRY(const BytesView name, replica_.machine().extension()->awaited_name(request.key));
+      ASPEN_CHECK(module::ObjectName(name).authorize(*caller.ticket));
+    }
     ASPEN_TRY(const kv::GetReply now, read(request.key));
     if (now.revision < request.revision) {
       return fail(Code::UNAVAILABLE, "this member has not applied revision {} yet", request.revision);

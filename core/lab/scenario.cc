@@ -22,6 +22,7 @@
 #include "core/lab/workloads/health_load.h"
 #include "core/lab/workloads/history_load.h"
 #include "core/lab/workloads/index_lab.h"
+#include "core/lab/workloads/job_load.h"
 #include "core/lab/workloads/lease_load.h"
 #include "core/lab/workloads/lock_load.h"
 #include "core/lab/workloads/mesh_load.h"
@@ -394,6 +395,14 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 100 * kMillisecond,
        .load = load<QueueLoad>},
+      {.info = {"jobs", "workers, workflows, a schedule and a hook under faults; each job has one result"},
+       .clients = 1,
+       .duration = 10 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 300 * kMillisecond,
+       .script = writer,
+       .every = 120 * kMillisecond,
+       .load = load<JobLoad>},
       {.info = {"channel", "delivery classes, queue groups and late joiners; every loss is reported"},
        .clients = 1,
        .duration = 12 * kSecond,

@@ -18,6 +18,7 @@
 #include "core/node/auditor.h"
 #include "core/node/discovery_host.h"
 #include "core/node/group_reads.h"
+#include "core/node/job_hook_host.h"
 #include "core/node/module_disk.h"
 #include "core/node/modules.h"
 #include "core/node/monitor_host.h"
@@ -224,6 +225,7 @@ Result<> Engine::make_modules() {
                                            make_discovery_host(*this, platform_.loop(), options_)));
   modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
                                                modules_->get<daemon::Fleet>().orders()));
+  if (has_replica()) modules_->add(jobs::make_hook_runner(context, make_job_hook_host(*this)));
   // Last, so that it reports only on modules that run.
   modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
   return {};

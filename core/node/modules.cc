@@ -11,6 +11,7 @@
 #include "core/daemon/daemons.h"
 #include "core/daemon/fleet/fleet.h"
 #include "core/eventlog/event_logs.h"
+#include "core/jobs/jobs.h"
 #include "core/mesh/mesh.h"
 #include "core/node/node.h"
 #include "core/projection/folds.h"
@@ -36,7 +37,7 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
       context, mesh, {options.mode != Mode::client, reopened && options.mode != Mode::embedded}));
   modules.add(std::make_unique<bus::Buses>(context, modules.get<eventlog::EventLogs>()));
   rpc::Rpc& rpc = modules.add(rpc::Rpc::make(context, mesh));
-  modules.add(blob::Blobs::make(context, mesh, channels, rpc, options.blob_chunk_bytes));
+  blob::Blobs& blobs = modules.add(blob::Blobs::make(context, mesh, channels, rpc, options.blob_chunk_bytes));
   coord::Client& steps = modules.add(coord::Client::make(context));
   modules.add(std::make_unique<coord::Queues>(context, steps, options.mode != Mode::client));
   modules.add(std::make_unique<collections::Collections>(context, steps));
@@ -44,6 +45,8 @@ Result<> add_modules(module::ModuleSet& modules, const module::Context& context,
   modules.add(coord::Locks::make(context, steps));
   modules.add(std::make_unique<coord::Numbers>(steps));
   modules.add(std::make_unique<projection::Folds>(context, modules.get<eventlog::EventLogs>()));
+  modules.add(std::make_unique<jobs::Jobs>(context, steps, blobs,
+                                           jobs::Jobs::Options{options.tags, options.mode != Mode::client}));
   daemon::Daemons& daemons = modules.add(daemon::Daemons::make(context, mesh, channels));
   modules.add(std::make_unique<daemon::Fleet>(daemons));
   return {};

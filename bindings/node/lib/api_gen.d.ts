@@ -1531,6 +1531,266 @@ export function groupWait(
   node: NodeHandle, tag: number, timeoutNs: number, group: bigint, condition: number, known: string,
 ): Promise<GroupLeader>;
 
+/** Receives jobs of one kind. After it is closed, the attempts already received can still be answered. */
+export interface JobsWorkerHandle { readonly opaque: 'jobs_worker' }
+export function jobsWorkerClose(handle: JobsWorkerHandle): void;
+
+/** A job that was submitted. */
+export interface JobsSubmitted {
+  id: string;
+}
+
+/** A job's result. */
+export interface JobsValue {
+  data: Buffer;
+  json: boolean;
+}
+
+/** The result of a cancellation. */
+export interface JobsCancelled {
+  /** 0: the job had ended or was ending */
+  changed: boolean;
+}
+
+/** A job's state. */
+export interface JobsInfo {
+  id: string;
+  kind: string;
+  /** blocked, delayed, ready, running, succeeded, failed or cancelled */
+  state: string;
+  priority: bigint;
+  tags: string[];
+  /** how often it was started */
+  attempt: number;
+  attemptsMax: number;
+  /** recorded by a workflow */
+  steps: number;
+  /** its last reported progress */
+  percent: number;
+  /** likewise */
+  note: string;
+  /** why it or its last attempt failed */
+  error: string;
+  /** of its last attempt */
+  worker: string;
+  submittedMs: bigint;
+  /** of its last attempt */
+  startedMs: bigint;
+  finishedMs: bigint;
+  /** the tick for which a schedule submitted it */
+  tickMs: bigint;
+  /** empty in a list */
+  payload: Buffer;
+  json: boolean;
+  /** the digest of a large result */
+  resultBlob: string;
+}
+
+/** A line of a job's log. */
+export interface JobsLogLine {
+  /** from 1; a gap means that lines were deleted */
+  number: bigint;
+  timeMs: bigint;
+  attempt: number;
+  text: string;
+}
+
+/** How many retained jobs of a kind are in each state. */
+export interface JobsKindInfo {
+  name: string;
+  blocked: bigint;
+  delayed: bigint;
+  ready: bigint;
+  running: bigint;
+  succeeded: bigint;
+  failed: bigint;
+  cancelled: bigint;
+  workers: bigint;
+  schedules: bigint;
+}
+
+/** A schedule. */
+export interface JobsScheduleInfo {
+  kind: string;
+  name: string;
+  everyNs: number;
+  cron: string;
+  timeZone: string;
+  missed: string;
+  nextMs: bigint;
+  lastJob: string;
+  /** ticks without a job, because the kind was full */
+  refused: bigint;
+}
+
+/** A time that a cron expression matches. */
+export interface JobsTick {
+  timeMs: bigint;
+}
+
+/** A hook. */
+export interface JobsHookInfo {
+  kind: string;
+  name: string;
+  members: boolean;
+  prefix: Buffer;
+}
+
+/** The start of an attempt, or a request to stop it. Every attempt must be answered, also a stopped one. */
+export interface JobsRequest {
+  /** identifies the attempt */
+  token: bigint;
+  /** 1: stop it; the other fields are empty */
+  cancel: boolean;
+  id: string;
+  payload: Buffer;
+  json: boolean;
+  /** from 1 */
+  attempt: number;
+  /** replay the workflow, then compensate its steps, last first */
+  compensating: boolean;
+  /** the tick for which a schedule submitted it */
+  tickMs: bigint;
+}
+
+/** What a workflow does at a step. With neither `stop` nor `recorded`, run the step and record it. */
+export interface JobsStep {
+  /** identifies the step in its record and its compensation */
+  key: string;
+  /** leave the workflow's function, and answer the attempt */
+  stop: boolean;
+  /** continue with `data` */
+  recorded: boolean;
+  data: Buffer;
+  json: boolean;
+}
+
+/** Submits one job per payload, all or none. Completes when they are durable. */
+export function jobsSubmit(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, payloads: readonly Uint8Array[], json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, delayNs: number, dedupId: string, after: readonly string[],
+): Promise<JobsSubmitted[]>;
+
+/** Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. */
+export function jobsResult(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<JobsValue>;
+
+/** Cancels a job, and asks a running attempt to stop. A workflow first compensates its steps. */
+export function jobsCancel(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<JobsCancelled>;
+
+/** Reports a job's state and payload. */
+export function jobsGet(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string,
+): Promise<JobsInfo>;
+
+/** Lists jobs by kind and number. An empty `kind` or `state` means all. `after` is an id. Pass an empty
+ * `after` for the first page, then the last name received; an empty page is the end. */
+export function jobsList(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, state: string, after: string,
+): Promise<JobsInfo[]>;
+
+/** Reads the lines of a job's log whose number is above `after`. */
+export function jobsLogs(
+  node: NodeHandle, tag: number, timeoutNs: number, id: string, after: bigint,
+): Promise<JobsLogLine[]>;
+
+/** Lists the kinds of jobs by name. Pass an empty `after` for the first page, then the last name received;
+ * an empty page is the end. */
+export function jobsKinds(
+  node: NodeHandle, tag: number, timeoutNs: number, after: string,
+): Promise<JobsKindInfo[]>;
+
+/** Creates or replaces a schedule. If its times are unchanged, so is its next tick. */
+export function jobsScheduleSet(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, payload: Uint8Array, json: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number, everyNs: number, cron: string, timeZone: string, missed: string,
+): Promise<void>;
+
+/** Removes a schedule. Its jobs stay. */
+export function jobsScheduleRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string,
+): Promise<void>;
+
+/** Lists the schedules after the given one, by kind and name. An empty page is the end. */
+export function jobsSchedules(
+  node: NodeHandle, tag: number, timeoutNs: number, afterKind: string, afterName: string,
+): Promise<JobsScheduleInfo[]>;
+
+/** Computes the first `ticks_max` ticks after a time; 0 means now. */
+export function jobsCronTicks(
+  node: NodeHandle, tag: number, timeoutNs: number, cron: string, timeZone: string, afterMs: bigint, ticksMax: number,
+): Promise<JobsTick[]>;
+
+/** Creates or replaces a hook, which submits a job for each change of a key with the prefix, or of the
+ * store's members. Needs the permission admin. */
+export function jobsHookSet(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, prefix: Uint8Array, members: boolean, priority: bigint, tags: readonly string[], attemptsMax: number, backoffNs: number, attemptTimeoutNs: number, retentionNs: number,
+): Promise<void>;
+
+/** Removes a hook. Its jobs stay. */
+export function jobsHookRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string,
+): Promise<void>;
+
+/** Lists all hooks by kind and name. */
+export function jobsHooks(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<JobsHookInfo[]>;
+
+/** Starts a worker for a kind. */
+export function jobsWork(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, concurrency: number, leaseNs: number, tags: readonly string[], workflow: boolean,
+): Promise<JobsWorkerHandle>;
+
+/** Waits for requests, also through outages. Once closed, waits until all answers are recorded. An empty
+ * batch means that the handle is closed. */
+export function jobsWorkerNext(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number,
+): Promise<JobsRequest[]>;
+
+/** Answers an attempt with the job's result. One above 64 KiB is stored as a blob. Does not wait, and
+ * ignores a request that has ended. */
+export function jobsWorkerSucceed(
+  jobsWorker: JobsWorkerHandle, token: bigint, result: Uint8Array, json: boolean,
+): number;
+
+/** Answers an attempt with an error. A permanent one prevents further attempts. Does not wait, and ignores
+ * a request that has ended. */
+export function jobsWorkerFail(
+  jobsWorker: JobsWorkerHandle, token: bigint, message: string, permanent: boolean,
+): number;
+
+/** Reports an attempt's progress, from 0 to 100. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerProgress(
+  jobsWorker: JobsWorkerHandle, token: bigint, percent: number, note: string,
+): number;
+
+/** Appends lines to the job's log. Does not wait, and ignores a request that has ended. */
+export function jobsWorkerLog(
+  jobsWorker: JobsWorkerHandle, token: bigint, text: string,
+): number;
+
+/** Begins a workflow's step. A compensable one must be compensated if the workflow fails. */
+export function jobsWorkerStep(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, name: string, compensable: boolean,
+): Promise<JobsStep>;
+
+/** Begins the compensation of the step `key`, which is a step too. */
+export function jobsWorkerCompensate(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, key: string,
+): Promise<JobsStep>;
+
+/** Records a step that has run. Completes when that is durable. */
+export function jobsWorkerRecord(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, key: string, value: Uint8Array, json: boolean,
+): Promise<void>;
+
+/** A step that ends the attempt, and starts another after the duration. There it is `recorded`. */
+export function jobsWorkerSleep(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, durationNs: number,
+): Promise<JobsStep>;
+
 /** A lock, permits of a semaphore, or a leadership. Closing it releases it in the background. */
 export interface HeldHandle { readonly opaque: 'held' }
 export function heldClose(handle: HeldHandle): void;

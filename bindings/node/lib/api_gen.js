@@ -1056,6 +1056,249 @@ exports.groupQueryLocal = native.groupQueryLocal;
 exports.groupWait = (...args) => native.groupWait(...args).then(readGroupLeader);
 
 /** @param {unknown[]} flat */
+function readJobsSubmittedList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      id: flat[at + 0],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsValue(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      data: flat[at + 0],
+      json: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readJobsCancelled(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      changed: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readJobsInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 19) {
+    records.push({
+      id: flat[at + 0],
+      kind: flat[at + 1],
+      state: flat[at + 2],
+      priority: flat[at + 3],
+      tags: flat[at + 4],
+      attempt: flat[at + 5],
+      attemptsMax: flat[at + 6],
+      steps: flat[at + 7],
+      percent: flat[at + 8],
+      note: flat[at + 9],
+      error: flat[at + 10],
+      worker: flat[at + 11],
+      submittedMs: flat[at + 12],
+      startedMs: flat[at + 13],
+      finishedMs: flat[at + 14],
+      tickMs: flat[at + 15],
+      payload: flat[at + 16],
+      json: flat[at + 17],
+      resultBlob: flat[at + 18],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readJobsInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 19) {
+    records.push({
+      id: flat[at + 0],
+      kind: flat[at + 1],
+      state: flat[at + 2],
+      priority: flat[at + 3],
+      tags: flat[at + 4],
+      attempt: flat[at + 5],
+      attemptsMax: flat[at + 6],
+      steps: flat[at + 7],
+      percent: flat[at + 8],
+      note: flat[at + 9],
+      error: flat[at + 10],
+      worker: flat[at + 11],
+      submittedMs: flat[at + 12],
+      startedMs: flat[at + 13],
+      finishedMs: flat[at + 14],
+      tickMs: flat[at + 15],
+      payload: flat[at + 16],
+      json: flat[at + 17],
+      resultBlob: flat[at + 18],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsLogLineList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      number: flat[at + 0],
+      timeMs: flat[at + 1],
+      attempt: flat[at + 2],
+      text: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsKindInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 10) {
+    records.push({
+      name: flat[at + 0],
+      blocked: flat[at + 1],
+      delayed: flat[at + 2],
+      ready: flat[at + 3],
+      running: flat[at + 4],
+      succeeded: flat[at + 5],
+      failed: flat[at + 6],
+      cancelled: flat[at + 7],
+      workers: flat[at + 8],
+      schedules: flat[at + 9],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsScheduleInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 9) {
+    records.push({
+      kind: flat[at + 0],
+      name: flat[at + 1],
+      everyNs: flat[at + 2],
+      cron: flat[at + 3],
+      timeZone: flat[at + 4],
+      missed: flat[at + 5],
+      nextMs: flat[at + 6],
+      lastJob: flat[at + 7],
+      refused: flat[at + 8],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsTickList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      timeMs: flat[at + 0],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsHookInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      kind: flat[at + 0],
+      name: flat[at + 1],
+      members: flat[at + 2],
+      prefix: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsRequestList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 8) {
+    records.push({
+      token: flat[at + 0],
+      cancel: flat[at + 1],
+      id: flat[at + 2],
+      payload: flat[at + 3],
+      json: flat[at + 4],
+      attempt: flat[at + 5],
+      compensating: flat[at + 6],
+      tickMs: flat[at + 7],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
+function readJobsStep(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      key: flat[at + 0],
+      stop: flat[at + 1],
+      recorded: flat[at + 2],
+      data: flat[at + 3],
+      json: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
+exports.jobsWorkerClose = native.jobsWorkerClose;
+/** @param {unknown[]} args */
+exports.jobsSubmit = (...args) => native.jobsSubmit(...args).then(readJobsSubmittedList);
+/** @param {unknown[]} args */
+exports.jobsResult = (...args) => native.jobsResult(...args).then(readJobsValue);
+/** @param {unknown[]} args */
+exports.jobsCancel = (...args) => native.jobsCancel(...args).then(readJobsCancelled);
+/** @param {unknown[]} args */
+exports.jobsGet = (...args) => native.jobsGet(...args).then(readJobsInfo);
+/** @param {unknown[]} args */
+exports.jobsList = (...args) => native.jobsList(...args).then(readJobsInfoList);
+/** @param {unknown[]} args */
+exports.jobsLogs = (...args) => native.jobsLogs(...args).then(readJobsLogLineList);
+/** @param {unknown[]} args */
+exports.jobsKinds = (...args) => native.jobsKinds(...args).then(readJobsKindInfoList);
+exports.jobsScheduleSet = native.jobsScheduleSet;
+exports.jobsScheduleRemove = native.jobsScheduleRemove;
+/** @param {unknown[]} args */
+exports.jobsSchedules = (...args) => native.jobsSchedules(...args).then(readJobsScheduleInfoList);
+/** @param {unknown[]} args */
+exports.jobsCronTicks = (...args) => native.jobsCronTicks(...args).then(readJobsTickList);
+exports.jobsHookSet = native.jobsHookSet;
+exports.jobsHookRemove = native.jobsHookRemove;
+/** @param {unknown[]} args */
+exports.jobsHooks = (...args) => native.jobsHooks(...args).then(readJobsHookInfoList);
+exports.jobsWork = native.jobsWork;
+/** @param {unknown[]} args */
+exports.jobsWorkerNext = (...args) => native.jobsWorkerNext(...args).then(readJobsRequestList);
+exports.jobsWorkerSucceed = native.jobsWorkerSucceed;
+exports.jobsWorkerFail = native.jobsWorkerFail;
+exports.jobsWorkerProgress = native.jobsWorkerProgress;
+exports.jobsWorkerLog = native.jobsWorkerLog;
+/** @param {unknown[]} args */
+exports.jobsWorkerStep = (...args) => native.jobsWorkerStep(...args).then(readJobsStep);
+/** @param {unknown[]} args */
+exports.jobsWorkerCompensate = (...args) => native.jobsWorkerCompensate(...args).then(readJobsStep);
+exports.jobsWorkerRecord = native.jobsWorkerRecord;
+/** @param {unknown[]} args */
+exports.jobsWorkerSleep = (...args) => native.jobsWorkerSleep(...args).then(readJobsStep);
+
+/** @param {unknown[]} flat */
 function readHeldState(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 3) {

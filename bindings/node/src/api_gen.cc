@@ -3004,6 +3004,572 @@ Napi::Value group_wait(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_group_leader, flatten_group_leader>, start);
 }
 
+void flatten_jobs_submitted(FlatArray& to, const aspen_jobs_submitted_t& from) {
+  to.add(from.id);
+}
+
+void flatten_jobs_value(FlatArray& to, const aspen_jobs_value_t& from) {
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+}
+
+void flatten_jobs_cancelled(FlatArray& to, const aspen_jobs_cancelled_t& from) {
+  to.add(from.changed);
+}
+
+void flatten_jobs_info(FlatArray& to, const aspen_jobs_info_t& from) {
+  to.add(from.id);
+  to.add(from.kind);
+  to.add(from.state);
+  to.add_signed(from.priority);
+  to.add(from.tags, from.tags_count);
+  to.add(from.attempt);
+  to.add(from.attempts_max);
+  to.add(from.steps);
+  to.add(from.percent);
+  to.add(from.note);
+  to.add(from.error);
+  to.add(from.worker);
+  to.add_signed(from.submitted_ms);
+  to.add_signed(from.started_ms);
+  to.add_signed(from.finished_ms);
+  to.add_signed(from.tick_ms);
+  to.add(from.payload, from.payload_size);
+  to.add(from.json);
+  to.add(from.result_blob);
+}
+
+void flatten_jobs_log_line(FlatArray& to, const aspen_jobs_log_line_t& from) {
+  to.add(from.number);
+  to.add_signed(from.time_ms);
+  to.add(from.attempt);
+  to.add(from.text);
+}
+
+void flatten_jobs_kind_info(FlatArray& to, const aspen_jobs_kind_info_t& from) {
+  to.add(from.name);
+  to.add(from.blocked);
+  to.add(from.delayed);
+  to.add(from.ready);
+  to.add(from.running);
+  to.add(from.succeeded);
+  to.add(from.failed);
+  to.add(from.cancelled);
+  to.add(from.workers);
+  to.add(from.schedules);
+}
+
+void flatten_jobs_schedule_info(FlatArray& to, const aspen_jobs_schedule_info_t& from) {
+  to.add(from.kind);
+  to.add(from.name);
+  to.add(from.every_ns);
+  to.add(from.cron);
+  to.add(from.time_zone);
+  to.add(from.missed);
+  to.add_signed(from.next_ms);
+  to.add(from.last_job);
+  to.add(from.refused);
+}
+
+void flatten_jobs_tick(FlatArray& to, const aspen_jobs_tick_t& from) {
+  to.add_signed(from.time_ms);
+}
+
+void flatten_jobs_hook_info(FlatArray& to, const aspen_jobs_hook_info_t& from) {
+  to.add(from.kind);
+  to.add(from.name);
+  to.add(from.members);
+  to.add(from.prefix, from.prefix_size);
+}
+
+void flatten_jobs_request(FlatArray& to, const aspen_jobs_request_t& from) {
+  to.add(from.token);
+  to.add(from.cancel);
+  to.add(from.id);
+  to.add(from.payload, from.payload_size);
+  to.add(from.json);
+  to.add(from.attempt);
+  to.add(from.compensating);
+  to.add_signed(from.tick_ms);
+}
+
+void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
+  to.add(from.key);
+  to.add(from.stop);
+  to.add(from.recorded);
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+}
+
+Napi::Value jobs_submit(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_payloads = in.bytes_list("payloads");
+  const auto c_json = in.flag("json");
+  const auto c_priority = in.signed_bigint("priority");
+  const auto c_tags = in.text_list("tags");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_retention_ns = in.number<int64_t>("retentionNs");
+  const auto c_delay_ns = in.number<int64_t>("delayNs");
+  const auto c_dedup_id = in.text("dedupId");
+  const auto c_after = in.text_list("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_submit_options_t options;
+  aspen_jobs_submit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  options.delay_ns = c_delay_ns;
+  options.dedup_id = c_dedup_id;
+  options.after = c_after.data();
+  options.after_count = c_after.size();
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_submit(node, c_kind, c_payloads.data(), c_payloads.size(), c_json, &options, queue, tag,
+                             op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_submitted_list, flatten_jobs_submitted>,
+                  start);
+}
+
+Napi::Value jobs_result(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_result(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_value, flatten_jobs_value>, start);
+}
+
+Napi::Value jobs_cancel(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_cancel(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_cancelled, flatten_jobs_cancelled>, start);
+}
+
+Napi::Value jobs_get(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_get(node, c_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_jobs_info, flatten_jobs_info>, start);
+}
+
+Napi::Value jobs_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_state = in.text("state");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_list(node, c_kind, c_state, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_info_list, flatten_jobs_info>, start);
+}
+
+Napi::Value jobs_logs(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_id = in.text("id");
+  const auto c_after = in.bigint("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_logs(node, c_id, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_log_line_list, flatten_jobs_log_line>, start);
+}
+
+Napi::Value jobs_kinds(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_kinds(node, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_kind_info_list, flatten_jobs_kind_info>,
+                  start);
+}
+
+Napi::Value jobs_schedule_set(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_payload = in.bytes("payload");
+  const auto c_json = in.flag("json");
+  const auto c_priority = in.signed_bigint("priority");
+  const auto c_tags = in.text_list("tags");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_retention_ns = in.number<int64_t>("retentionNs");
+  const auto c_every_ns = in.number<int64_t>("everyNs");
+  const auto c_cron = in.text("cron");
+  const auto c_time_zone = in.text("timeZone");
+  const auto c_missed = in.text("missed");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_schedule_options_t options;
+  aspen_jobs_schedule_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  options.every_ns = c_every_ns;
+  options.cron = c_cron;
+  options.time_zone = c_time_zone;
+  options.missed = c_missed;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_schedule_set(node, c_kind, c_name, c_payload.data(), c_payload.size(), c_json, &options,
+                                   queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value jobs_schedule_remove(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_schedule_remove(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value jobs_schedules(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_after_kind = in.text("afterKind");
+  const auto c_after_name = in.text("afterName");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_schedules(node, c_after_kind, c_after_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag,
+                  convert_records<aspen_op_jobs_schedule_info_list, flatten_jobs_schedule_info>, start);
+}
+
+Napi::Value jobs_cron_ticks(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_cron = in.text("cron");
+  const auto c_time_zone = in.text("timeZone");
+  const auto c_after_ms = in.signed_bigint("afterMs");
+  const auto c_ticks_max = in.number<uint32_t>("ticksMax");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_cron_ticks(node, c_cron, c_time_zone, c_after_ms, c_ticks_max, &options, queue, tag,
+                                 op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_tick_list, flatten_jobs_tick>, start);
+}
+
+Napi::Value jobs_hook_set(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_prefix = in.bytes("prefix");
+  const auto c_members = in.flag("members");
+  const auto c_priority = in.signed_bigint("priority");
+  const auto c_tags = in.text_list("tags");
+  const auto c_attempts_max = in.number<uint32_t>("attemptsMax");
+  const auto c_backoff_ns = in.number<int64_t>("backoffNs");
+  const auto c_attempt_timeout_ns = in.number<int64_t>("attemptTimeoutNs");
+  const auto c_retention_ns = in.number<int64_t>("retentionNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_hook_options_t options;
+  aspen_jobs_hook_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_hook_set(node, c_kind, c_name, c_prefix.data(), c_prefix.size(), c_members, &options,
+                               queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value jobs_hook_remove(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_hook_remove(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value jobs_hooks(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_hooks(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_jobs_hook_info_list, flatten_jobs_hook_info>,
+                  start);
+}
+
+Napi::Value jobs_work(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_concurrency = in.number<uint32_t>("concurrency");
+  const auto c_lease_ns = in.number<int64_t>("leaseNs");
+  const auto c_tags = in.text_list("tags");
+  const auto c_workflow = in.flag("workflow");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_work_options_t options;
+  aspen_jobs_work_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.concurrency = c_concurrency;
+  options.lease_ns = c_lease_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.workflow = c_workflow;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_work(node, c_kind, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_jobs_worker, aspen_jobs_worker_free>, start);
+}
+
+Napi::Value jobs_worker_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_jobs_request_list, flatten_jobs_request>, start);
+}
+
+Napi::Value jobs_worker_succeed(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_result = in.bytes("result");
+  const auto c_json = in.flag("json");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(
+      info.Env(), aspen_jobs_worker_succeed(handle, c_token, c_result.data(), c_result.size(), c_json));
+}
+
+Napi::Value jobs_worker_fail(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_message = in.error_text("message");
+  const auto c_permanent = in.flag("permanent");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_jobs_worker_fail(handle, c_token, c_message, c_permanent));
+}
+
+Napi::Value jobs_worker_progress(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_percent = in.number<uint32_t>("percent");
+  const auto c_note = in.error_text("note");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_jobs_worker_progress(handle, c_token, c_percent, c_note));
+}
+
+Napi::Value jobs_worker_log(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_token = in.bigint("token");
+  const auto c_text = in.error_text("text");
+  if (!in.valid()) return in.throw_error();
+  return Napi::Number::New(info.Env(), aspen_jobs_worker_log(handle, c_token, c_text));
+}
+
+Napi::Value jobs_worker_step(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  const auto c_name = in.text("name");
+  const auto c_compensable = in.flag("compensable");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_step(handle, c_token, c_name, c_compensable, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_jobs_step, flatten_jobs_step>, start);
+}
+
+Napi::Value jobs_worker_compensate(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  const auto c_key = in.text("key");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_compensate(handle, c_token, c_key, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_jobs_step, flatten_jobs_step>, start);
+}
+
+Napi::Value jobs_worker_record(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  const auto c_key = in.text("key");
+  const auto c_value = in.bytes("value");
+  const auto c_json = in.flag("json");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_record(handle, c_token, c_key, c_value.data(), c_value.size(), c_json, &options,
+                                    queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
+}
+
+Napi::Value jobs_worker_sleep(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  const auto c_duration_ns = in.number<int64_t>("durationNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_sleep(handle, c_token, c_duration_ns, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_jobs_step, flatten_jobs_step>, start);
+}
+
 void flatten_held_state(FlatArray& to, const aspen_held_state_t& from) {
   to.add(from.name);
   to.add(from.token);
@@ -4703,6 +5269,31 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "modelWatchClose", close_handle<aspen_model_watch_t, aspen_model_watch_close>);
   add_function(exports, "groupQueryLocal", group_query_local);
   add_function(exports, "groupWait", group_wait);
+  add_function(exports, "jobsSubmit", jobs_submit);
+  add_function(exports, "jobsResult", jobs_result);
+  add_function(exports, "jobsCancel", jobs_cancel);
+  add_function(exports, "jobsGet", jobs_get);
+  add_function(exports, "jobsList", jobs_list);
+  add_function(exports, "jobsLogs", jobs_logs);
+  add_function(exports, "jobsKinds", jobs_kinds);
+  add_function(exports, "jobsScheduleSet", jobs_schedule_set);
+  add_function(exports, "jobsScheduleRemove", jobs_schedule_remove);
+  add_function(exports, "jobsSchedules", jobs_schedules);
+  add_function(exports, "jobsCronTicks", jobs_cron_ticks);
+  add_function(exports, "jobsHookSet", jobs_hook_set);
+  add_function(exports, "jobsHookRemove", jobs_hook_remove);
+  add_function(exports, "jobsHooks", jobs_hooks);
+  add_function(exports, "jobsWork", jobs_work);
+  add_function(exports, "jobsWorkerNext", jobs_worker_next);
+  add_function(exports, "jobsWorkerSucceed", jobs_worker_succeed);
+  add_function(exports, "jobsWorkerFail", jobs_worker_fail);
+  add_function(exports, "jobsWorkerProgress", jobs_worker_progress);
+  add_function(exports, "jobsWorkerLog", jobs_worker_log);
+  add_function(exports, "jobsWorkerStep", jobs_worker_step);
+  add_function(exports, "jobsWorkerCompensate", jobs_worker_compensate);
+  add_function(exports, "jobsWorkerRecord", jobs_worker_record);
+  add_function(exports, "jobsWorkerSleep", jobs_worker_sleep);
+  add_function(exports, "jobsWorkerClose", close_handle<aspen_jobs_worker_t, aspen_jobs_worker_close>);
   add_function(exports, "lockAcquire", lock_acquire);
   add_function(exports, "semaphoreAcquire", semaphore_acquire);
   add_function(exports, "electionCampaign", election_campaign);

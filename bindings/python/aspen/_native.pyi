@@ -1466,6 +1466,186 @@ def group_wait(
 ) -> Op:
     """Waits until a condition holds, by default without a time limit. Result: read_group_leader."""
 
+class JobsWorker:
+    """Receives jobs of one kind. After it is closed, the attempts already received can still be
+    answered."""
+
+    def close(self) -> None: ...
+
+def take_jobs_worker(op: Op, /) -> JobsWorker: ...
+
+def read_jobs_submitted_list(op: Op, /) -> list[tuple[str]]:
+    """(id)"""
+
+def read_jobs_value(op: Op, /) -> tuple[bytes, bool]:
+    """(data, json)"""
+
+def read_jobs_cancelled(op: Op, /) -> tuple[bool]:
+    """(changed)"""
+
+def read_jobs_info(op: Op, /) -> tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str]:
+    """(id, kind, state, priority, tags, attempt, attempts_max, steps, percent, note, error, worker,
+    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob)"""
+
+def read_jobs_info_list(op: Op, /) -> list[tuple[str, str, str, int, list[str], int, int, int, int, str, str, str, int, int, int, int, bytes, bool, str]]:
+    """(id, kind, state, priority, tags, attempt, attempts_max, steps, percent, note, error, worker,
+    submitted_ms, started_ms, finished_ms, tick_ms, payload, json, result_blob)"""
+
+def read_jobs_log_line_list(op: Op, /) -> list[tuple[int, int, int, str]]:
+    """(number, time_ms, attempt, text)"""
+
+def read_jobs_kind_info_list(op: Op, /) -> list[tuple[str, int, int, int, int, int, int, int, int, int]]:
+    """(name, blocked, delayed, ready, running, succeeded, failed, cancelled, workers, schedules)"""
+
+def read_jobs_schedule_info_list(op: Op, /) -> list[tuple[str, str, int, str, str, str, int, str, int]]:
+    """(kind, name, every_ns, cron, time_zone, missed, next_ms, last_job, refused)"""
+
+def read_jobs_tick_list(op: Op, /) -> list[tuple[int]]:
+    """(time_ms)"""
+
+def read_jobs_hook_info_list(op: Op, /) -> list[tuple[str, str, bool, bytes]]:
+    """(kind, name, members, prefix)"""
+
+def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool, int, bool, int]]:
+    """(token, cancel, id, payload, json, attempt, compensating, tick_ms)"""
+
+def read_jobs_step(op: Op, /) -> tuple[str, bool, bool, bytes, bool]:
+    """(key, stop, recorded, data, json)"""
+
+def jobs_submit(
+    node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Submits one job per payload, all or none. Completes when they are durable. Result:
+    read_jobs_submitted_list."""
+
+def jobs_result(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for a job to end. A failed job gives REMOTE_ERROR, and a cancelled one CANCELLED. Result:
+    read_jobs_value."""
+
+def jobs_cancel(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Cancels a job, and asks a running attempt to stop. A workflow first compensates its steps. Result:
+    read_jobs_cancelled."""
+
+def jobs_get(
+    node: Node, id: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reports a job's state and payload. Result: read_jobs_info."""
+
+def jobs_list(
+    node: Node, kind: str, state: str, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists jobs by kind and number. An empty `kind` or `state` means all. `after` is an id. Pass an
+    empty `after` for the first page, then the last name received; an empty page is the end. Result:
+    read_jobs_info_list."""
+
+def jobs_logs(
+    node: Node, id: str, after: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Reads the lines of a job's log whose number is above `after`. Result: read_jobs_log_line_list."""
+
+def jobs_kinds(
+    node: Node, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the kinds of jobs by name. Pass an empty `after` for the first page, then the last name
+    received; an empty page is the end. Result: read_jobs_kind_info_list."""
+
+def jobs_schedule_set(
+    node: Node, kind: str, name: str, payload: bytes, json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, every_ns: int, cron: str, time_zone: str, missed: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Creates or replaces a schedule. If its times are unchanged, so is its next tick."""
+
+def jobs_schedule_remove(
+    node: Node, kind: str, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a schedule. Its jobs stay."""
+
+def jobs_schedules(
+    node: Node, after_kind: str, after_name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the schedules after the given one, by kind and name. An empty page is the end. Result:
+    read_jobs_schedule_info_list."""
+
+def jobs_cron_ticks(
+    node: Node, cron: str, time_zone: str, after_ms: int, ticks_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Computes the first `ticks_max` ticks after a time; 0 means now. Result: read_jobs_tick_list."""
+
+def jobs_hook_set(
+    node: Node, kind: str, name: str, prefix: bytes, members: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Creates or replaces a hook, which submits a job for each change of a key with the prefix, or of the
+    store's members. Needs the permission admin."""
+
+def jobs_hook_remove(
+    node: Node, kind: str, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Removes a hook. Its jobs stay."""
+
+def jobs_hooks(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists all hooks by kind and name. Result: read_jobs_hook_info_list."""
+
+def jobs_work(
+    node: Node, kind: str, concurrency: int, lease_ns: int, tags: list[str], workflow: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Starts a worker for a kind. Result: take_jobs_worker."""
+
+def jobs_worker_next(
+    jobs_worker: JobsWorker, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for requests, also through outages. Once closed, waits until all answers are recorded. An
+    empty batch means that the handle is closed. Result: read_jobs_request_list."""
+
+def jobs_worker_succeed(
+    jobs_worker: JobsWorker, token: int, result: bytes, json: bool, /
+) -> int:
+    """Answers an attempt with the job's result. One above 64 KiB is stored as a blob. Does not wait, and
+    ignores a request that has ended."""
+
+def jobs_worker_fail(
+    jobs_worker: JobsWorker, token: int, message: str, permanent: bool, /
+) -> int:
+    """Answers an attempt with an error. A permanent one prevents further attempts. Does not wait, and
+    ignores a request that has ended."""
+
+def jobs_worker_progress(
+    jobs_worker: JobsWorker, token: int, percent: int, note: str, /
+) -> int:
+    """Reports an attempt's progress, from 0 to 100. Does not wait, and ignores a request that has
+    ended."""
+
+def jobs_worker_log(
+    jobs_worker: JobsWorker, token: int, text: str, /
+) -> int:
+    """Appends lines to the job's log. Does not wait, and ignores a request that has ended."""
+
+def jobs_worker_step(
+    jobs_worker: JobsWorker, token: int, name: str, compensable: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Begins a workflow's step. A compensable one must be compensated if the workflow fails. Result:
+    read_jobs_step."""
+
+def jobs_worker_compensate(
+    jobs_worker: JobsWorker, token: int, key: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Begins the compensation of the step `key`, which is a step too. Result: read_jobs_step."""
+
+def jobs_worker_record(
+    jobs_worker: JobsWorker, token: int, key: str, value: bytes, json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Records a step that has run. Completes when that is durable."""
+
+def jobs_worker_sleep(
+    jobs_worker: JobsWorker, token: int, duration_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """A step that ends the attempt, and starts another after the duration. There it is `recorded`.
+    Result: read_jobs_step."""
+
 class Held:
     """A lock, permits of a semaphore, or a leadership. Closing it releases it in the background."""
 

@@ -2351,6 +2351,437 @@ Op group_wait(Node& node, uint64_t group, int32_t condition, const py::str& know
   return made(status, op, "aspen_group_wait");
 }
 
+using JobsWorker = Handle<aspen_jobs_worker_t, aspen_jobs_worker_free>;
+
+py::tuple jobs_submitted_tuple(const aspen_jobs_submitted_t& from) {
+  return py::make_tuple(to_python(from.id));
+}
+
+py::tuple jobs_value_tuple(const aspen_jobs_value_t& from) {
+  return py::make_tuple(to_python(from.data, from.data_size), to_python(from.json));
+}
+
+py::tuple jobs_cancelled_tuple(const aspen_jobs_cancelled_t& from) {
+  return py::make_tuple(to_python(from.changed));
+}
+
+py::tuple jobs_info_tuple(const aspen_jobs_info_t& from) {
+  return py::make_tuple(
+      to_python(from.id), to_python(from.kind), to_python(from.state), to_python(from.priority),
+      to_python(from.tags, from.tags_count), to_python(from.attempt), to_python(from.attempts_max),
+      to_python(from.steps), to_python(from.percent), to_python(from.note), to_python(from.error),
+      to_python(from.worker), to_python(from.submitted_ms), to_python(from.started_ms),
+      to_python(from.finished_ms), to_python(from.tick_ms), to_python(from.payload, from.payload_size),
+      to_python(from.json), to_python(from.result_blob));
+}
+
+py::tuple jobs_log_line_tuple(const aspen_jobs_log_line_t& from) {
+  return py::make_tuple(to_python(from.number), to_python(from.time_ms), to_python(from.attempt),
+                        to_python(from.text));
+}
+
+py::tuple jobs_kind_info_tuple(const aspen_jobs_kind_info_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.blocked), to_python(from.delayed),
+                        to_python(from.ready), to_python(from.running), to_python(from.succeeded),
+                        to_python(from.failed), to_python(from.cancelled), to_python(from.workers),
+                        to_python(from.schedules));
+}
+
+py::tuple jobs_schedule_info_tuple(const aspen_jobs_schedule_info_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.every_ns),
+                        to_python(from.cron), to_python(from.time_zone), to_python(from.missed),
+                        to_python(from.next_ms), to_python(from.last_job), to_python(from.refused));
+}
+
+py::tuple jobs_tick_tuple(const aspen_jobs_tick_t& from) {
+  return py::make_tuple(to_python(from.time_ms));
+}
+
+py::tuple jobs_hook_info_tuple(const aspen_jobs_hook_info_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.members),
+                        to_python(from.prefix, from.prefix_size));
+}
+
+py::tuple jobs_request_tuple(const aspen_jobs_request_t& from) {
+  return py::make_tuple(to_python(from.token), to_python(from.cancel), to_python(from.id),
+                        to_python(from.payload, from.payload_size), to_python(from.json),
+                        to_python(from.attempt), to_python(from.compensating), to_python(from.tick_ms));
+}
+
+py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
+  return py::make_tuple(to_python(from.key), to_python(from.stop), to_python(from.recorded),
+                        to_python(from.data, from.data_size), to_python(from.json));
+}
+
+Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& payloads, bool json,
+               int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max, int64_t backoff_ns,
+               int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
+               const std::vector<py::str>& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_payloads = c_bytes_list(payloads);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_priority = priority;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_attempts_max = attempts_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_retention_ns = retention_ns;
+  const auto c_delay_ns = delay_ns;
+  const auto c_dedup_id = c_text("dedup_id", dedup_id);
+  const auto c_after = c_text_list("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_submit_options_t options;
+  aspen_jobs_submit_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  options.delay_ns = c_delay_ns;
+  options.dedup_id = c_dedup_id;
+  options.after = c_after.data();
+  options.after_count = c_after.size();
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_submit(node.handle(), c_kind, c_payloads.data(), c_payloads.size(),
+                                           c_json, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_submit");
+}
+
+Op jobs_result(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_result(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_result");
+}
+
+Op jobs_cancel(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_cancel(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_cancel");
+}
+
+Op jobs_get(Node& node, const py::str& id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_get(node.handle(), c_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_get");
+}
+
+Op jobs_list(Node& node, const py::str& kind, const py::str& state, const py::str& after, int64_t timeout_ns,
+             Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_state = c_text("state", state);
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_list(node.handle(), c_kind, c_state, c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_list");
+}
+
+Op jobs_logs(Node& node, const py::str& id, uint64_t after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_id = c_text("id", id);
+  const auto c_after = after;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_logs(node.handle(), c_id, c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_logs");
+}
+
+Op jobs_kinds(Node& node, const py::str& after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_kinds(node.handle(), c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_kinds");
+}
+
+Op jobs_schedule_set(Node& node, const py::str& kind, const py::str& name, const py::bytes& payload,
+                     bool json, int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max,
+                     int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns, int64_t every_ns,
+                     const py::str& cron, const py::str& time_zone, const py::str& missed, int64_t timeout_ns,
+                     Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_payload = std::string_view(payload);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_priority = priority;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_attempts_max = attempts_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_retention_ns = retention_ns;
+  const auto c_every_ns = every_ns;
+  const auto c_cron = c_text("cron", cron);
+  const auto c_time_zone = c_text("time_zone", time_zone);
+  const auto c_missed = c_text("missed", missed);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_schedule_options_t options;
+  aspen_jobs_schedule_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  options.every_ns = c_every_ns;
+  options.cron = c_cron;
+  options.time_zone = c_time_zone;
+  options.missed = c_missed;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_schedule_set(node.handle(), c_kind, c_name, c_payload.data(), c_payload.size(), c_json,
+                              &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_schedule_set");
+}
+
+Op jobs_schedule_remove(Node& node, const py::str& kind, const py::str& name, int64_t timeout_ns,
+                        Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_schedule_remove(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_schedule_remove");
+}
+
+Op jobs_schedules(Node& node, const py::str& after_kind, const py::str& after_name, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
+  const auto c_after_kind = c_text("after_kind", after_kind);
+  const auto c_after_name = c_text("after_name", after_name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_schedules(node.handle(), c_after_kind, c_after_name, &options,
+                                              queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_schedules");
+}
+
+Op jobs_cron_ticks(Node& node, const py::str& cron, const py::str& time_zone, int64_t after_ms,
+                   uint32_t ticks_max, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_cron = c_text("cron", cron);
+  const auto c_time_zone = c_text("time_zone", time_zone);
+  const auto c_after_ms = after_ms;
+  const auto c_ticks_max = ticks_max;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_cron_ticks(node.handle(), c_cron, c_time_zone, c_after_ms, c_ticks_max,
+                                               &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_cron_ticks");
+}
+
+Op jobs_hook_set(Node& node, const py::str& kind, const py::str& name, const py::bytes& prefix, bool members,
+                 int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max,
+                 int64_t backoff_ns, int64_t attempt_timeout_ns, int64_t retention_ns, int64_t timeout_ns,
+                 Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_prefix = std::string_view(prefix);
+  const auto c_members = static_cast<uint8_t>(members);
+  const auto c_priority = priority;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_attempts_max = attempts_max;
+  const auto c_backoff_ns = backoff_ns;
+  const auto c_attempt_timeout_ns = attempt_timeout_ns;
+  const auto c_retention_ns = retention_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_hook_options_t options;
+  aspen_jobs_hook_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.priority = c_priority;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.attempts_max = c_attempts_max;
+  options.backoff_ns = c_backoff_ns;
+  options.attempt_timeout_ns = c_attempt_timeout_ns;
+  options.retention_ns = c_retention_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_hook_set(node.handle(), c_kind, c_name, c_prefix.data(), c_prefix.size(),
+                                             c_members, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_hook_set");
+}
+
+Op jobs_hook_remove(Node& node, const py::str& kind, const py::str& name, int64_t timeout_ns, Queue* queue,
+                    uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_hook_remove(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_hook_remove");
+}
+
+Op jobs_hooks(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_hooks(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_hooks");
+}
+
+Op jobs_work(Node& node, const py::str& kind, uint32_t concurrency, int64_t lease_ns,
+             const std::vector<py::str>& tags, bool workflow, int64_t timeout_ns, Queue* queue,
+             uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_concurrency = concurrency;
+  const auto c_lease_ns = lease_ns;
+  const auto c_tags = c_text_list("tags", tags);
+  const auto c_workflow = static_cast<uint8_t>(workflow);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_work_options_t options;
+  aspen_jobs_work_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.concurrency = c_concurrency;
+  options.lease_ns = c_lease_ns;
+  options.tags = c_tags.data();
+  options.tags_count = c_tags.size();
+  options.workflow = c_workflow;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_work(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_work");
+}
+
+Op jobs_worker_next(JobsWorker& jobs_worker, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_worker_next(jobs_worker.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_next");
+}
+
+int32_t jobs_worker_succeed(JobsWorker& jobs_worker, uint64_t token, const py::bytes& result, bool json) {
+  const auto c_token = token;
+  const auto c_result = std::string_view(result);
+  const auto c_json = static_cast<uint8_t>(json);
+  return aspen_jobs_worker_succeed(jobs_worker.get(), c_token, c_result.data(), c_result.size(), c_json);
+}
+
+int32_t jobs_worker_fail(JobsWorker& jobs_worker, uint64_t token, const py::str& message, bool permanent) {
+  const auto c_token = token;
+  const auto c_message = ErrorText(message);
+  const auto c_permanent = static_cast<uint8_t>(permanent);
+  return aspen_jobs_worker_fail(jobs_worker.get(), c_token, c_message, c_permanent);
+}
+
+int32_t jobs_worker_progress(JobsWorker& jobs_worker, uint64_t token, uint32_t percent, const py::str& note) {
+  const auto c_token = token;
+  const auto c_percent = percent;
+  const auto c_note = ErrorText(note);
+  return aspen_jobs_worker_progress(jobs_worker.get(), c_token, c_percent, c_note);
+}
+
+int32_t jobs_worker_log(JobsWorker& jobs_worker, uint64_t token, const py::str& text) {
+  const auto c_token = token;
+  const auto c_text = ErrorText(text);
+  return aspen_jobs_worker_log(jobs_worker.get(), c_token, c_text);
+}
+
+Op jobs_worker_step(JobsWorker& jobs_worker, uint64_t token, const py::str& name, bool compensable,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_name = c_text("name", name);
+  const auto c_compensable = static_cast<uint8_t>(compensable);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_worker_step(jobs_worker.get(), c_token, c_name, c_compensable, &options,
+                                                queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_step");
+}
+
+Op jobs_worker_compensate(JobsWorker& jobs_worker, uint64_t token, const py::str& key, int64_t timeout_ns,
+                          Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_key = c_text("key", key);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_worker_compensate(jobs_worker.get(), c_token, c_key, &options,
+                                                      queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_compensate");
+}
+
+Op jobs_worker_record(JobsWorker& jobs_worker, uint64_t token, const py::str& key, const py::bytes& value,
+                      bool json, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_key = c_text("key", key);
+  const auto c_value = std::string_view(value);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_jobs_worker_record(jobs_worker.get(), c_token, c_key, c_value.data(), c_value.size(), c_json,
+                               &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_record");
+}
+
+Op jobs_worker_sleep(JobsWorker& jobs_worker, uint64_t token, int64_t duration_ns, int64_t timeout_ns,
+                     Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_duration_ns = duration_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_options_t options;
+  aspen_jobs_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_worker_sleep(jobs_worker.get(), c_token, c_duration_ns, &options,
+                                                 queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_sleep");
+}
+
 using Held = Handle<aspen_held_t, aspen_held_free>;
 
 using LeaderWatch = Handle<aspen_leader_watch_t, aspen_leader_watch_free>;
@@ -3841,6 +4272,45 @@ void bind_api(py::module_& module) {
   module.def("read_group_leader", &read_record<aspen_op_group_leader, group_leader_tuple>);
   module.def("group_query_local", &group_query_local);
   module.def("group_wait", &group_wait);
+  bind_handle<JobsWorker, aspen_op_take_jobs_worker, aspen_jobs_worker_close>(module, "JobsWorker",
+                                                                              "take_jobs_worker");
+  module.def("read_jobs_submitted_list", &read_records<aspen_op_jobs_submitted_list, jobs_submitted_tuple>);
+  module.def("read_jobs_value", &read_record<aspen_op_jobs_value, jobs_value_tuple>);
+  module.def("read_jobs_cancelled", &read_record<aspen_op_jobs_cancelled, jobs_cancelled_tuple>);
+  module.def("read_jobs_info", &read_record<aspen_op_jobs_info, jobs_info_tuple>);
+  module.def("read_jobs_info_list", &read_records<aspen_op_jobs_info_list, jobs_info_tuple>);
+  module.def("read_jobs_log_line_list", &read_records<aspen_op_jobs_log_line_list, jobs_log_line_tuple>);
+  module.def("read_jobs_kind_info_list", &read_records<aspen_op_jobs_kind_info_list, jobs_kind_info_tuple>);
+  module.def("read_jobs_schedule_info_list",
+             &read_records<aspen_op_jobs_schedule_info_list, jobs_schedule_info_tuple>);
+  module.def("read_jobs_tick_list", &read_records<aspen_op_jobs_tick_list, jobs_tick_tuple>);
+  module.def("read_jobs_hook_info_list", &read_records<aspen_op_jobs_hook_info_list, jobs_hook_info_tuple>);
+  module.def("read_jobs_request_list", &read_records<aspen_op_jobs_request_list, jobs_request_tuple>);
+  module.def("read_jobs_step", &read_record<aspen_op_jobs_step, jobs_step_tuple>);
+  module.def("jobs_submit", &jobs_submit);
+  module.def("jobs_result", &jobs_result);
+  module.def("jobs_cancel", &jobs_cancel);
+  module.def("jobs_get", &jobs_get);
+  module.def("jobs_list", &jobs_list);
+  module.def("jobs_logs", &jobs_logs);
+  module.def("jobs_kinds", &jobs_kinds);
+  module.def("jobs_schedule_set", &jobs_schedule_set);
+  module.def("jobs_schedule_remove", &jobs_schedule_remove);
+  module.def("jobs_schedules", &jobs_schedules);
+  module.def("jobs_cron_ticks", &jobs_cron_ticks);
+  module.def("jobs_hook_set", &jobs_hook_set);
+  module.def("jobs_hook_remove", &jobs_hook_remove);
+  module.def("jobs_hooks", &jobs_hooks);
+  module.def("jobs_work", &jobs_work);
+  module.def("jobs_worker_next", &jobs_worker_next);
+  module.def("jobs_worker_succeed", &jobs_worker_succeed);
+  module.def("jobs_worker_fail", &jobs_worker_fail);
+  module.def("jobs_worker_progress", &jobs_worker_progress);
+  module.def("jobs_worker_log", &jobs_worker_log);
+  module.def("jobs_worker_step", &jobs_worker_step);
+  module.def("jobs_worker_compensate", &jobs_worker_compensate);
+  module.def("jobs_worker_record", &jobs_worker_record);
+  module.def("jobs_worker_sleep", &jobs_worker_sleep);
   bind_handle<Held, aspen_op_take_held, aspen_held_close>(module, "Held", "take_held");
   bind_handle<LeaderWatch, aspen_op_take_leader_watch, aspen_leader_watch_close>(module, "LeaderWatch",
                                                                                  "take_leader_watch");

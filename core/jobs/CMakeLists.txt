@@ -1,0 +1,1 @@
+aspen_module(jobs aspen_coord aspen_blob)

@@ -1,0 +1,69 @@
+"""jobs.json: "Jobs" in docs/wire.md."""
+
+from messages import Fixed, Row, Some, invalid, valid
+
+
+def batch(*operations: Row) -> Row:
+    return {"message": 10, "operations": list(operations), "atomic": False}
+
+
+def jobs() -> Row:
+    second = 10**9
+    policy: Row = {"rank": 105, "tags": [], "attempts_max": 2, "backoff": second, "timeout": 0, "retention": 2 * second}
+    worker: Row = {"lease": 2, "number": 1}
+    receipt: Row = {"id": 1, "token": 3}
+    value: Row = {"data": b"[1]", "json": True}
+    submit: Row = {"message": 1, "payloads": [b"\0\xff"], "json": False, "policy": policy, "delay": 0, "dedup_id": "d"}
+    submit |= {"after": []}
+    report: Row = {"message": 4, "receipt": receipt, "progress": Some({"percent": 50, "note": "half"})}
+    report |= {"lines": ["one"], "dropped": 0}
+    finish: Row = {
+        "message": 6,
+        "worker": worker,
+        "receipt": receipt,
+        "ending": 0,
+        "result": value,
+        "text": "",
+        "delay": 0,
+    }
+    cron: Row = {
+        "minutes": 1,
+        "hours": 1 << 9,
+        "days": 2**32 - 2,
+        "months": 2**13 - 2,
+        "weekdays": 2,
+        "either_day": False,
+    }
+    cron |= {"zone": [{"at": 0, "biased_offset": 86400 + 9 * 3600}]}
+    schedule: Row = {"message": 8, "name": "s", "every": 0, "cron": cron, "cron_text": "0 9 * * mon"}
+    schedule |= {"zone_name": "Asia/Tokyo", "missed": 2, "payload": value, "policy": policy}
+    requests: dict[str, Row] = {
+        "submit": batch(submit),
+        "take": batch({"message": 2, "worker": worker, "count": 2, "waiter": 9}),
+        "report and record": batch(
+            report, {"message": 5, "receipt": receipt, "key": "1 pay", "role": 1, "value": value}
+        ),
+        "dependency": batch(
+            submit | {"policy": policy | {"tags": ["gpu"]}, "dedup_id": "", "after": [{"kind": "k", "id": 1}]}
+        ),
+        "finish": batch(finish),
+        "withdraw and cancel": batch({"message": 3, "worker": worker, "waiter": 9}, {"message": 7, "id": 2}),
+        "schedule": batch(schedule, {"message": 9, "name": "old"}),
+        "open": {"message": 11, "node": Fixed(bytes(range(32))), "tags": ["gpu"], "workflow": True},
+    }
+    delivery: Row = {"receipt": receipt, "payload": value, "attempt": 1, "has_steps": False, "compensating": False}
+    delivery |= {"tick": 0, "retention": second}
+    outcome: Row = {"refusal": None, "first_id": 0, "changed": False, "deliveries": [delivery], "position": 0}
+    return {
+        "valid": [
+            *(valid("request", name, request) for name, request in requests.items()),
+            valid("reply", "one job", {"message": 13, "outcomes": [outcome]}),
+            valid("reply", "grant", {"message": 12, "worker": worker, "deliveries": [delivery]}),
+        ],
+        "invalid": [
+            invalid("request", "ending 5", batch(finish | {"ending": 5}), "out of range"),
+            invalid("request", "rank 201", batch(submit | {"policy": policy | {"rank": 201}}), "out of range"),
+            invalid("request", "no attempts", batch(submit | {"policy": policy | {"attempts_max": 0}}), "out of range"),
+            invalid("request", "kind 14", {"message": 14}, "unknown kind"),
+        ],
+    }
