@@ -55,9 +55,9 @@ func (i *QueueItem) nack(ctx context.Context, action int32, reason string, delay
 	return apiQueueNack(ctx, i.queue.node, i.queue.name, []string{i.receipt}, action, reason, delay)
 }
 
-// A Worker takes items until it or its node is closed.
+// A Worker takes items or jobs until it or its node is closed.
 type Worker struct {
-	handle *apiWorker
+	handle interface{ close() }
 	done   <-chan struct{}
 }
 

@@ -32,6 +32,7 @@ import type { Blobs } from './types/blob.js';
 import type { Registry } from './types/registry.js';
 import type { Capabilities, Mesh, NetworkOptions } from './types/mesh.js';
 import type { MonitorMethods } from './types/monitor.js';
+import type { Jobs } from './types/jobs.js';
 import type { QueueMethods } from './types/queue.js';
 import type { FenceOptions, LockMethods } from './types/lock.js';
 import type { NumberMethods } from './types/number.js';
@@ -65,6 +66,7 @@ export * from './types/registry.js';
 export * from './types/mesh.js';
 export * from './types/paths.js';
 export * from './types/monitor.js';
+export * from './types/jobs.js';
 export * from './types/queue.js';
 export * from './types/lock.js';
 export * from './types/number.js';
@@ -453,6 +455,7 @@ export interface Node
   /** Opens an event bus, and creates it if it does not exist. */
   bus<T = unknown>(name: string, options?: BusOptions): Promise<Bus<T>>;
   readonly daemons: Daemons;
+  readonly jobs: Jobs;
   readonly admin: Admin;
 }
 

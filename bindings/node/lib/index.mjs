@@ -9,6 +9,7 @@ export const {
   Group,
   verify,
   StatusError, typed, typedParts,
+  PermanentError,
   Daemon,
   RemoteError,
 } = aspen;

@@ -25,6 +25,7 @@ const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
 const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
+const { Jobs } = require('./jobs.js');
 const { Queue, listQueues } = require('./queue.js');
 
 const EMBEDDED = 0;
@@ -63,6 +64,7 @@ class Node {
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       admin: { value: new Admin(this.#owner) },
+      jobs: { value: new Jobs(this.#owner) },
       daemons: { value: new Daemons(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.

@@ -62,6 +62,9 @@ from ._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
 from ._fold_calls import FoldInfo, FoldOptions, FoldUpdate
 from ._group import Group
 from ._index import IndexEntry, IndexInfo
+from ._job_attempt import JobAttempt, PermanentError, Workflow, current_job
+from ._job_calls import HookInfo, JobInfo, JobKindInfo, JobLogLine, JobOptions, ScheduleInfo
+from ._jobs import Job, Jobs
 from ._keeping import Quota
 from ._keeping import Problem, Verification
 from ._keys import KeyRange
@@ -237,6 +240,17 @@ _MESSAGING: Collection[type] = (
     Election,
     Fence,
     Held,
+    HookInfo,
+    Job,
+    JobAttempt,
+    JobInfo,
+    JobKindInfo,
+    JobLogLine,
+    JobOptions,
+    Jobs,
+    PermanentError,
+    ScheduleInfo,
+    Workflow,
     Leader,
     LeaderWatch,
     Leadership,
@@ -377,9 +391,19 @@ __all__ = [
     "DaemonStatistics",
     "CausalLink",
     "DecodeError",
+    "HookInfo",
+    "Job",
+    "JobAttempt",
+    "JobInfo",
+    "JobKindInfo",
+    "JobLogLine",
+    "JobOptions",
+    "Jobs",
+    "PermanentError",
     "Producer",
     "PublishReport",
     "QuarantinedEvent",
+    "ScheduleInfo",
     "SpawnOptions",
     "DaemonMember",
     "Daemons",
@@ -509,6 +533,7 @@ __all__ = [
     "Watch",
     "WatchBatch",
     "Worker",
+    "Workflow",
     "WrongKind",
     "WrongNode",
     "WrongPeer",
@@ -516,6 +541,7 @@ __all__ = [
     "aio",
     "connect",
     "current_call",
+    "current_job",
     "format_node_id",
     "found",
     "inspect_ticket",

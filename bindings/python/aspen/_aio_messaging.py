@@ -11,6 +11,7 @@ from ._aio_admin import Admin
 from ._aio_blobs import Blobs
 from ._aio_bus import Buses
 from ._aio_event_log import EventLogs
+from ._aio_jobs import Jobs
 from ._aio_pubsub import PubSub
 from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
@@ -201,6 +202,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def admin(self) -> Admin:
         """Forced actions, operators' signatures and the audit log."""
         return Admin(self)
+
+    @property
+    def jobs(self) -> Jobs:
+        """The jobs of the network."""
+        return Jobs(self)
 
     @property
     def daemons(self) -> Daemons:

@@ -10,6 +10,7 @@ from . import _native, _queue_calls, _queue_worker
 from ._aio_run import Items, run
 from ._dispatcher import AsyncServing, describe
 from ._handles import AsyncHandle, opening
+from ._job_worker import JobRunner
 from ._lifetime import ExcType, NodeBase, Traceback
 from ._queue_calls import DeadLetter, ItemBase, QueueBase, QueueInfo
 from ._types import Bytes
@@ -47,7 +48,7 @@ class QueueItem(ItemBase):
 class Worker(AsyncServing):
     """As `aspen.Worker`, for asyncio."""
 
-    _dispatcher: _queue_worker.Runner
+    _dispatcher: _queue_worker.Runner | JobRunner
 
     async def wait(self, timeout: float | None = None) -> bool:
         """As `aspen.Worker.wait`."""

@@ -14,6 +14,7 @@ from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Outpu
 from ._dispatcher import Serving
 from ._event_log import EventLogs
 from ._handles import Handle
+from ._jobs import Jobs
 from ._lifetime import NodeBase
 from ._mesh import FindOptions, MeshPeer, PeerVerdict
 from ._monitor import Finding, Health
@@ -210,6 +211,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def admin(self) -> Admin:
         """Forced actions, operators' signatures and the audit log."""
         return Admin(self)
+
+    @property
+    def jobs(self) -> Jobs:
+        """The jobs of the network."""
+        return Jobs(self)
 
     @property
     def daemons(self) -> Daemons:

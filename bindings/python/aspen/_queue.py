@@ -9,6 +9,7 @@ from typing import Self
 from . import _native, _queue_calls, _queue_worker
 from ._dispatcher import Serving, describe
 from ._handles import Handle
+from ._job_worker import JobRunner
 from ._lifetime import ExcType, NodeBase, Traceback
 from ._queue_calls import DeadLetter, ItemBase, QueueBase, QueueInfo
 from ._run import run, walk
@@ -49,9 +50,9 @@ class QueueItem(ItemBase):
 
 
 class Worker(Serving):
-    """Takes items until it or its node is closed. The end of a `with` block waits up to 5 s for running handlers."""
+    """Takes items or jobs until it or its node is closed. The end of a `with` block waits up to 5 s for handlers."""
 
-    _dispatcher: _queue_worker.Runner
+    _dispatcher: _queue_worker.Runner | JobRunner
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the worker is closed and its handlers have returned, or the node closes. False on timeout."""

@@ -49,6 +49,7 @@ from ._aio_coord import (
 from ._aio_event_log import EventLog, LogReader
 from ._aio_fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
 from ._aio_group import Group, ended, open_group
+from ._aio_jobs import Job, Jobs
 from ._aio_lease import Lease
 from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Messaging, Registration
 from ._aio_pubsub import Consumer, Producer, Subscription
@@ -65,6 +66,7 @@ from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
 from ._fence import Fence
 from ._index import IndexEntry, IndexInfo
+from ._job_attempt import AsyncWorkflow as Workflow
 from ._keeping import Quota
 from ._keeping import Verification
 from ._leases import LeaseInfo
@@ -514,6 +516,8 @@ __all__ = [
     "Group",
     "Held",
     "Items",
+    "Job",
+    "Jobs",
     "KeyValue",
     "LeaderWatch",
     "Leadership",
@@ -547,6 +551,7 @@ __all__ = [
     "join",
     "open",
     "verify",
+    "Workflow",
 ]
 
 for _class in (
@@ -582,6 +587,9 @@ for _class in (
     ReplicatedSet,
     Held,
     Items,
+    Job,
+    Jobs,
+    Workflow,
     LeaderWatch,
     Leadership,
     Lease,

@@ -72,7 +72,7 @@ export interface QueueInfo {
   readonly itemsMax: number;
 }
 
-/** Takes items, and keeps the process running, until it or its node is closed. */
+/** Takes items or jobs, and keeps the process running, until it or its node is closed. */
 export interface Worker extends Handle {
   /** Resolves when the worker is closed and its handlers have returned, or when the node closes. */
   wait(): Promise<void>;

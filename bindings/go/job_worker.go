@@ -1,0 +1,193 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// ErrSuspended means that a workflow sleeps, was cancelled, or has replayed its steps to compensate them. Its handler
+// must return.
+var ErrSuspended = errors.New("the workflow stops here")
+
+// A PermanentError returned by a job's handler fails the job without further attempts.
+type PermanentError struct{ Err error }
+
+func (e *PermanentError) Error() string { return e.Err.Error() }
+func (e *PermanentError) Unwrap() error { return e.Err }
+
+// JobWorkerOptions are the options of a worker. The zero value runs one job at a time.
+type JobWorkerOptions struct {
+	Concurrency uint32
+	Lease       time.Duration // if this process dies, its jobs are retried after so long: 10 s by default
+	Tags        []string      // in addition to the node's
+}
+
+// A JobAttempt is the attempt that a handler is running.
+type JobAttempt struct {
+	ID      string
+	Payload Body
+	Attempt uint32    // from 1
+	Tick    time.Time // for which a schedule submitted the job
+
+	handle *apiJobsWorker
+	token  uint64
+}
+
+// Progress reports progress from 0 to 100, without waiting.
+func (a *JobAttempt) Progress(percent uint32, note string) {
+	_ = apiJobsWorkerProgress(a.handle, a.token, percent, note)
+}
+
+// Log appends lines to the job's log, without waiting.
+func (a *JobAttempt) Log(text string) { _ = apiJobsWorkerLog(a.handle, a.token, text) }
+
+// A Workflow is the attempt of a workflow, whose handler is run again after a crash, a retry or a sleep. Use it from
+// one goroutine.
+type Workflow struct {
+	*JobAttempt
+	compensations []compensation
+}
+
+type compensation struct {
+	key  string
+	undo func() error
+}
+
+func unlessStopped(step apiJobsStep, err error) (apiJobsStep, error) {
+	if step.stop {
+		return step, ErrSuspended
+	}
+	return step, err
+}
+
+// Step calls run and records its value, or returns the value that an earlier attempt recorded. If the workflow later
+// fails or is cancelled, compensate is called with that value, unless it is nil.
+func Step[T any](flow *Workflow, name string, run func() (T, error), compensate func(T) error) (value T, err error) {
+	// Not the handler's context: a step that has run must be recorded even after a cancellation.
+	ctx := context.Background()
+	step, err := unlessStopped(apiJobsWorkerStep(ctx, flow.handle, flow.token, name, compensate != nil))
+	body := Body{step.data, step.json}
+	if err == nil && !step.recorded {
+		var fresh T
+		if fresh, err = run(); err == nil {
+			body, err = encodeJobValue(fresh)
+		}
+		if err == nil {
+			err = apiJobsWorkerRecord(ctx, flow.handle, flow.token, step.key, body.Data, body.JSON)
+		}
+	}
+	if err == nil {
+		err = body.Decode(&value)
+	}
+	if err == nil && compensate != nil {
+		flow.compensations = append(flow.compensations, compensation{step.key, func() error { return compensate(value) }})
+	}
+	return value, err
+}
+
+// Sleep returns ErrSuspended, which frees the worker. After duration any worker runs the handler again, and there
+// Sleep returns nil.
+func (w *Workflow) Sleep(duration time.Duration) error {
+	_, err := unlessStopped(apiJobsWorkerSleep(context.Background(), w.handle, w.token, duration))
+	return err
+}
+
+func (w *Workflow) compensate() error {
+	ctx := context.Background()
+	for i := len(w.compensations) - 1; i >= 0; i-- {
+		step, err := unlessStopped(apiJobsWorkerCompensate(ctx, w.handle, w.token, w.compensations[i].key))
+		if err == nil && !step.recorded {
+			if err = w.compensations[i].undo(); err == nil {
+				err = apiJobsWorkerRecord(ctx, w.handle, w.token, step.key, nil, false)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Worker starts calling handler, whose value is the job's result. An error or a panic fails the attempt. The worker
+// outlives ctx. A handler's context ends when the job is cancelled or times out, or the worker loses its lease.
+func (j *Jobs) Worker(ctx context.Context, kind string, o JobWorkerOptions,
+	handler func(context.Context, *JobAttempt) (any, error)) (*Worker, error) {
+	if handler == nil {
+		return nil, localError(ErrInvalidArgument, "the handler is nil")
+	}
+	return j.work(ctx, kind, o, false, func(ctx context.Context, attempt *JobAttempt, _ bool) (any, error) {
+		return handler(ctx, attempt)
+	})
+}
+
+// Workflow is like Worker, for a handler whose steps are recorded.
+func (j *Jobs) Workflow(ctx context.Context, kind string, o JobWorkerOptions,
+	handler func(context.Context, *Workflow) (any, error)) (*Worker, error) {
+	if handler == nil {
+		return nil, localError(ErrInvalidArgument, "the handler is nil")
+	}
+	return j.work(ctx, kind, o, true, func(ctx context.Context, attempt *JobAttempt, compensating bool) (any, error) {
+		flow := &Workflow{JobAttempt: attempt}
+		if !compensating {
+			return handler(ctx, flow)
+		}
+		contain(func() error { // the replay ends where the workflow failed
+			_, err := handler(ctx, flow)
+			return err
+		}, func(string) {})
+		return nil, flow.compensate()
+	})
+}
+
+type jobHandler func(ctx context.Context, attempt *JobAttempt, compensating bool) (any, error)
+
+func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workflow bool,
+	run jobHandler) (*Worker, error) {
+	handle, err := apiJobsWork(ctx, j.node, kind, o.Concurrency, o.Lease, o.Tags, workflow)
+	if err != nil {
+		return nil, err
+	}
+	running, stop := context.WithCancel(context.Background())
+	var cancels sync.Map // by token
+	go func() {
+		defer stop()
+		defer handle.close()
+		receive("the worker of job kind "+kind, handle, apiJobsWorkerNext, func(request apiJobsRequest) {
+			if request.cancel {
+				if cancel, ok := cancels.Load(request.token); ok {
+					cancel.(context.CancelFunc)()
+				}
+				return
+			}
+			ctx, cancel := context.WithCancel(running)
+			cancels.Store(request.token, cancel)
+			go func() {
+				defer cancel()
+				defer cancels.Delete(request.token)
+				answerJob(ctx, handle, request, run)
+			}()
+		})
+	}()
+	return &Worker{handle, running.Done()}, nil
+}
+
+func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run jobHandler) {
+	var permanent *PermanentError
+	contain(func() error {
+		attempt := &JobAttempt{r.id, Body{r.payload, r.json}, r.attempt, jobTime(r.tickMs), handle, r.token}
+		result, err := run(ctx, attempt, r.compensating)
+		if err != nil {
+			errors.As(err, &permanent)
+			return err
+		}
+		body, err := encodeJobValue(result)
+		if err != nil {
+			return err
+		}
+		return apiJobsWorkerSucceed(handle, r.token, body.Data, body.JSON)
+	}, func(reason string) { _ = apiJobsWorkerFail(handle, r.token, reason, permanent != nil) })
+}

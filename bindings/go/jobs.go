@@ -1,0 +1,180 @@
+//go:build cgo
+
+package aspen
+
+import (
+	"context"
+	"time"
+)
+
+// Jobs are the jobs of the network. A payload or result of type []byte travels raw, anything else as JSON.
+type Jobs struct{ node *Node }
+
+// Jobs returns the jobs of the network.
+func (n *Node) Jobs() *Jobs { return &Jobs{n} }
+
+// JobOptions are the options of a job, and of the jobs of a schedule or a hook. The zero value has the defaults.
+type JobOptions struct {
+	Priority       int           // -100 to 100; higher runs first
+	Tags           []string      // only a worker that has all of them runs the job
+	AttemptsMax    uint32        // failed attempts before the job fails: 3 by default
+	Backoff        time.Duration // before the first retry: 1 s by default, then doubling
+	AttemptTimeout time.Duration // after so long an attempt fails
+	Retention      time.Duration // how long the finished job is kept: a day by default
+}
+
+// SubmitOptions are the options of a job that a program submits.
+type SubmitOptions struct {
+	JobOptions
+	Delay   time.Duration
+	DedupID string   // while a job with this id is retained, it is returned instead
+	After   []string // the ids of jobs that must succeed first
+}
+
+// A Job is a handle to a job. Its methods return ErrNotFound once the job's retention has ended.
+type Job struct {
+	ID   string
+	node *Node
+}
+
+// JobInfo is a job's state. A time that has not come is zero.
+type JobInfo struct {
+	ID, Kind                     string
+	State                        string // blocked, delayed, ready, running, succeeded, failed or cancelled
+	Priority                     int
+	Tags                         []string
+	Attempt, AttemptsMax, Steps  uint32
+	Percent                      uint32
+	Note                         string
+	Error                        string // why it or its last attempt failed
+	Worker                       string
+	Submitted, Started, Finished time.Time
+	Tick                         time.Time // for which a schedule submitted it
+	Payload                      Body      // empty in a list
+	ResultBlob                   string
+}
+
+// A JobLogLine is a line of a job's log.
+type JobLogLine struct {
+	Number  uint64
+	Time    time.Time
+	Attempt uint32
+	Text    string
+}
+
+// JobKindInfo says how many retained jobs of a kind are in each state.
+type JobKindInfo struct {
+	Name                                                           string
+	Blocked, Delayed, Ready, Running, Succeeded, Failed, Cancelled uint64
+	Workers, Schedules                                             uint64
+}
+
+func jobTime(unixMs int64) time.Time {
+	if unixMs == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMs)
+}
+
+func toJobInfo(j apiJobsInfo) JobInfo {
+	return JobInfo{j.id, j.kind, j.state, int(j.priority), j.tags, j.attempt, j.attemptsMax, j.steps, j.percent, j.note,
+		j.error, j.worker, jobTime(j.submittedMs), jobTime(j.startedMs), jobTime(j.finishedMs), jobTime(j.tickMs),
+		Body{j.payload, j.json}, j.resultBlob}
+}
+
+func encodeJobValue(value any) (Body, error) {
+	body, err := encodeBody(value)
+	return toBody(body), err
+}
+
+// jobPages calls fetch with the last item so far, at first with a zero one, until a page is empty.
+func jobPages[From, To any](fetch func(last From) ([]From, error), convert func(From) To) (all []To, err error) {
+	var none From
+	page, err := fetch(none)
+	for ; len(page) > 0; page, err = fetch(page[len(page)-1]) {
+		all = append(all, convertAll(page, convert)...)
+	}
+	return all, err
+}
+
+// Submit returns once the job is durable.
+func (j *Jobs) Submit(ctx context.Context, kind string, payload any) (*Job, error) {
+	return j.SubmitWith(ctx, kind, payload, SubmitOptions{})
+}
+
+// SubmitWith is Submit with options.
+func (j *Jobs) SubmitWith(ctx context.Context, kind string, payload any, o SubmitOptions) (*Job, error) {
+	jobs, err := j.SubmitMany(ctx, kind, []any{payload}, o)
+	if err != nil {
+		return nil, err
+	}
+	return jobs[0], nil
+}
+
+// SubmitMany submits up to 1,000 jobs of 1 MiB in total: all of them, or none.
+func (j *Jobs) SubmitMany(ctx context.Context, kind string, payloads []any, o SubmitOptions) ([]*Job, error) {
+	encoded, json := make([][]byte, len(payloads)), false
+	for i, payload := range payloads {
+		body, err := encodeJobValue(payload)
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 && body.JSON != json {
+			return nil, localError(ErrInvalidArgument, "the payloads of one call must be all bytes or all JSON values")
+		}
+		encoded[i], json = body.Data, body.JSON
+	}
+	jobs, err := apiJobsSubmit(ctx, j.node, kind, encoded, json, int64(o.Priority), o.Tags, o.AttemptsMax, o.Backoff,
+		o.AttemptTimeout, o.Retention, o.Delay, o.DedupID, o.After)
+	return convertAll(jobs, func(job apiJobsSubmitted) *Job { return j.Get(job.id) }), err
+}
+
+// Get returns a handle to the job with this id.
+func (j *Jobs) Get(id string) *Job { return &Job{id, j.node} }
+
+// List returns the retained jobs by kind and number. An empty kind or state means all.
+func (j *Jobs) List(ctx context.Context, kind, state string) ([]JobInfo, error) {
+	return jobPages(func(last apiJobsInfo) ([]apiJobsInfo, error) {
+		return apiJobsList(ctx, j.node, kind, state, last.id)
+	}, toJobInfo)
+}
+
+// Kinds returns the counts of each kind.
+func (j *Jobs) Kinds(ctx context.Context) ([]JobKindInfo, error) {
+	return jobPages(func(last apiJobsKindInfo) ([]apiJobsKindInfo, error) {
+		return apiJobsKinds(ctx, j.node, last.name)
+	}, func(k apiJobsKindInfo) JobKindInfo {
+		return JobKindInfo{k.name, k.blocked, k.delayed, k.ready, k.running, k.succeeded, k.failed, k.cancelled,
+			k.workers, k.schedules}
+	})
+}
+
+// Result waits until the job or ctx ends, and stores the result as Body.Decode does; a nil into discards it. Errors:
+// ErrRemote if the job failed, ErrCancelled.
+func (j *Job) Result(ctx context.Context, into any) error {
+	value, err := apiJobsResult(ctx, j.node, j.ID)
+	if err != nil || into == nil {
+		return err
+	}
+	return Body{value.data, value.json}.Decode(into)
+}
+
+// Cancel cancels the job and its handler's context. It returns false if the job had ended or was ending.
+func (j *Job) Cancel(ctx context.Context) (bool, error) {
+	result, err := apiJobsCancel(ctx, j.node, j.ID)
+	return result.changed, err
+}
+
+// Info returns the job's state, progress and payload.
+func (j *Job) Info(ctx context.Context) (JobInfo, error) {
+	info, err := apiJobsGet(ctx, j.node, j.ID)
+	return toJobInfo(info), err
+}
+
+// Logs returns those of the last 1,000 lines of the job's log whose number is above after.
+func (j *Job) Logs(ctx context.Context, after uint64) ([]JobLogLine, error) {
+	lines, err := apiJobsLogs(ctx, j.node, j.ID, after)
+	return convertAll(lines, func(l apiJobsLogLine) JobLogLine {
+		return JobLogLine{l.number, jobTime(l.timeMs), l.attempt, l.text}
+	}), err
+}

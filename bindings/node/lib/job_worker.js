@@ -1,0 +1,168 @@
+// Runs a handler over the jobs of a kind. The engine decides what each step of a workflow does.
+'use strict';
+
+const api = require('./api_gen.js');
+const { nanoseconds, text } = require('./call.js');
+const { describe, receive } = require('./inbound.js');
+const { invoke } = require('./operation.js');
+const { decode, encode } = require('./rpc.js');
+
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
+class PermanentError extends Error {
+  name = 'PermanentError';
+}
+
+/** Unwinds a workflow that sleeps, was cancelled, or has replayed its steps to compensate them. */
+class Suspended extends Error {
+  name = 'Suspended';
+}
+
+/** @type {(value: unknown) => [data: Uint8Array, json: boolean]} */
+function encodeValue(value) {
+  const [data, encoding] = encode(value);
+  return [data, encoding === api.ENCODING_JSON];
+}
+
+/** @type {(value: api.JobsValue) => unknown} */
+const decodeValue = ({ data, json }) => decode({ data, encoding: json ? api.ENCODING_JSON : api.ENCODING_RAW });
+
+/** @type {(unixMs: bigint) => Date | null} */
+const toDate = (unixMs) => (unixMs === 0n ? null : new Date(Number(unixMs)));
+
+/** @type {(step: Promise<api.JobsStep>) => Promise<api.JobsStep>} */
+async function unlessStopped(step) {
+  if ((await step).stop) throw new Suspended('the workflow stops here; do not catch this');
+  return step;
+}
+
+/** @implements {aspen.Workflow} */
+class Attempt {
+  #handle;
+  #token;
+  #controller;
+  /** @type {[key: string, undo: () => unknown][]} */
+  #compensations = [];
+
+  /**
+   * @param {api.JobsWorkerHandle} handle
+   * @param {api.JobsRequest} request
+   * @param {AbortController} controller
+   */
+  constructor(handle, request, controller) {
+    this.#handle = handle;
+    this.#token = request.token;
+    this.#controller = controller;
+    this.id = request.id;
+    this.attempt = request.attempt;
+    this.tick = toDate(request.tickMs);
+  }
+
+  get signal() {
+    return this.#controller.signal;
+  }
+
+  /** @type {aspen.JobAttempt['progress']} */
+  progress(percent, note = '') {
+    const whole = Math.trunc(Math.min(Math.max(percent, 0), 100)) || 0;
+    api.jobsWorkerProgress(this.#handle, this.#token, whole, String(note));
+  }
+
+  /** @type {aspen.JobAttempt['log']} */
+  log(line) {
+    api.jobsWorkerLog(this.#handle, this.#token, String(line));
+  }
+
+  /** @type {aspen.Workflow['step']} */
+  async step(name, run, compensate) {
+    if (typeof run !== 'function' || !['function', 'undefined'].includes(typeof compensate)) {
+      throw new TypeError('a step and its compensation must be functions');
+    }
+    const step = await unlessStopped(
+      invoke(api.jobsWorkerStep, this.#handle, {}, this.#token, text(name, 'name'), compensate !== undefined));
+    if (!step.recorded) {
+      const [data, json] = encodeValue(await run());
+      Object.assign(step, { data: Buffer.from(data), json });
+      await invoke(api.jobsWorkerRecord, this.#handle, {}, this.#token, step.key, data, json);
+    }
+    const value = () => /** @type {never} */ (decodeValue(step));
+    if (compensate) this.#compensations.push([step.key, () => compensate(value())]);
+    return value();
+  }
+
+  /** @type {aspen.Workflow['sleep']} */
+  async sleep(ms) {
+    if (ms === undefined) throw new TypeError('ms must be a number of milliseconds');
+    const durationNs = ms === 0 ? 0 : nanoseconds(ms, 'ms');
+    await unlessStopped(invoke(api.jobsWorkerSleep, this.#handle, {}, this.#token, durationNs));
+  }
+
+  /** @type {(attempt: Attempt) => Promise<void>} */
+  static async compensate(attempt) {
+    for (const [key, undo] of attempt.#compensations.reverse()) {
+      const step = await unlessStopped(invoke(api.jobsWorkerCompensate, attempt.#handle, {}, attempt.#token, key));
+      if (step.recorded) continue;
+      await undo();
+      await invoke(api.jobsWorkerRecord, attempt.#handle, {}, attempt.#token, step.key, new Uint8Array(), false);
+    }
+  }
+}
+
+/** @implements {aspen.Worker} */
+class JobWorker {
+  #handle;
+  #handler;
+  #ended;
+  /** @type {Map<bigint, AbortController>} */
+  #running = new Map();
+
+  /**
+   * @param {Owner} owner
+   * @param {string} kind
+   * @param {api.JobsWorkerHandle} handle
+   * @param {aspen.WorkflowHandler} handler
+   */
+  constructor(owner, kind, handle, handler) {
+    this.#handle = handle;
+    this.#handler = handler;
+    const fetch = () => invoke(api.jobsWorkerNext, handle, {});
+    this.#ended = receive(owner, `the worker of job kind ${kind}`, fetch,
+      (request) => (request.cancel ? this.#running.get(request.token)?.abort() : this.#run(request)))
+      .then(() => {
+        this.close();
+        for (const controller of this.#running.values()) controller.abort();
+      });
+  }
+
+  /** @type {(request: api.JobsRequest) => Promise<void>} */
+  async #run(request) {
+    const controller = new AbortController();
+    const attempt = new Attempt(this.#handle, request, controller);
+    const payload = { data: request.payload, json: request.json };
+    const handle = async () => this.#handler.call(undefined, decodeValue(payload), attempt);
+    this.#running.set(request.token, controller);
+    try {
+      if (request.compensating) await handle().catch(() => {});  // the replay ends where the workflow failed
+      const result = await (request.compensating ? Attempt.compensate(attempt) : handle());
+      api.jobsWorkerSucceed(this.#handle, request.token, ...encodeValue(result));
+    } catch (error) {
+      api.jobsWorkerFail(this.#handle, request.token, describe(error), error instanceof PermanentError);
+    }
+    this.#running.delete(request.token);
+  }
+
+  wait() {
+    return this.#ended;
+  }
+
+  close() {
+    api.jobsWorkerClose(this.#handle);
+  }
+
+  [Symbol.dispose]() {
+    this.close();
+  }
+}
+
+module.exports = { JobWorker, PermanentError, decodeValue, encodeValue, toDate };

@@ -1,0 +1,224 @@
+// Jobs, schedules and hooks. See types/jobs.d.ts.
+'use strict';
+
+const api = require('./api_gen.js');
+const { bytes, count, nanoseconds, text } = require('./call.js');
+const { JobWorker, decodeValue, encodeValue, toDate } = require('./job_worker.js');
+const { invoke, knownOptions, tagList } = require('./operation.js');
+
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
+const POLICY = ['priority', 'tags', 'attemptsMax', 'backoffMs', 'attemptTimeoutMs', 'retentionMs'];
+
+/** @type {(value: number | undefined, what: string) => number} */
+const count32 = (value, what) => Math.min(count(value, what) ?? 0, 2 ** 32 - 1);
+
+/** @type {(options: aspen.CallOptions) => aspen.CallOptions} */
+const callOptions = ({ timeoutMs, signal }) => ({ timeoutMs, signal });
+
+/** @type {(options: aspen.JobOptions) => [bigint, string[], number, number, number, number]} */
+function policy({ priority = 0, tags, attemptsMax, backoffMs, attemptTimeoutMs, retentionMs }) {
+  if (!Number.isSafeInteger(priority)) throw new RangeError('priority must be a whole number from -100 to 100');
+  return [
+    BigInt(priority), tagList(tags), count32(attemptsMax, 'attemptsMax'),
+    backoffMs === 0 ? 1 : nanoseconds(backoffMs, 'backoffMs'),
+    nanoseconds(attemptTimeoutMs, 'attemptTimeoutMs'), nanoseconds(retentionMs, 'retentionMs'),
+  ];
+}
+
+/** @type {(info: api.JobsInfo, withPayload?: boolean) => aspen.JobInfo} */
+function toInfo({ submittedMs, startedMs, finishedMs, tickMs, payload, json, ...info }, withPayload = false) {
+  return {
+    ...info,
+    state: /** @type {aspen.JobState} */ (info.state),
+    priority: Number(info.priority),
+    worker: info.worker || null,
+    resultBlob: info.resultBlob || null,
+    submitted: new Date(Number(submittedMs)),
+    started: toDate(startedMs),
+    finished: toDate(finishedMs),
+    tick: toDate(tickMs),
+    payload: withPayload ? decodeValue({ data: payload, json }) : undefined,
+  };
+}
+
+/**
+ * @template T
+ * @param {(last: T | undefined) => Promise<T[]>} fetch
+ * @returns {Promise<T[]>}
+ */
+async function allPages(fetch) {
+  const all = [];
+  for (let page = await fetch(undefined); page.length > 0; page = await fetch(page.at(-1))) all.push(...page);
+  return all;
+}
+
+/** @implements {aspen.Job} */
+class Job {
+  #owner;
+
+  /**
+   * @param {Owner} owner
+   * @param {string} id
+   */
+  constructor(owner, id) {
+    this.#owner = owner;
+    this.id = text(id, 'a job id');
+  }
+
+  /** @type {aspen.Job['result']} */
+  async result(options) {
+    return decodeValue(await invoke(api.jobsResult, this.#owner.handle, options, this.id));
+  }
+
+  /** @type {aspen.Job['cancel']} */
+  async cancel(options) {
+    return (await invoke(api.jobsCancel, this.#owner.handle, options, this.id)).changed;
+  }
+
+  /** @type {aspen.Job['info']} */
+  async info(options) {
+    return toInfo(await invoke(api.jobsGet, this.#owner.handle, options, this.id), true);
+  }
+
+  /** @type {aspen.Job['logs']} */
+  async logs(options) {
+    const { after = 0, ...call } = knownOptions(options, 'after');
+    const seen = BigInt(count(after || undefined, 'after') ?? 0);
+    return (await invoke(api.jobsLogs, this.#owner.handle, call, this.id, seen)).map(
+      ({ number, timeMs, ...line }) => ({ number: Number(number), time: new Date(Number(timeMs)), ...line }));
+  }
+}
+
+/** @implements {aspen.Jobs} */
+class Jobs {
+  #owner;
+
+  /** @param {Owner} owner */
+  constructor(owner) {
+    this.#owner = owner;
+  }
+
+  /** @type {aspen.Jobs['submit']} */
+  async submit(kind, payload, options) {
+    return (await this.submitMany(kind, [payload], options))[0];
+  }
+
+  /** @type {aspen.Jobs['submitMany']} */
+  async submitMany(kind, payloads, options) {
+    const given = knownOptions(options, ...POLICY, 'delayMs', 'dedupId', 'after');
+    const { delayMs, dedupId = '', after = [] } = given;
+    if (!Array.isArray(payloads) || !Array.isArray(after)) throw new TypeError('payloads and after must be arrays');
+    const values = Array.from(payloads, encodeValue);
+    const json = values.some((value) => value[1]);
+    if (values.some((value) => value[1] !== json)) throw new TypeError('payloads must be all bytes or all JSON values');
+    const jobs = await invoke(api.jobsSubmit, this.#owner.handle, callOptions(given), text(kind, 'kind'),
+      values.map(([data]) => data), json, ...policy(given), delayMs === 0 ? 0 : nanoseconds(delayMs, 'delayMs'),
+      text(dedupId, 'dedupId'), after.map((job) => text(job?.id ?? job, 'a job id')));
+    return jobs.map(({ id }) => this.get(id));
+  }
+
+  /** @type {aspen.Jobs['get']} */
+  get(id) {
+    return new Job(this.#owner, id);
+  }
+
+  /** @type {aspen.Jobs['list']} */
+  async *list(options) {
+    const { kind = '', state = '', ...call } = knownOptions(options, 'kind', 'state');
+    for (let after = ''; ;) {
+      const page = await invoke(api.jobsList, this.#owner.handle, call,
+        text(kind, 'kind'), text(state, 'state'), after);
+      if (page.length === 0) return;
+      yield* page.map((info) => toInfo(info));
+      after = page[page.length - 1].id;
+    }
+  }
+
+  /** @type {aspen.Jobs['kinds']} */
+  async kinds(options) {
+    /** @type {api.JobsKindInfo[]} */
+    const all = await allPages((last) => invoke(api.jobsKinds, this.#owner.handle, options, last?.name ?? ''));
+    return all.map(({ name, ...counts }) => /** @type {aspen.JobKindInfo} */ (
+      { name, ...Object.fromEntries(Object.entries(counts).map(([state, jobs]) => [state, Number(jobs)])) }));
+  }
+
+  /** @type {aspen.Jobs['worker']} */
+  worker(kind, handler, options) {
+    return this.#work(kind, handler, false, options);
+  }
+
+  /** @type {aspen.Jobs['workflow']} */
+  workflow(kind, handler, options) {
+    return this.#work(kind, handler, true, options);
+  }
+
+  /**
+   * @param {string} kind
+   * @param {aspen.WorkflowHandler} handler
+   * @param {boolean} workflow
+   * @param {aspen.JobWorkerOptions} [options]
+   */
+  async #work(kind, handler, workflow, options) {
+    if (typeof handler !== 'function') throw new TypeError('the handler must be a function');
+    const { concurrency, leaseMs, tags, ...call } = knownOptions(options, 'concurrency', 'leaseMs', 'tags');
+    const handle = await invoke(api.jobsWork, this.#owner.handle, call, text(kind, 'kind'),
+      count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow);
+    return new JobWorker(this.#owner, kind, handle, handler);
+  }
+
+  /** @type {aspen.Jobs['schedule']} */
+  async schedule(kind, payload, options) {
+    const given = knownOptions(options, ...POLICY, 'everyMs', 'cron', 'timeZone', 'missed', 'name');
+    const { everyMs, cron = '', timeZone = '', missed = '', name = 'default' } = given;
+    await invoke(api.jobsScheduleSet, this.#owner.handle, callOptions(given), text(kind, 'kind'), text(name, 'name'),
+      ...encodeValue(payload), ...policy(given), nanoseconds(everyMs, 'everyMs'), text(cron, 'cron'),
+      text(timeZone, 'timeZone'), text(missed, 'missed'));
+  }
+
+  /** @type {aspen.Jobs['unschedule']} */
+  async unschedule(kind, name = 'default', options = {}) {
+    await invoke(api.jobsScheduleRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
+  }
+
+  /** @type {aspen.Jobs['schedules']} */
+  async schedules(options) {
+    /** @type {api.JobsScheduleInfo[]} */
+    const all = await allPages(
+      (last) => invoke(api.jobsSchedules, this.#owner.handle, options, last?.kind ?? '', last?.name ?? ''));
+    return all.map(({ kind, name, everyNs, cron, timeZone, missed, nextMs, lastJob, refused }) => ({
+      kind, name, everyMs: everyNs / 1e6 || null, cron: cron || null, timeZone: timeZone || null, missed,
+      next: toDate(nextMs), lastJob: lastJob || null, refused: Number(refused),
+    }));
+  }
+
+  /** @type {aspen.Jobs['cronTicks']} */
+  async cronTicks(cron, options) {
+    const { count: wanted = 1, timeZone = '', after, ...call } = knownOptions(options, 'count', 'timeZone', 'after');
+    const ticks = await invoke(api.jobsCronTicks, this.#owner.handle, call, text(cron, 'cron'),
+      text(timeZone, 'timeZone'), BigInt(after === undefined ? 0 : Number(after) || 1), count32(wanted, 'count'));
+    return ticks.map(({ timeMs }) => new Date(Number(timeMs)));
+  }
+
+  /** @type {aspen.Jobs['hook']} */
+  async hook(kind, options) {
+    const given = knownOptions(options, ...POLICY, 'prefix', 'members', 'name');
+    const { prefix, members = false, name = 'default' } = given;
+    if ((prefix !== undefined) === members) throw new TypeError('a hook needs either a prefix or members: true');
+    await invoke(api.jobsHookSet, this.#owner.handle, callOptions(given), text(kind, 'kind'), text(name, 'name'),
+      bytes(prefix ?? '', 'prefix'), members === true, ...policy(given));
+  }
+
+  /** @type {aspen.Jobs['unhook']} */
+  async unhook(kind, name = 'default', options = {}) {
+    await invoke(api.jobsHookRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
+  }
+
+  /** @type {aspen.Jobs['hooks']} */
+  async hooks(options) {
+    return invoke(api.jobsHooks, this.#owner.handle, options);
+  }
+}
+
+module.exports = { Jobs };

@@ -1,0 +1,182 @@
+import type { Bytes, CallOptions } from '../index.js';
+import type { Worker } from './queue.js';
+
+/** Throw it in a job's handler to fail the job without further attempts. */
+export class PermanentError extends Error {}
+
+export type JobState = 'blocked' | 'delayed' | 'ready' | 'running' | 'succeeded' | 'failed' | 'cancelled';
+
+/** The options of a job, and of the jobs of a schedule or a hook. */
+export interface JobOptions extends CallOptions {
+  /** -100 to 100; higher runs first. */
+  priority?: number;
+  /** Only a worker that has all of them runs the job. */
+  tags?: string[];
+  /** Failed attempts before the job fails. Default: 3. */
+  attemptsMax?: number;
+  /** The delay before the first retry, which then doubles. Default: 1,000. */
+  backoffMs?: number;
+  /** After so long an attempt fails. */
+  attemptTimeoutMs?: number;
+  /** How long the finished job is kept. Default: a day. */
+  retentionMs?: number;
+}
+
+export interface SubmitOptions extends JobOptions {
+  delayMs?: number;
+  /** While a job with this id is retained, it is returned instead. */
+  dedupId?: string;
+  /** Jobs that must succeed first. */
+  after?: (Job | string)[];
+}
+
+/** Give either `everyMs` or `cron`. */
+export interface ScheduleOptions extends JobOptions {
+  everyMs?: number;
+  cron?: string;
+  /** Of `cron`, such as Europe/Berlin. Default: UTC. */
+  timeZone?: string;
+  /** How the ticks of an outage fire. Default: once. */
+  missed?: 'once' | 'skip' | 'all';
+  /** Among the kind's schedules. Default: "default". */
+  name?: string;
+}
+
+/** Give either `prefix` or `members`. */
+export interface HookOptions extends JobOptions {
+  prefix?: Bytes;
+  members?: boolean;
+  /** Among the kind's hooks. Default: "default". */
+  name?: string;
+}
+
+export interface JobWorkerOptions extends CallOptions {
+  /** Default: 1. */
+  concurrency?: number;
+  /** If this process dies, its jobs are retried after so long. Default: 10 s. */
+  leaseMs?: number;
+  /** In addition to the node's. */
+  tags?: string[];
+}
+
+export interface JobInfo {
+  readonly id: string;
+  readonly kind: string;
+  readonly state: JobState;
+  readonly priority: number;
+  readonly tags: string[];
+  readonly attempt: number;
+  readonly attemptsMax: number;
+  readonly steps: number;
+  readonly percent: number;
+  readonly note: string;
+  /** Why it or its last attempt failed. */
+  readonly error: string;
+  readonly worker: string | null;
+  readonly submitted: Date;
+  readonly started: Date | null;
+  readonly finished: Date | null;
+  /** The tick for which a schedule submitted it. */
+  readonly tick: Date | null;
+  /** Undefined in a list. */
+  readonly payload: unknown;
+  readonly resultBlob: string | null;
+}
+
+export interface JobLogLine {
+  readonly number: number;
+  readonly time: Date;
+  readonly attempt: number;
+  readonly text: string;
+}
+
+/** How many retained jobs of a kind are in each state. */
+export type JobKindInfo = Readonly<{ name: string } & Record<JobState | 'workers' | 'schedules', number>>;
+
+export interface ScheduleInfo {
+  readonly kind: string;
+  readonly name: string;
+  readonly everyMs: number | null;
+  readonly cron: string | null;
+  readonly timeZone: string | null;
+  readonly missed: string;
+  readonly next: Date | null;
+  readonly lastJob: string | null;
+  /** Ticks without a job, because the kind was full. */
+  readonly refused: number;
+}
+
+export interface HookInfo {
+  readonly kind: string;
+  readonly name: string;
+  readonly members: boolean;
+  readonly prefix: Buffer;
+}
+
+/** A handle to a job. Every method fails with NOT_FOUND once the job's retention has ended. */
+export interface Job {
+  readonly id: string;
+  /** Waits for the result, by default without a time limit. Errors: REMOTE_ERROR if the job failed, CANCELLED. */
+  result(options?: CallOptions): Promise<unknown>;
+  /** Cancels the job and asks its handler to stop. False if it had ended or was ending. */
+  cancel(options?: CallOptions): Promise<boolean>;
+  info(options?: CallOptions): Promise<JobInfo>;
+  /** The last 1,000 lines of its log, or those of them whose number is above `after`. */
+  logs(options?: CallOptions & { after?: number }): Promise<JobLogLine[]>;
+}
+
+/** The attempt that a handler is running. */
+export interface JobAttempt {
+  readonly id: string;
+  /** From 1. */
+  readonly attempt: number;
+  /** The tick for which a schedule submitted the job. */
+  readonly tick: Date | null;
+  /** Aborted when the job is cancelled or times out, or the worker loses its lease. */
+  readonly signal: AbortSignal;
+  /** Reports progress from 0 to 100, without waiting. */
+  progress(percent: number, note?: string): void;
+  /** Appends lines to the job's log, without waiting. */
+  log(text: string): void;
+}
+
+/** The attempt of a workflow, whose handler is run again after a crash, a retry or a sleep. */
+export interface Workflow extends JobAttempt {
+  /**
+   * Calls `run` and records its value, or resolves to the value that an earlier attempt recorded. If the workflow
+   * later fails or is cancelled, `compensate` is called with that value.
+   */
+  step<T>(name: string, run: () => T | Promise<T>, compensate?: (value: T) => unknown): Promise<T>;
+  /** Frees the worker. After `ms`, any worker resumes the workflow. */
+  sleep(ms: number): Promise<void>;
+}
+
+// Declared as methods, so that a handler may name the type of its payload.
+export type JobHandler = { handle(payload: unknown, job: JobAttempt): unknown }['handle'];
+export type WorkflowHandler = { handle(payload: unknown, flow: Workflow): unknown }['handle'];
+
+/** The jobs of the network. Payloads and results are bytes, or values that travel as JSON. */
+export interface Jobs {
+  /** Resolves once the job is durable. */
+  submit(kind: string, payload?: unknown, options?: SubmitOptions): Promise<Job>;
+  /** Submits up to 1,000 jobs of 1 MiB in total: all of them, or none. */
+  submitMany(kind: string, payloads: unknown[], options?: SubmitOptions): Promise<Job[]>;
+  get(id: string): Job;
+  /** The retained jobs, by kind and number. */
+  list(options?: CallOptions & { kind?: string; state?: JobState }): AsyncGenerator<JobInfo, void, undefined>;
+  kinds(options?: CallOptions): Promise<JobKindInfo[]>;
+  /** Starts calling `handler`. What it returns is the job's result. */
+  worker(kind: string, handler: JobHandler, options?: JobWorkerOptions): Promise<Worker>;
+  /** Like `worker`, for a handler whose steps are recorded. */
+  workflow(kind: string, handler: WorkflowHandler, options?: JobWorkerOptions): Promise<Worker>;
+  /** Creates or replaces a schedule, which submits a job at each tick. */
+  schedule(kind: string, payload: unknown, options: ScheduleOptions): Promise<void>;
+  unschedule(kind: string, name?: string, options?: CallOptions): Promise<void>;
+  schedules(options?: CallOptions): Promise<ScheduleInfo[]>;
+  /** The first `count` times that `cron` matches after `after`, or after now. */
+  cronTicks(cron: string, options?: CallOptions & { count?: number; timeZone?: string; after?: Date }): Promise<Date[]>;
+  /** Creates or replaces a hook, which submits a job for each change of a key with the prefix, or of the members. */
+  hook(kind: string, options: HookOptions): Promise<void>;
+  unhook(kind: string, name?: string, options?: CallOptions): Promise<void>;
+  hooks(options?: CallOptions): Promise<HookInfo[]>;
+}

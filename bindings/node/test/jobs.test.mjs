@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import test from 'node:test';
+
+import * as aspen from 'aspen';
+import { embedded, rejects } from './help.mjs';
+import { collect } from './peers.mjs';
+
+test('jobs run by priority, report, and are cancelled', async (t) => {
+  const { jobs } = await embedded(t);
+  const order = [];
+  const low = await jobs.submit('echo', Buffer.from('raw'), { priority: -1 });
+  const high = await jobs.submit('echo', { n: 1 });
+  const endless = await jobs.submit('echo', 'wait', { after: [low] });
+  const worker = await jobs.worker('echo', async (payload, job) => {
+    order.push(job.id);
+    job.log('hello');
+    job.progress(50.5, 'half');
+    if (payload === 'wait') await Promise.all([once(job.signal, 'abort'), endless.cancel()]);
+    return payload;
+  });
+  await rejects(endless.result(), { code: 'CANCELLED' });
+  assert.deepEqual([await low.result(), await high.result()], [Buffer.from('raw'), { n: 1 }]);
+  assert.deepEqual(order, [high.id, low.id, endless.id]);
+  assert.deepEqual([(await high.info()).note, (await high.logs())[0].text], ['half', 'hello']);
+  assert.deepEqual((await collect(jobs.list({ state: 'cancelled' }))).map(({ id }) => id), [endless.id]);
+  worker.close();
+  await worker.wait();
+  assert.equal((await jobs.kinds())[0].succeeded, 2);
+});
+
+test('a workflow resumes after a sleep and compensates in reverse', async (t) => {
+  const { jobs } = await embedded(t);
+  const calls = [];
+  await jobs.workflow('trip', async (_, flow) => {
+    for (const name of ['flight', 'hotel']) {
+      await flow.step(name, () => calls.push(name), (value) => calls.push(value));
+      await flow.sleep(1);
+    }
+    throw new aspen.PermanentError('no car');
+  });
+  await assert.rejects((await jobs.submit('trip')).result(), /no car/);
+  assert.deepEqual(calls, ['flight', 'hotel', 2, 1]);
+});
+
+test('schedules and hooks are listed and removed', async (t) => {
+  const { jobs } = await embedded(t);
+  await jobs.schedule('report', null, { cron: '0 9 * * mon', timeZone: 'Asia/Tokyo' });
+  await jobs.hook('changed', { prefix: 'a/' });
+  assert.deepEqual([(await jobs.schedules())[0].next], await jobs.cronTicks('0 0 * * 1'));
+  assert.equal(String((await jobs.hooks())[0].prefix), 'a/');
+  await Promise.all([jobs.unschedule('report'), jobs.unhook('changed')]);
+  assert.deepEqual([await jobs.schedules(), await jobs.hooks()], [[], []]);
+});
