@@ -105,6 +105,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_rpc(*this);
   add_queue(*this);
   add_event_log(*this);
+  add_jobs(*this);
   add_daemon(*this);
   add_supervision(*this);
   add_hosts(*this);

@@ -94,6 +94,7 @@ void add_queue(Program& program);
 void add_blob(Program& program);
 void add_bus(Program& program);
 void add_event_log(Program& program);
+void add_jobs(Program& program);
 void add_dir(Program& program);
 void add_collection(Program& program);
 void add_registry(Program& program);
