@@ -61,7 +61,7 @@ def permission_chains():
 
 def malformed_permissions():
     lists = [
-        ([(11, b"")], "kind"),
+        ([(16, b"")], "kind"),
         ([(WRITE, b""), (READ, b"")], "order"),
         ([(READ, b"a"), (READ, b"ab")], "order"),
         ([(READ, bytes([i])) for i in range(33)], "limit"),

@@ -222,7 +222,7 @@ class NotValid(Exception):
 
 def decode_allow(decoder: Decoder) -> List[Tuple[int, bytes]]:
     allow = [(decoder.u8(), decoder.byte_string(255)) for _ in range(decoder.count(32))]
-    if not allow or not all(1 <= permission <= 10 for permission, _ in allow):
+    if not allow or not all(1 <= permission <= 15 for permission, _ in allow):
         raise Refused("kind")
     if sum(len(prefix) for _, prefix in allow) > 512:
         raise Refused("limit")
