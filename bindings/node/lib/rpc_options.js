@@ -40,7 +40,9 @@ function headersWithTrace(headers) {
 }
 
 /**
- * @typedef {[string[], number, string, string, string[], string, number, number, number, number, number, number]} Rest
+ * @typedef {[
+ *   string[], number, string, string, string[], string, number, number, number, number, number, number, string,
+ * ]} Rest
  * @typedef {{ common: CallOptions, rest: Rest }} CheckedOptions
  */
 

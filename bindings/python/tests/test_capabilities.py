@@ -30,7 +30,8 @@ def test_predicate_fixtures(tmp_path):
     facts = {name: rows("predicate", name) for name in ("tags", "capabilities")}
     with aspen.open(tmp_path / "node", **facts) as node:
         for row in rows("predicate", "valid"):
-            assert node.mesh.explain(where=row["where"]) == [aspen.PeerVerdict(node.id, not row["reason"], row["reason"])]
+            verdict = aspen.PeerVerdict(node.id, not row["reason"], row["reason"])
+            assert node.mesh.explain(where=row["where"]) == [verdict]
             assert len(node.mesh.find(where=row["where"])) == (not row["reason"])
         for row in rows("predicate", "invalid"):
             with pytest.raises(aspen.AspenError, match=f"position {row['position']}:") as raised:
@@ -139,10 +140,10 @@ def test_visibility_confines_messages_to_subnets(member, connect):
     publisher = connect(tags=places["eu-a"])
     for channel in ("local", "up", "abroad", "end"):
         publisher.publish(channel, b"")
-    heard = {name: list(iter(lambda: one.next(WAIT).channel, "end")) for name, one in subscriptions.items()}
+    heard = {name: list(iter(lambda one=one: one.next(WAIT).channel, "end")) for name, one in subscriptions.items()}
     assert heard == {"eu": ["up"], "eu-a": ["local", "up", "abroad"], "eu-b": [], "us-a": ["abroad"]}
     for bad in ("a", ":1", "a:0", "a:256", "a:1.2.3.4.5", "a:*", "a:1.", "1"):
         assert error_code(member.mesh.set_subnet_rules, [bad]) == "INVALID_ARGUMENT", bad
     assert error_code(connect(member.ticket(allow=["publish"])).mesh.set_subnet_rules, []) == "PERMISSION_DENIED"
     for options in ({"visibility": "exported"}, {"export_to": ["1"]}, {"visibility": "subnet_local", "retain": 1}):
-        assert error_code(lambda: member.set_channel_policy("a", **options)) == "INVALID_ARGUMENT"
+        assert error_code(member.set_channel_policy, "a", **options) == "INVALID_ARGUMENT"
