@@ -430,6 +430,7 @@ Result<bool> LogJournal::maintain() {
 
 Result<bool> LogJournal::verify(size_t bytes) {
   std::lock_guard lock(mutex_);
+  ASPEN_CHECK(check_usable());  // an idle group would not notice that another's write has failed
   if (!verification_)
     verification_.emplace(Verification{.cursor = journal_->read(journal_->first_sequence())});
   for (size_t seen = 0; seen < bytes;) {
