@@ -131,7 +131,12 @@ struct Probe {
 struct Leave {
   static constexpr uint64_t kKind = 8;
   uint64_t id = 0;
-  static void fields(auto& self, auto& field) { field("id", self.id); }
+  // Instead, to hand over. The next leader does not remember what the caller acknowledged before a power cut.
+  bool hand_over = false;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("hand_over", self.hand_over);
+  }
 };
 
 // Asks any replica for its copy of a page.

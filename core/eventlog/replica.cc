@@ -83,6 +83,7 @@ bool Replica::is_sealed() {
 }
 
 rt::Task<Result<>> Replica::run(rt::Cx& cx) {
+  bool handed_over = false;
   for (DurationNs pause = kWatchPeriod; !retired_; pause = std::min(2 * pause, kReopenPauseMax)) {
     const TimeNs began = cx.now();
     const Result<> ended = co_await take_part(cx);
@@ -96,8 +97,12 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
     failure_ = error;
     bool discards = durability() == Durability::memory;
     if (!discards && (removed || error.code == Code::CORRUPT)) {
-      const auto leave = [this](rt::Cx& task) { return host_.router.call(task, name(), Leave{id()}); };
-      discards = (co_await rt::timeout(cx, kLeaveTime, leave)).has_value();
+      // A replica that has only lost its unsynced entries can catch up with a new leader.
+      const bool hand_over = !removed && durability() == Durability::interval && !handed_over;
+      const auto leave = [&](rt::Cx& task) {
+        return host_.router.call(task, name(), Leave{id(), hand_over});
+      };
+      if (co_await rt::timeout(cx, kLeaveTime, leave)) (hand_over ? handed_over : discards) = true;
     }
     if (discards && co_await host_.discard(cx, id(), false)) {
       if (!removed) {
@@ -132,6 +137,7 @@ rt::Task<Result<>> Replica::take_part(rt::Cx& cx) {
   machine_ = nullptr;
   storage_ = nullptr;
   export_pin_ = nullptr;
+  sync_due_ = kNever;  // closing the group has synced the journal
   changed_.notify_all();
   co_return ended;
 }

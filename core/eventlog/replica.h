@@ -78,6 +78,7 @@ class Replica {
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Describe& describe);
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Export& wanted);
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Fetch& fetch);
+  rt::Task<Result<Reply>> hand_over(rt::Cx& cx, NodeId except);
   rt::Task<Result<Reply>> remove(rt::Cx& cx, NodeId node);
 
   Host& host_;

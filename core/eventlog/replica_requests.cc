@@ -96,7 +96,9 @@ rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller
   if (const auto* read = std::get_if<Read>(&request)) co_return co_await serve(cx, *read);
   if (const auto* describe = std::get_if<Describe>(&request)) co_return co_await serve(cx, *describe);
   if (wanted != nullptr) co_return co_await serve(cx, *wanted);
-  if (std::holds_alternative<Leave>(request)) co_return co_await remove(cx, caller.node);
+  if (const auto* leave = std::get_if<Leave>(&request)) {
+    co_return co_await (leave->hand_over ? hand_over(cx, caller.node) : remove(cx, caller.node));
+  }
   if (!std::holds_alternative<Erase>(request))
     co_return fail(Code::PROTOCOL, "a replica serves no such request");
   ASPEN_CO_CHECK(co_await propose(cx, codec::encode(Seal{}), raft::Driver::Adds::nothing));
@@ -244,6 +246,22 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Fetch& fetch) {
   ASPEN_CO_TRY(const Page page,
                co_await host_.reads->run(cx, [&] { return storage->read_page(fetch.page); }));
   co_return Data{*page};
+}
+
+rt::Task<Result<Reply>> Replica::hand_over(rt::Cx& cx, NodeId except) {
+  ASPEN_CO_TRY(node::Group * open, leading());
+  const raft::Status status = open->driver().status();
+  for (const raft::Member& member : status.config.members) {
+    const auto progress = status.progress.find(member.peer);
+    const bool in_contact =
+        member.peer != open->peer() && progress != status.progress.end() && progress->second.active;
+    if (!in_contact || member.node == except || member.role != raft::MemberRole::voter) continue;
+    Awaited<node::NewLeader> answer;
+    open->transfer({.group = group_id_, .to = member.node}, answer.callback());
+    if (co_await answer.get(cx)) co_return Data{};
+    break;
+  }
+  co_return fail(Code::UNAVAILABLE, "no other replica of {} has taken over", title(name()));
 }
 
 rt::Task<Result<Reply>> Replica::remove(rt::Cx& cx, NodeId node) {
