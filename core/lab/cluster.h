@@ -71,6 +71,9 @@ class Cluster {
   bool lose_data(size_t i);
   // Something may cost member `i` its data; lose_data() has to follow. False when that would be unsafe now.
   bool endanger(size_t i);
+  // If set, only this member may be endangered: for loads whose data takes longer to come back than the
+  // store's.
+  std::optional<size_t> expendable;
   // It has been endangered, and not lost its data since.
   bool doubtful(size_t i) const { return care_[i].doubtful; }
   bool all_have_data() const;

@@ -17,6 +17,7 @@
 #include "core/lab/workloads/daemon_matrix.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
+#include "core/lab/workloads/eventlog_load.h"
 #include "core/lab/workloads/fleet_load.h"
 #include "core/lab/workloads/group_load.h"
 #include "core/lab/workloads/health_load.h"
@@ -403,6 +404,15 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 120 * kMillisecond,
        .load = load<JobLoad>},
+      {.info = {"eventlog", "logs lose power everywhere and rot on a minority; no record is lost or wrong"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true, .log_entries_max = 40},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 30 * kMillisecond,
+       .happens = strike_logs,
+       .load = load<EventLogLoad>},
       {.info = {"channel", "delivery classes, queue groups and late joiners; every loss is reported"},
        .clients = 1,
        .duration = 12 * kSecond,
