@@ -17,9 +17,9 @@ constexpr DurationNs kReopenPauseMax = 8 * kSecond;
 constexpr DurationNs kLeaveTime = 3 * kSecond;
 constexpr size_t kWriteAtBytes = 256u << 10;
 
-// The free space that logs leave to the store and to their own checkpoints.
+// The free space that logs leave: more than that at which a small store refuses writes (store/disk_space.h).
 uint64_t reserve_of(uint64_t disk_bytes) {
-  return std::clamp<uint64_t>(disk_bytes / 32, 2u << 20, 128u << 20);
+  return std::clamp<uint64_t>(disk_bytes / 8, 64u << 20, 1u << 30);
 }
 
 struct Opening {
