@@ -17,7 +17,8 @@ def write(*items: Row, sequence: int = 1) -> Row:
 
 def eventlog() -> Row:
     node = Fixed(bytes(range(32)))
-    settings: Row = {"replicas": 3, "durability": 1, "sync_interval": 0, "age_max": 0, "records_max": 500, "bytes_max": 0}
+    settings: Row = {"replicas": 3, "durability": 1, "sync_interval": 0}
+    settings |= {"age_max": 0, "records_max": 500, "bytes_max": 0}
     append: Row = {"message": 1, "count": 2, "records": b"\x01a\x00", "expected_offset": Some(0)}
     append |= {"producer": "p", "sequence": 1}
     read: Row = {"message": 2, "id": 0, "from": 4, "offset": 0, "time": 0, "cursor": "billing"}
@@ -42,8 +43,8 @@ def eventlog() -> Row:
     entry: Row = {"message": 3, "name": "orders", "geometry": geometry, "network": node, "founders": b""}
     entry |= {"first_settings": settings, "settings": settings, "nodes": [node]}
     start: Row = {"offset": 0, "position": 0, "time": 0}
-    state: Row = {"message": 2, "geometry": geometry, "settings": settings, "settings_index": 0, "applied": 3, "term": 2}
-    state |= {"restored": b"", "sealed": False, "first": 0, "base": start}
+    state: Row = {"message": 2, "geometry": geometry, "settings": settings, "settings_index": 0}
+    state |= {"applied": 3, "term": 2, "restored": b"", "sealed": False, "first": 0, "base": start}
     state |= {"tail": {"end": {"offset": 1, "position": 3, "time": 9}, "mark": start, "payload": b"\x01\x09a"}}
     state |= {"forgotten_index": 0, "sessions": [{"id": 99, "sequence": 1, "index": 3, "outcomes": [outcome]}]}
     state |= {"producers": [{"name": "p", "sequence": 1, "run": 1, "end": 1}], "cursors": [{"name": "c", "offset": 1}]}
