@@ -6,14 +6,15 @@ namespace aspen::blob {
 namespace {
 
 // The inner result fails if the blob cannot be read.
-rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entry,
+rt::Task<Result<Result<>>> save_blob(rt::Cx& cx, Parts& parts, const Entry& entry, bool stale,
                                      const module::BackupSink& sink) {
   Result<Layout> layout = co_await parts.catalog.layout(cx, entry);
   if (!layout) co_return Result<Result<>>(std::in_place, std::unexpected(layout.error()));
   if (entry.size == 0) ASPEN_CO_CHECK(co_await sink(cx, codec::encode(Saved{entry.digest})));
   Reader reader(parts, entry, *layout, true);
   for (size_t number = 0; number < layout->chunks(); ++number) {
-    const Result<Chunk> chunk = co_await reader.chunk(cx, number, SIZE_MAX);
+    const auto fetch = stale ? &Reader::chunk : &Reader::insist;  // insist() needs a quorum after a failure
+    const Result<Chunk> chunk = co_await (reader.*fetch)(cx, number, SIZE_MAX);
     if (!chunk) co_return Result<Result<>>(std::in_place, std::unexpected(chunk.error()));
     const Saved saved{entry.digest, entry.size, layout->offset(number), **chunk};
     ASPEN_CO_CHECK(co_await sink(cx, codec::encode(saved)));
@@ -33,7 +34,7 @@ rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, bool stale, const module
     ASPEN_CO_TRY(page, std::move(next));
     for (const Entry& entry : page.entries) {
       if (entry.replicas == 0) continue;
-      ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, sink));
+      ASPEN_CO_TRY(const Result<> saved, co_await save_blob(cx, parts, entry, stale, sink));
       ASPEN_CO_CHECK(cx.checkpoint());
       if (saved) continue;
       if (!stale) {

@@ -21,7 +21,9 @@ class Reader {
   const Entry& entry() const { return *entry_; }
   // One attempt at each source. Errors: CORRUPT if all that have a copy sent a damaged one; UNAVAILABLE.
   rt::Task<Result<Chunk>> chunk(rt::Cx& cx, size_t number, size_t last_wanted);
-  // Retries, also with holders that are new. Errors: as chunk(); NOT_FOUND; LIMIT_EXCEEDED.
+  // Retries, also with holders that are new. Errors: as chunk(); NOT_FOUND.
+  rt::Task<Result<Chunk>> insist(rt::Cx& cx, size_t number, size_t last_wanted);
+  // Errors: as insist(); LIMIT_EXCEEDED.
   rt::Task<Result<Bytes>> read(rt::Cx& cx, uint64_t offset, uint64_t length, bool fetch_beyond);
 
  private:
@@ -33,7 +35,6 @@ class Reader {
     Result<Chunk> result;
   };
   std::shared_ptr<Fetch> begin(size_t number, bool cached);
-  rt::Task<Result<Chunk>> insist(rt::Cx& cx, size_t number, size_t last_wanted);
 
   Parts& parts_;
   std::shared_ptr<const Entry> entry_;
