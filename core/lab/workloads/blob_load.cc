@@ -26,12 +26,29 @@ rt::Task<Result<blob::Info>> put_in_parts(rt::Cx& cx, Visit at, Bytes data, blob
   co_return info;
 }
 
+// Disk::flip_bit spares a file's last sync, which here is the whole file.
+Result<> flip_blob_bit(Disk& disk, Random& random) {
+  if (!disk.mounted()) return {};
+  ASPEN_TRY(const auto directory, disk.look()->open_directory(kBlobFolder));
+  ASPEN_TRY(std::vector<std::string> names, directory->list());
+  std::erase_if(names, [](const std::string& name) { return !blob::is_digest(name); });
+  if (names.empty()) return {};
+  ASPEN_TRY(const auto file, directory->open(names[random.below(names.size())]));
+  ASPEN_TRY(const uint64_t size, file->size());
+  if (size == 0) return {};
+  const uint64_t offset = random.below(size);
+  Bytes byte(1, 0);
+  ASPEN_CHECK(file->read(offset, byte));
+  byte[0] = static_cast<char>(byte[0] ^ (1 << random.below(8)));
+  return file->write_synced(offset, byte);
+}
+
 }  // namespace
 
 void damage_blobs(World& world, Cluster& cluster, Random& random) {
   const size_t victim = world.seed() % cluster.size();
   Disk& disk = cluster.member(victim).disk();
-  if (random.chance(0.2)) (void)disk.flip_bit(kBlobFolder);
+  if (random.chance(0.2)) (void)flip_blob_bit(disk, random);
   if (random.chance(0.01)) {
     for (size_t i = 0; i < cluster.size(); ++i) cluster.crash(i, DiskCrash::power_cut);
   } else if (random.chance(0.005)) {
@@ -115,14 +132,17 @@ rt::Task<Result<>> BlobLoad::audit(rt::Cx& cx, Visit at) {
   for (const Put& made : puts_) {
     if (!made.kept) continue;
     ASPEN_CO_TRY(const Bytes bytes, co_await blobs.get(cx, made.digest, 0, 0));
+    if (at.dead()) break;
     if (bytes != made.data) world_.violate("right bytes", fmt::format("blob {} has changed", made.digest));
-    while (!world_.violation()) {
+    for (;;) {
       ASPEN_CO_TRY(const blob::Info info, co_await blobs.stat(cx, made.digest));
+      if (at.dead()) co_return Result<>();
       if (info.holders.size() >= std::min<size_t>(info.replicas, cluster_.size())) break;
       if (cx.now() >= until)
         world_.violate("blobs replicate",
                        fmt::format("blob {} has {} copies", made.digest, info.holders.size()));
       ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
+      if (at.dead()) co_return Result<>();
     }
   }
   co_return Result<>();
