@@ -70,11 +70,16 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
   TimeNs shed_at = 0;
   for (;;) {
     urgent_ = false;
-    if (update_members()) sweep_at = 0;
+    if (update_members()) {
+      sweep_at = 0;
+      for (auto& [digest, due] : due_) due.at = std::min(due.at, cx.after(kSecond));
+    }
     if (co_await parts_.files.load(cx)) {
       if (cx.now() >= sweep_at) {
-        const Result<> swept = co_await sweep(cx);
-        sweep_at = cx.after(swept ? kSweepPeriod : kKeeperPeriod);
+        // Notices can be lost and a sweep can be stale, so a small catalog is swept often.
+        const Result<size_t> pages = co_await sweep(cx);
+        const auto period = static_cast<DurationNs>(pages.value_or(0)) * kSweepPeriodPerPage;
+        sweep_at = cx.after(std::clamp(period, kKeeperPeriod, kSweepPeriod));
       }
       ASPEN_CO_CHECK(co_await work(cx));
       if (cx.now() >= shed_at) {
@@ -88,16 +93,19 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
   }
 }
 
-rt::Task<Result<>> Keeper::sweep(rt::Cx& cx) {
-  // A replica that is catching up would hide work until the next sweep.
+rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
+  // A replica that is catching up hides work until the next sweep, but a cluster without blobs stays idle.
   const From from = parts_.files.all().empty() ? From::replica : From::quorum;
   std::string after;
+  size_t pages = 0;
   do {
+    ++pages;
     ASPEN_CO_TRY(const Page page, co_await parts_.catalog.page(cx, after, from));
     std::set<std::string> listed;
     for (const Entry& entry : page.entries) {
       listed.insert(entry.digest);
-      if (step_for(entry.digest, entry) != Step::none) review(entry.digest, 0);
+      if (step_for(entry.digest, entry) != Step::none && !due_.contains(entry.digest))
+        review(entry.digest, 0);
     }
     const auto& files = parts_.files.all();
     for (auto it = files.upper_bound(after);
@@ -114,7 +122,7 @@ rt::Task<Result<>> Keeper::sweep(rt::Cx& cx) {
     ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, name.substr(0, kDigestSize)));
     parts_.files.remove(name);
   }
-  co_return Result<>();
+  co_return pages;
 }
 
 rt::Task<Result<>> Keeper::work(rt::Cx& cx) {
@@ -187,8 +195,10 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   Files& files = parts_.files;
   ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, digest));
   const bool had = files.has(digest);
-  if (!had && chore == Chore::confirm)
+  if (!had && chore == Chore::confirm) {
+    review(digest, 0);  // the asker takes this member for a holder
     co_return fail(Code::NOT_FOUND, "node {} has no copy", parts_.self().short_string());
+  }
   ASPEN_CO_TRY(std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
   if (!entry) co_return no_such_blob(digest);
   ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));

@@ -49,7 +49,8 @@ class Keeper {
   double heat(const std::string& digest) const;
   bool update_members();
   Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
-  rt::Task<Result<>> sweep(rt::Cx& cx);
+  // Returns the number of pages in the catalog.
+  rt::Task<Result<size_t>> sweep(rt::Cx& cx);
   rt::Task<Result<>> work(rt::Cx& cx);
   rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify);
   rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);

@@ -47,7 +47,8 @@ inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreac
 
 inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed member's copies are replaced
 inline constexpr DurationNs kKeeperPeriod = 5 * kSecond;
-inline constexpr DurationNs kSweepPeriod = 600 * kSecond;
+inline constexpr DurationNs kSweepPeriodPerPage = 30 * kSecond;
+inline constexpr DurationNs kSweepPeriod = 600 * kSecond;  // at most; also the longest back-off
 inline constexpr DurationNs kCollectGrace = 86'400 * kSecond;
 inline constexpr DurationNs kPartTime = 3600 * kSecond;  // for which an interrupted copy can be resumed
 inline constexpr DurationNs kScrubDelay = 60 * kSecond;  // after a start
