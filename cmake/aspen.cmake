@@ -40,8 +40,8 @@ if(ASPEN_TESTS)
   endif()
 endif()
 
-# aspen_pch(NAME HEADER...): a precompiled header that many targets share. It holds no header of this repository, so
-# edits never invalidate it.
+# aspen_pch(NAME HEADER...): a precompiled header that many targets share. It may hold a header of this repository only
+# if nearly all its users include that anyway, because an edit recompiles them all.
 function(aspen_pch name)
   file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
   add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
@@ -53,10 +53,16 @@ endfunction()
 
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   aspen_pch(aspen_engine_pch)
+  aspen_pch(aspen_node_pch <core/node/engine.h>)
+  aspen_pch(aspen_tools_pch <CLI/CLI.hpp> <nlohmann/json.hpp>)
   if(ASPEN_TESTS)
-    aspen_pch(aspen_test_pch <gmock/gmock.h> <filesystem> <fstream> <random>)
-    target_link_libraries(aspen_test_pch PRIVATE GTest::gmock)
-    target_compile_options(aspen_test_pch PRIVATE $<$<CONFIG:Release>:-O0>)
+    set(test_headers <gmock/gmock.h> <filesystem> <fstream> <random>)
+    aspen_pch(aspen_test_pch ${test_headers})
+    aspen_pch(aspen_node_test_pch ${test_headers} <core/node/engine.h> <nlohmann/json.hpp>)
+    foreach(pch aspen_test_pch aspen_node_test_pch)
+      target_link_libraries(${pch} PRIVATE GTest::gmock)
+      target_compile_options(${pch} PRIVATE $<$<CONFIG:Release>:-O0>)
+    endforeach()
   endif()
 endif()
 
@@ -67,17 +73,21 @@ function(aspen_use_pch target pch)
   endif()
 endfunction()
 
-# aspen_engine_options(TARGET): batches and the precompiled header, for optimised C++ code.
+# aspen_engine_options(TARGET [PCH]): batches and a precompiled header, for optimised C++ code.
 function(aspen_engine_options target)
+  list(APPEND ARGN aspen_engine_pch)
+  list(GET ARGN 0 pch)
   aspen_unity(${target})
-  aspen_use_pch(${target} aspen_engine_pch)
+  aspen_use_pch(${target} ${pch})
 endfunction()
 
-# aspen_test_options(TARGET): the same for test code, which runs once and so is not optimised. The libraries under
+# aspen_test_options(TARGET [PCH]): the same for test code, which runs once and so is not optimised. The libraries under
 # test are built as they are shipped.
 function(aspen_test_options target)
+  list(APPEND ARGN aspen_test_pch)
+  list(GET ARGN 0 pch)
   aspen_unity(${target})
-  aspen_use_pch(${target} aspen_test_pch)
+  aspen_use_pch(${target} ${pch})
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
 endfunction()
 
@@ -125,12 +135,19 @@ function(aspen_module name)
   list(REMOVE_ITEM sources ${tests} ${benches} ${fuzzers})
   add_library(aspen_${name} STATIC ${sources})
   target_link_libraries(aspen_${name} PUBLIC aspen_options ${arg_UNPARSED_ARGUMENTS})
-  aspen_engine_options(aspen_${name})
+  if(name STREQUAL "node" OR aspen_node IN_LIST arg_UNPARSED_ARGUMENTS)
+    set(pch aspen_node_pch)
+  else()
+    set(pch aspen_engine_pch)
+  endif()
+  aspen_engine_options(aspen_${name} ${pch})
   if(ASPEN_TESTS AND tests)
     add_executable(${name}_test ${tests})
     target_link_libraries(${name}_test PRIVATE aspen_${name} ${arg_TEST_LINKS} GTest::gtest GTest::gmock GTest::gtest_main)
     if(arg_OPTIMIZE_TESTS)
-      aspen_engine_options(${name}_test)
+      aspen_engine_options(${name}_test ${pch})
+    elseif(pch STREQUAL "aspen_node_pch" OR aspen_node IN_LIST arg_TEST_LINKS)
+      aspen_test_options(${name}_test aspen_node_test_pch)
     else()
       aspen_test_options(${name}_test)
     endif()

@@ -19,7 +19,7 @@ list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main|/sim|/sim_main)\\.cc$")
 add_library(aspen_tools STATIC ${sources})
 target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
 target_link_libraries(aspen_tools PRIVATE PkgConfig::operator_libraries)
-aspen_engine_options(aspen_tools)
+aspen_engine_options(aspen_tools aspen_tools_pch)
 aspen_file_local(aspen_tools kExamples kFooter kCreateExamples kListExamples kRemoveExamples)
 
 # glibc's allocator takes a tenth of a member's processor time. The library leaves the choice to its program.
@@ -28,7 +28,7 @@ pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 function(aspen_program target name)
   add_executable(${target} ${ARGN})
   target_link_libraries(${target} PRIVATE aspen_tools PkgConfig::jemalloc)
-  aspen_engine_options(${target})
+  aspen_engine_options(${target} aspen_tools_pch)
   # Finds the library beside it, wherever the two are put together.
   set_target_properties(${target} PROPERTIES
     OUTPUT_NAME ${name} BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH "$ORIGIN/../lib;$ORIGIN")
