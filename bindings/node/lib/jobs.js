@@ -115,7 +115,7 @@ class Jobs {
     if (values.some((value) => value[1] !== json)) throw new TypeError('payloads must be all bytes or all JSON values');
     const jobs = await invoke(api.jobsSubmit, this.#owner.handle, callOptions(given), text(kind, 'kind'),
       values.map(([data]) => data), json, ...policy(given), delayMs === 0 ? 0 : nanoseconds(delayMs, 'delayMs'),
-      text(dedupId, 'dedupId'), after.map((job) => text(job?.id ?? job, 'a job id')));
+      text(dedupId, 'dedupId'), after.map((job) => text(job instanceof Job ? job.id : job, 'a job id')));
     return jobs.map(({ id }) => this.get(id));
   }
 

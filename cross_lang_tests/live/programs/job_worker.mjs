@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as aspen from 'aspen';
 
 const node = await aspen.connect();
-await node.jobs.workflow('fragile', async (steps, flow) => {
+await node.jobs.workflow('fragile', async (/** @type {number} */ steps, flow) => {
   let total = 0;
   for (let step = 0; step < steps; ++step) {
     let ran = false;
@@ -17,7 +17,7 @@ await node.jobs.workflow('fragile', async (steps, flow) => {
   }
   return total;
 }, { leaseMs: 1000 });
-await node.jobs.worker('square', async (number, job) => {
+await node.jobs.worker('square', async (/** @type {number} */ number, job) => {
   console.log(String(number));
   await sleep(10);
   return [number * number, job.attempt, 'node'];
