@@ -75,6 +75,8 @@ def test_each_job_has_one_result_with_workers_and_the_leader_killed(node, cluste
 
 @pytest.mark.parametrize("steps", [2, pytest.param(9, marks=pytest.mark.long)])
 def test_a_workflow_killed_after_each_step_repeats_none(node, programs, steps):
+    # A dead worker whose lease ends just after it was handed the job would cost one of its two attempts.
+    until(lambda: not any(kind.workers for kind in node.jobs.kinds() if kind.name == "fragile"))
     job, languages = node.jobs.submit("fragile", steps, attempts_max=2), itertools.cycle(LANGUAGES)
     for step in range(steps):
         worker = programs.start(next(languages), "job_worker")
