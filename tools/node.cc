@@ -14,6 +14,7 @@
 #include "tools/operator/settings.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/repair.h"
 #include "tools/serve.h"
 #include "tools/streams.h"
 
@@ -44,6 +45,7 @@ struct NodeArguments {
   bool bootstrap = false;
   bool no_print_ticket = false;
   bool check = false;
+  bool repair = false;
   NodeOptions options;  // those that need no second thought
 };
 
@@ -240,6 +242,21 @@ Result<int> run_node(const Common& common, NodeArguments arguments) {
   return kExitOk;
 }
 
+Result<int> run_and_repair(const Common& common, NodeArguments arguments) {
+  Result<int> ended = run_node(common, arguments);
+  const bool damaged = !ended && ended.error().code == ASPEN_CORRUPT && arguments.restore_from.empty();
+  if (!damaged || !arguments.repair) return ended;
+  const Result<std::string> ticket = prepare_repair(arguments.dir, arguments.ticket_file, arguments.join);
+  if (!ticket) {
+    ended.error().hint = ticket.error().message;
+    return ended;
+  }
+  log_event(ASPEN_LOG_ERROR, fmt::format("aspen: {}; the data is now in {}/damaged, and this member rejoins",
+                                         ended.error().message, arguments.dir));
+  arguments.join = *ticket;
+  return run_node(common, std::move(arguments));
+}
+
 // Applying the settings changes `common` and `arguments`, to which the options are bound.
 Result<int> configure_and_run(Program& program, const Common& common, const NodeArguments& arguments) {
   CLI::App& command = *program.root()->get_subcommand("node");
@@ -247,7 +264,7 @@ Result<int> configure_and_run(Program& program, const Common& common, const Node
   for (const char* option : {"--dir", "--listen"}) {
     if (command.count(option) == 0) return fail(kUsage, "{} is required", option);
   }
-  if (!arguments.check) return run_node(common, arguments);
+  if (!arguments.check) return run_and_repair(common, arguments);
   print_rows(program.common().format, "settings", settings, {"setting", "value", "source"});
   return kExitOk;
 }
@@ -310,6 +327,7 @@ void add_node(Program& program) {
   command
       ->add_option("--ticket-file", arguments->ticket_file, "also write the ticket to this file, mode 0600")
       ->option_text("FILE");
+  command->add_flag("--repair", arguments->repair, "if the data is corrupt, set it aside and rejoin empty");
   command->add_flag("--no-print-ticket", arguments->no_print_ticket,
                     "keep the ticket out of the ready line, and so out of service logs");
   NodeOptions& options = arguments->options;
