@@ -1,5 +1,6 @@
 #include "core/eventlog/backup.h"
 
+#include "core/base/log.h"
 #include "core/eventlog/machine.h"
 #include "core/rt/timeout.h"
 
@@ -61,6 +62,12 @@ class Restorer {
 }  // namespace
 
 rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, bool stale, const module::BackupSink& sink) {
+  bool sink_failed = false;
+  const module::BackupSink watched = [&](rt::Cx& task, Bytes record) -> rt::Task<Result<>> {
+    Result<> written = co_await sink(task, std::move(record));
+    sink_failed |= !written;
+    co_return written;
+  };
   for (List wanted{.stale = stale};;) {
     const Result<Entries> page = expect<Entries>(co_await bounded_call(cx, router, "", wanted));
     // A cluster with an older member has no logs.
@@ -69,12 +76,18 @@ rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, bool stale, const mo
     for (const Entry& entry : page->entries) {
       wanted.after = entry.name;
       if (entry.settings.durability == Durability::memory) continue;
-      Result<> copied = co_await copy_log(cx, router, entry, stale, sink);
+      Result<> copied = co_await copy_log(cx, router, entry, stale, watched);
       for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
            ++attempt) {
-        copied = co_await copy_log(cx, router, entry, stale, sink);
+        copied = co_await copy_log(cx, router, entry, stale, watched);
       }
       if (copied || copied.error().code == Code::NOT_FOUND) continue;
+      // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
+      if (stale && !sink_failed && cx.checkpoint()) {
+        log(LogLevel::warn, "the backup lacks the records of {}: {}", title(entry.name),
+            copied.error().message);
+        continue;
+      }
       co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name), copied.error().message);
     }
   }

@@ -9,6 +9,7 @@
 
 namespace aspen::eventlog {
 
+// With `stale`, a log that cannot be copied is left out with a warning, and is restored empty.
 // Errors: DEADLINE_EXCEEDED, naming a log that cannot be reached; CORRUPT; those of `sink`.
 rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, bool stale, const module::BackupSink& sink);
 

@@ -222,6 +222,22 @@ TEST_F(EventLogsTest, ABackupIsRestoredAndItsLogsSpreadAndShrink) {
   EXPECT_EQ(read_all(joined, "log").value(), Texts(all.begin() + 100, all.end()));
 }
 
+TEST_F(EventLogsTest, AStaleBackupLeavesOutALogWhoseReplicasAreLost) {
+  auto nodes = cluster(3);
+  ASSERT_TRUE(call(nodes[0], &EventLogs::configure, "lost", LogOptions{.replicas = 1}));
+  ASSERT_TRUE(append(nodes[0], "lost", {"x"}));
+  TestNode& survivor = nodes[count(nodes[0], "replicas") == 0 ? 0 : 1];
+  ASSERT_TRUE(survivor.put("key", "value"));
+  for (TestNode& other : nodes) {
+    if (&other != &survivor) other.close();
+  }
+  const auto manifest = node::wait_for<node::BackupManifest>([&](auto done) {
+    survivor.node->backup({.dir = root_.path("backup"), .stale = true}, 0, std::move(done));
+  });
+  ASSERT_TRUE(manifest) << manifest.error().to_string();
+  EXPECT_EQ(damage_in("backup"), "");
+}
+
 TEST_F(EventLogsTest, TicketsLimitWhatIsReadAndWritten) {
   TestNode member = open(options(Mode::found, "a"));
   for (const char* name : {"app/in", "other"}) ASSERT_TRUE(append(member, name, {"x"}));
