@@ -69,6 +69,12 @@ Write Writer::take_batch() {
     const Append* append = plain(pending.item);
     bytes += append != nullptr ? append->records.size() : cost_of(pending.item);
     if (!batch_.empty() && (bytes > kWriteBytes || write.items.size() == kWriteItemsMax)) break;
+    // A full disk refuses every batch that has an append, but a trim has to get through.
+    if (search_.overloaded_since && !batch_.empty() &&
+        std::holds_alternative<Append>(pending.item) !=
+            std::holds_alternative<Append>(batch_.front()->item)) {
+      break;
+    }
     Append* shared = append != nullptr && !write.items.empty() ? plain(write.items.back()) : nullptr;
     if (shared != nullptr && shared->count + append->count <= kBatchRecordsMax) {
       pending.before = shared->count;
