@@ -3,6 +3,7 @@
 #include "core/blob/blobs.h"
 #include "core/coord/board/rows.h"
 #include "core/coord/limits.h"
+#include "core/crypto/tag_rules.h"
 #include "core/jobs/limits.h"
 #include "core/jobs/policy.h"
 #include "core/jobs/worker.h"
@@ -203,7 +204,12 @@ rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOption
                           options.lease / kMillisecond);
   }
   options.tags.insert(options.tags.end(), options_.tags.begin(), options_.tags.end());
+  const crypto::TagRules& rules = context_.identity.membership.tags;
+  for (const std::string& tag : crypto::required_tags(rules)) {
+    if (std::ranges::count(options.tags, tag) == 0) options.tags.push_back(tag);
+  }
   ASPEN_CO_CHECK(check_tags(options.tags, board::kWorkerTagsMax));
+  ASPEN_CO_CHECK(crypto::check_claim(rules, std::set<std::string>(options.tags.begin(), options.tags.end())));
   if (state_->workers.size() >= kWorkersMax)
     co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
   ASPEN_CO_TRY(auto line, courier(kind));

@@ -125,6 +125,13 @@ def test_a_ticket_fixes_tags(member, connect):
     assert error_code(lambda: member.ticket(tags=["a*b"])) == "INVALID_ARGUMENT"
 
 
+def test_a_ticket_fixes_the_tags_of_job_workers(member, connect):
+    holder = connect(member.ticket(tags=["+tenant=a", "gpu"]))
+    assert error_code(lambda: holder.jobs.worker("echo", str, tags=["tenant=b"])) == "PERMISSION_DENIED"
+    with holder.jobs.worker("echo", lambda payload: payload, tags=["gpu"]):
+        assert member.jobs.submit("echo", 7, tags=["tenant=a", "gpu"]).result(WAIT) == 7
+
+
 def test_visibility_confines_messages_to_subnets(member, connect):
     rules = ["region=eu:1", "region=us:2", "site=a:*.1", "site=b:*.2"]
     member.mesh.set_subnet_rules(rules)
