@@ -110,7 +110,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   TimeNs created_at() const { return created_at_; }
   // As QUIC sees it. Packets go there unless the link has a route.
   Address remote() const;
-  bool has_streams() const { return !streams_.empty(); }
+  bool has_streams() const { return streams_.size() > (hello_ != nullptr ? 1u : 0u); }
   const Route* route() const { return route_.get(); }
   bool relayed() const { return route_ && route_->relayed(); }
   void set_route(Route route);
