@@ -32,8 +32,10 @@ bool Entry::collectable(WallNs now, DurationNs grace) const {
   return std::ranges::none_of(pins, [&](const Pin& one) { return one.live(now - grace); });
 }
 
-Result<> Entry::authorize_read(const crypto::Membership& who) const {
-  const auto visible = [&who](const Pin& one) { return who.allows(Permission::blob_read, one.name); };
+Result<> Entry::authorize_read(const crypto::Membership& who, WallNs now) const {
+  const auto visible = [&](const Pin& one) {
+    return one.live(now) && who.allows(Permission::blob_read, one.name);
+  };
   if (reads_all_blobs(who) || std::ranges::any_of(pins, visible)) return {};
   return fail(Code::PERMISSION_DENIED, "blob {} has no pin that the ticket may read: {}", digest,
               who.denial(Permission::blob_read).message);

@@ -48,7 +48,7 @@ struct Entry {
   Result<> pin(const std::string& name, DurationNs ttl, WallNs now);
   void unpin(const std::string& name, WallNs now);
   bool collectable(WallNs now, DurationNs grace) const;
-  Result<> authorize_read(const crypto::Membership& who) const;
+  Result<> authorize_read(const crypto::Membership& who, WallNs now) const;
   // Removes the pins that have expired or that `who` may not see.
   void hide_pins(const crypto::Membership& who, WallNs now);
 };

@@ -51,7 +51,7 @@ rt::Task<Result<Entry>> Server::readable(rt::Cx& cx, const Call& call, std::stri
   ASPEN_CO_CHECK(authorize_some_read(call.who));
   ASPEN_CO_TRY(std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, Catalog::From::quorum));
   if (!entry) co_return no_such_blob(digest);
-  ASPEN_CO_CHECK(entry->authorize_read(call.who));
+  ASPEN_CO_CHECK(entry->authorize_read(call.who, parts_.wall_now()));
   co_return *std::move(entry);
 }
 
@@ -122,7 +122,8 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ListBlobs&
   ASPEN_CO_TRY(Page page, co_await parts_.catalog.page(cx, request.after, Catalog::From::quorum));
   // The position of a page reveals a digest, so a page ends at one that the caller may see.
   for (;;) {
-    std::erase_if(page.entries, [&](const Entry& entry) { return !entry.authorize_read(call.who); });
+    std::erase_if(page.entries,
+                  [&](const Entry& entry) { return !entry.authorize_read(call.who, parts_.wall_now()); });
     if (!page.entries.empty() || page.next.empty()) break;
     ASPEN_CO_TRY(page, co_await parts_.catalog.page(cx, page.next, Catalog::From::quorum));
   }
@@ -136,13 +137,15 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
   ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
   bool visible = false;
   const auto change = [&](Entry& entry) -> Result<bool> {
-    visible = entry.authorize_read(call.who) || std::ranges::count(entry.pins, pin, &Pin::name) > 0;
+    visible = entry.authorize_read(call.who, parts_.wall_now()) ||
+              std::ranges::any_of(
+                  entry.pins, [&](const Pin& one) { return one.name == pin && one.live(parts_.wall_now()); });
     if (request.remove) {
       entry.unpin(pin, parts_.wall_now());
       return true;
     }
     // Otherwise a pin would give access to any blob whose digest the caller knows.
-    if (!visible) ASPEN_CHECK(entry.authorize_read(call.who));
+    if (!visible) ASPEN_CHECK(entry.authorize_read(call.who, parts_.wall_now()));
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
     return true;
   };
