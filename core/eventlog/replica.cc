@@ -37,6 +37,12 @@ Result<Opening> open_files(std::shared_ptr<journal::Directory> directory, const 
     if (founds) ASPEN_CHECK(files->mark_left());
     ASPEN_TRY(files, Files::open(std::make_shared<journal::VolatileDirectory>(), entry.id()));
   }
+  if (anew && !founds && entry.nodes.size() == 1 && files->has_pages()) {
+    return fail(Code::CORRUPT,
+                "its only replica has lost its journal; the pages are kept in {}/. Delete the log, or "
+                "restore a backup",
+                kFolder);
+  }
   if (anew && !founds) ASPEN_CHECK(files->erase(false));
   ASPEN_TRY(const Files::Checkpoint found, files->read_checkpoint());
   if (!found.state && (!anew || files->has_pages())) {
