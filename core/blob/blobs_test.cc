@@ -163,6 +163,14 @@ TEST_F(BlobsTest, MovesTowardsReadersAndAwayFromAFullMember) {
   EXPECT_EQ(get(nodes_[0], cold), content(3000, 2));
 }
 
+TEST_F(BlobsTest, AnExpiredPinGivesNoAccess) {
+  form(1);
+  TestNode tenant = client({"blob-read:app/", "blob-write:app/"});
+  const std::string lent = put(nodes_[0], content(2000));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::pin, lent, "app/loan", 1));
+  EXPECT_EQ(call(tenant, &Blobs::pin, lent, "app/loan", 0).error().code, Code::PERMISSION_DENIED);
+}
+
 TEST_F(BlobsTest, TicketsLimitPinsAndReads) {
   form(1);
   TestNode tenant = client({"blob-read:app/", "blob-write:app/"});

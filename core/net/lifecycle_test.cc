@@ -54,6 +54,16 @@ TEST_F(LifecycleTest, CloseTellsThePeerWhy) {
               HasSubstr("the peer closed the connection: not you any more"));
 }
 
+TEST_F(LifecycleTest, TheHelloDoesNotCountAsAStream) {
+  Connection* connection = connect();
+  EXPECT_FALSE(connection->has_streams());
+  const EchoClient echo(*connection);
+  EXPECT_TRUE(connection->has_streams());
+  connection->close(kClosedUnused, "");
+  ASSERT_TRUE(run_until(loop, [&] { return !a.disconnected.empty() && !b.disconnected.empty(); }));
+  EXPECT_EQ(b.disconnected[0].second.code, kClosedUnused);
+}
+
 TEST_F(LifecycleTest, AReasonFromThePeerIsMadePrintable) {
   connect()->close(Code::SHUTDOWN, "\x1b[31mred\n" + std::string(5000, 'x'));
   ASSERT_TRUE(run_until(loop, [&] { return !b.disconnected.empty(); }));
