@@ -17,8 +17,9 @@ class PageSource final : public raft::SnapshotSource {
   Result<Bytes> next() override {
     if (page_ == end_) return std::exchange(ended_, true) ? Bytes() : state_;
     const Result<Pages> pages = storage_->read_pages(page_, end_);
-    // CORRUPT would stop this replica, which can repair the page and send the snapshot later.
-    if (!pages) return fail(Code::UNAVAILABLE, "{}", pages.error().message);
+    // CORRUPT would stop this replica, which can repair the page and send the snapshot later. OVERLOADED
+    // makes the driver drop this copy, whose page may be trimmed by now and so beyond repair.
+    if (!pages) return fail(Code::OVERLOADED, "{}", pages.error().message);
     page_ += pages->bytes.size() / storage_->geometry.page_bytes;
     return codec::encode(*pages);
   }
