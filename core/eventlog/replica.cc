@@ -102,7 +102,13 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
     }
     failure_ = error;
     bool discards = durability() == Durability::memory;
-    if (!discards && (removed || error.code == Code::CORRUPT)) {
+    bool damaged = !discards && error.code == Code::CORRUPT;
+    if (damaged) {
+      // After a failed write the journal can look damaged until a restart, and could not take a new replica.
+      node::Groups& groups = host_.hosting.groups();
+      damaged = (co_await host_.writes->run(cx, [&groups] { return groups.sync_journal(); })).has_value();
+    }
+    if (damaged || (removed && !discards)) {
       // A replica that has only lost its unsynced entries can catch up with a new leader.
       const bool hand_over = !removed && durability() == Durability::interval && !handed_over;
       const auto leave = [&](rt::Cx& task) {

@@ -181,6 +181,7 @@ Result<> LogJournal::write(std::span<Batch> batches) {
 
 Result<> LogJournal::sync() {
   std::lock_guard lock(mutex_);
+  ASPEN_CHECK(check_usable());
   return sync_lazy();
 }
 
