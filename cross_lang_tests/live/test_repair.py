@@ -10,7 +10,7 @@ from demo_support import ASPEN
 
 
 def damage(member, text):
-    member.stop()
+    member.kill()
     segments = [path for path in Path(member.directory, "journal").iterdir() if text in path.read_bytes()]
     with segments[0].open("r+b") as file:
         file.seek(segments[0].read_bytes().index(text))
@@ -27,7 +27,7 @@ def refusal(member, *flags):
 @pytest.mark.parametrize("index", [0, 1])
 def test_a_member_with_a_damaged_journal_rejoins(cluster, tmp_path, index):
     member, ticket_file = cluster.nodes[index], tmp_path / "ticket"
-    member.stop()
+    member.kill()
     member.start(["--ticket-file", str(ticket_file)])
     records = [f"record {index} {number:03}".encode() for number in range(100)]
     with aspen.connect(cluster.ticket) as node, node.event_log(f"orders{index}") as log:
@@ -45,7 +45,7 @@ def test_a_member_with_a_damaged_journal_rejoins(cluster, tmp_path, index):
         member.start(["--repair", "--ticket-file", str(ticket_file)])
         assert Path(member.directory, "damaged", "journal").is_dir()
         cluster.wait_until_whole()
-        cluster.nodes[2].stop()
+        cluster.nodes[2].kill()
         assert log.append(b"needs the repaired member", timeout=60) == len(records)
         assert [record.data for record in log.read()][:-1] == records
         cluster.nodes[2].start([])
