@@ -486,8 +486,13 @@ TEST_F(Rocks, TheCachedViewFailsInsteadOfReadingTheDisk) {
   EXPECT_EQ(code_of(count(cached)), Code::UNAVAILABLE);
   store->iterate()->seek("k2");
   EXPECT_EQ(code_of(count(cached)), Code::UNAVAILABLE) << "only the first block is cached";
-  EXPECT_EQ(count(*store).value(), 111);
-  EXPECT_EQ(count(cached).value(), 111);
+  // A background merge may replace the files, and with them the cached blocks.
+  Result<int> found = fail(Code::UNAVAILABLE, "not read yet");
+  for (int attempt = 0; attempt < 10 && !found; ++attempt) {
+    EXPECT_EQ(count(*store).value(), 111);
+    found = count(cached);
+  }
+  EXPECT_EQ(found.value_or(0), 111);
 }
 
 TEST_F(Rocks, PrefetchedRowsGiveWayToLaterWrites) {
