@@ -17,11 +17,12 @@ struct FieldsToJson {
 
   template <typename T>
   void operator()(const char* name, const T& value, codec::Bounds bounds = {}) {
-    object[name] = convert(value, bounds.text);
+    object[name] = convert(value, bounds.text, true);
   }
 
+  // A struct that is a field is written without its kind, unless it is in a variant.
   template <typename T>
-  static Json convert(const T& value, bool text) {
+  static Json convert(const T& value, bool text, bool is_field = false) {
     if constexpr (std::is_same_v<T, bool>) {
       return value;
     } else if constexpr (codec::Number<T>) {
@@ -37,16 +38,18 @@ struct FieldsToJson {
               {"maybe_applied", value.applied == Applied::MAYBE},
               {"message", value.message}};
     } else if constexpr (codec::kIs<T, std::optional>) {
-      return value ? convert(*value, text) : Json();
+      return value ? convert(*value, text, is_field) : Json();
     } else if constexpr (codec::List<T>) {
       Json items = Json::array();
-      for (const auto& item : value) items.push_back(convert(item, text));
+      for (const auto& item : value) items.push_back(convert(item, text, is_field));
       return items;
     } else if constexpr (codec::kIs<T, std::variant>) {
       return std::visit([](const auto& one) { return convert(one, false); }, value);
     } else {
       FieldsToJson fields;
-      if constexpr (requires { T::kKind; }) fields("message", T::kKind);
+      if constexpr (requires { T::kKind; }) {
+        if (!is_field) fields("message", T::kKind);
+      }
       T::fields(value, fields);
       return fields.object;
     }
