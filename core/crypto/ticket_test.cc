@@ -125,8 +125,8 @@ TEST_F(TicketTest, RefusesMalformedContents) {
   Bytes other = encoding;
   other[0] = 2;
   expect_refused(text_of(other), "kind 2 does not match its chain");
-  other[0] = 3;
-  expect_refused(text_of(other), "kind 3 is not known");
+  other[0] = 4;
+  expect_refused(text_of(other), "kind 4 is not known");
   ticket_.peers.resize(limits::kTicketPeersMax + 1);
   expect_refused(format_ticket(ticket_), "17 peers in a ticket; at most 16");
   ticket_.peers = {{node_.id(), std::string(limits::kAddressBytesMax + 1, 'a')}};
