@@ -7,6 +7,8 @@ namespace aspen::eventlog {
 namespace {
 
 constexpr size_t kPendingOverheadBytes = 256;
+constexpr DurationNs kLingerMax = 2 * kMillisecond;
+constexpr unsigned kLingersSkipped = 4;  // after one that nobody came to
 
 size_t cost_of(const Item& item) {
   const auto* append = std::get_if<Append>(&item);
@@ -41,6 +43,7 @@ module::Ordered<Appended> Writer::submit(Item item) {
   }
   bytes_ += cost_of(item);
   queue_.push_back(std::make_shared<Pending>(std::move(item)));
+  if (queue_.size() == awaited_) filled_.notify_all();
   if (!std::exchange(running_, true)) {
     region_.spawn("log writer", [self = shared_from_this()](rt::Cx& cx) { return self->run(cx); });
   }
@@ -90,6 +93,21 @@ Write Writer::take_batch() {
   return write;
 }
 
+rt::Task<Result<>> Writer::linger(rt::Cx& cx, size_t count, DurationNs longest) {
+  if (lingers_to_skip_ > 0) {
+    --lingers_to_skip_;
+    co_return Result<>();
+  }
+  const size_t before = queue_.size();
+  rt::Timer timer(cx.executor(), [this] { filled_.notify_all(); });
+  timer.arm(cx.now() + std::min(longest, kLingerMax));
+  awaited_ = count;
+  const Result<> woken = co_await filled_.wait(cx);
+  awaited_ = 0;
+  if (2 * (queue_.size() - before) <= count - before) lingers_to_skip_ = kLingersSkipped;
+  co_return woken;
+}
+
 rt::Task<Result<>> Writer::run(rt::Cx& cx) {
   Request request;
   Result<> running;
@@ -97,6 +115,7 @@ rt::Task<Result<>> Writer::run(rt::Cx& cx) {
     if (batch_.empty()) request = take_batch();
     if (batch_.empty()) break;
     for (const PendingPtr& pending : batch_) pending->maybe_applied = true;
+    const TimeNs sent = cx.now();
     Result<std::optional<Reply>> reply = co_await router_.attempt(cx, name_, request, search_);
     bool concluded = false;
     if (!reply || *reply)
@@ -108,8 +127,11 @@ rt::Task<Result<>> Writer::run(rt::Cx& cx) {
       queue_.insert(queue_.begin(), batch_.begin(), batch_.end());
       search_.maybe_applied = false;
     }
+    const size_t answered = concluded ? batch_.size() : 0;
     batch_.clear();
     if (concluded) search_ = {};
+    if (answered > 1 && !(running = co_await linger(cx, queue_.size() + answered, (cx.now() - sent) / 2)))
+      break;
   }
   queue_.insert(queue_.begin(), batch_.begin(), batch_.end());
   batch_.clear();

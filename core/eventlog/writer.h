@@ -4,10 +4,14 @@
 // share a round trip, a Raft entry and a sync. A batch whose outcome is unknown is sent again unchanged,
 // under the same sequence number, until it is answered or nobody waits for it.
 //
+// Callers that append again at once would split into two groups that take turns, each with half a batch. So
+// after a shared batch the writer waits for them, for at most half of that batch's round trip.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
 #include "core/eventlog/router.h"
+#include "core/rt/notify.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::eventlog {
@@ -40,6 +44,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
 
   rt::Task<Result<Appended>> wait(rt::Cx& cx, PendingPtr pending);
   rt::Task<Result<>> run(rt::Cx& cx);
+  // Until `count` items are queued.
+  rt::Task<Result<>> linger(rt::Cx& cx, size_t count, DurationNs longest);
   Write take_batch();
   // False if the batch has to be sent again.
   bool conclude(const Result<Written>& written);
@@ -59,6 +65,9 @@ class Writer : public std::enable_shared_from_this<Writer> {
   size_t bytes_ = 0;  // of both
   Search search_;
   bool running_ = false;
+  rt::Notify filled_;
+  size_t awaited_ = 0;  // by linger()
+  unsigned lingers_to_skip_ = 0;
 };
 
 }  // namespace aspen::eventlog
