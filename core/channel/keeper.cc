@@ -55,8 +55,8 @@ rt::Task<Result<>> Keeper::answer(rt::Cx& cx, std::shared_ptr<Call> call) {
   const mesh::Capabilities none;
   const Profile profile{call->request.tags, peer != nullptr ? &peer->record.capabilities : &none};
   auto allowed = [&](const std::string& channel) {
-    return authorize(policies_.table().find(channel), call->stream->connection().membership(),
-                     profile, module::Action::subscribe, channel)
+    return authorize(policies_.table().find(channel), call->stream->connection().membership(), profile,
+                     module::Action::subscribe, channel)
         .has_value();
   };
   const Result<> sent =

@@ -40,9 +40,11 @@ Result<mesh::Predicate> parse_condition(const char* what, const std::string& tex
 
 Result<std::vector<SubnetId>> parse_exports(const Policy& policy) {
   if (policy.export_to.empty() == (policy.visibility == Visibility::exported))
-    return fail(Code::INVALID_ARGUMENT, "the visibility exported and the subnets to export to go together; give both");
+    return fail(Code::INVALID_ARGUMENT,
+                "the visibility exported and the subnets to export to go together; give both");
   if (policy.export_to.size() > kExportsMax)
-    return fail(Code::LIMIT_EXCEEDED, "{} subnets to export to; at most {}", policy.export_to.size(), kExportsMax);
+    return fail(Code::LIMIT_EXCEEDED, "{} subnets to export to; at most {}", policy.export_to.size(),
+                kExportsMax);
   std::vector<SubnetId> exports;
   for (const std::string& subnet : policy.export_to) {
     ASPEN_CHECK(module::check_name("subnet", subnet));
@@ -74,7 +76,8 @@ Result<> compile_policy(Policy& policy) {
     return fail(Code::LIMIT_EXCEEDED, "retain is {} messages; at most {}", policy.retain, kRetainMax);
   if (policy.retain > 0 && policy.visibility != Visibility::global) {
     return fail(Code::INVALID_ARGUMENT,
-                "members would keep retained messages outside the subnet; use retain only with the visibility global");
+                "members would keep retained messages outside the subnet; use retain only with the "
+                "visibility global");
   }
   ASPEN_TRY(policy.compiled.publishers, parse_condition("publish_where", policy.publish_where));
   ASPEN_TRY(policy.compiled.subscribers, parse_condition("subscribe_where", policy.subscribe_where));
@@ -104,7 +107,8 @@ Result<> authorize(const Policy& policy, const crypto::Membership& who, Profile 
   if (!satisfies(profile.tags, condition))
     return deny(fmt::format("a node with the tags {}", fmt::join(condition, ", ")));
   const mesh::Predicate& predicate = publishes ? policy.compiled.publishers : policy.compiled.subscribers;
-  if (profile.capabilities == nullptr) return predicate.could_match(profile.tags) ? Result<>() : deny("other tags");
+  if (profile.capabilities == nullptr)
+    return predicate.could_match(profile.tags) ? Result<>() : deny("other tags");
   if (predicate.matches(profile.tags, *profile.capabilities)) return {};
   return deny("a node that matches its predicate: " + predicate.explain(profile.tags, *profile.capabilities));
 }

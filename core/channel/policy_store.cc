@@ -118,7 +118,8 @@ rt::Task<Result<>> PolicyStore::remove(rt::Cx& cx, std::string pattern) {
 
 rt::Task<Result<>> PolicyStore::set_subnet_rules(rt::Cx& cx, SubnetRules rules) {
   ASPEN_CO_CHECK(SubnetMap::parse(rules.rules));
-  kv::Transaction put{.then = {{.key = policy_key(kSubnetsName), .value = codec::encode(rules), .nested = {}}}};
+  kv::Transaction put{
+      .then = {{.key = policy_key(kSubnetsName), .value = codec::encode(rules), .nested = {}}}};
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await context_.store->write(cx, std::move(put)));
   co_return co_await announce(cx, reply.revision);
 }

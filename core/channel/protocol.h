@@ -27,8 +27,8 @@ enum class Outcome : uint8_t {
 };
 
 inline const char* to_string(Outcome outcome) {
-  constexpr const char* kNames[] = {"delivered", "denied",         "tags",        "queue_full",
-                                    "closed",    "consumer_limit", "subnet", "unconfirmed", "unconfirmed"};
+  constexpr const char* kNames[] = {"delivered",      "denied", "tags",        "queue_full", "closed",
+                                    "consumer_limit", "subnet", "unconfirmed", "unconfirmed"};
   return kNames[static_cast<size_t>(outcome)];
 }
 
@@ -209,6 +209,7 @@ struct History {
 };
 
 using FirstFrame = std::variant<Open, TailRequest, HistoryRequest>;
-using WireMessage = std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy, SubnetRules>;
+using WireMessage =
+    std::variant<Open, Batch, Ack, TailRequest, Tail, Terms, HistoryRequest, History, Policy, SubnetRules>;
 
 }  // namespace aspen::channel

@@ -101,9 +101,11 @@ std::optional<Outcome> Router::judge(const Feed& feed, const Policy& policy, con
   if (feed.terms.publisher && feed.terms.publisher != self_.id()) return std::nullopt;
   if (producer != nullptr && producer->options->to && producer->options->to != outbox.node())
     return std::nullopt;
-  if (!authorize(policy, outbox.membership(), {outbox.tags(), &outbox.capabilities()}, module::Action::subscribe, channel))
+  if (!authorize(policy, outbox.membership(), {outbox.tags(), &outbox.capabilities()},
+                 module::Action::subscribe, channel))
     return Outcome::denied;
-  if (!policies_.visible(policy, self_.record.tags, outbox.tags()) && !ASPEN_MUTANT("channel-crosses-subnets"))
+  if (!policies_.visible(policy, self_.record.tags, outbox.tags()) &&
+      !ASPEN_MUTANT("channel-crosses-subnets"))
     return Outcome::subnet;
   if (!satisfies(self_.record.tags, feed.terms.publisher_tags)) return Outcome::tags;
   if (producer == nullptr) return Outcome::pending;

@@ -15,8 +15,8 @@ void Producer::charge(size_t bytes, TimeNs now) {
 }
 
 Result<uint64_t> Router::open_producer(std::string channel, ProducerOptions options) {
-  ASPEN_CHECK(authorize(policies_.find(channel), self_.membership, self_.record, module::Action::publish,
-                        channel));
+  ASPEN_CHECK(
+      authorize(policies_.find(channel), self_.membership, self_.record, module::Action::publish, channel));
   if (producers_.size() >= kProducersMax)
     return fail(Code::LIMIT_EXCEEDED, "this node has {} producers, which is the limit; close some",
                 kProducersMax);

@@ -51,10 +51,11 @@ Result<SubnetMap> SubnetMap::parse(const std::vector<std::string>& rules) {
     const size_t colon = rule.rfind(':');
     const std::optional<SubnetId> id = parse_levels(std::string_view(rule).substr(colon + 1), "*");
     if (colon == 0 || colon == std::string::npos || !id || *id == SubnetId{}) {
-      return fail(Code::INVALID_ARGUMENT,
-                  "subnet rule {} is not valid; use TAG:LEVELS with one to four numbers from 1 to 255, such as "
-                  "region=eu:1 or site=a:*.2",
-                  quoted(rule, 64));
+      return fail(
+          Code::INVALID_ARGUMENT,
+          "subnet rule {} is not valid; use TAG:LEVELS with one to four numbers from 1 to 255, such as "
+          "region=eu:1 or site=a:*.2",
+          quoted(rule, 64));
     }
     if (!map.rules_.try_emplace(rule.substr(0, colon), map.rules_.size() + 1, *id).second) {
       return fail(Code::INVALID_ARGUMENT, "two subnet rules have the tag {}; join them into one",

@@ -60,7 +60,8 @@ Subscriber::Access Subscriber::access(const Link& link, std::string_view channel
   const Policy& policy = policies_.table().find(channel);
   const crypto::Membership& publisher = link.stream->connection().membership();
   return {&policy,
-          check_channel(channel) && authorize(policy, publisher, link.tags, module::Action::publish, channel) &&
+          check_channel(channel) &&
+              authorize(policy, publisher, link.tags, module::Action::publish, channel) &&
               policies_.table().visible(policy, link.tags, own_record().tags),
           authorize(policy, context_.identity.membership, own_record(), module::Action::subscribe, channel)
               .has_value()};

@@ -64,7 +64,11 @@ struct Issuer {
 };
 
 Membership powers_of(const Grant& grant) {
-  return {.roles = grant.roles, .scope = grant.scope, .not_after = grant.not_after, .allow = grant.allow, .tags = grant.tags};
+  return {.roles = grant.roles,
+          .scope = grant.scope,
+          .not_after = grant.not_after,
+          .allow = grant.allow,
+          .tags = grant.tags};
 }
 
 std::string broken_permission_rule(const Membership& powers, const Grant& grant) {

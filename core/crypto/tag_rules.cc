@@ -26,8 +26,10 @@ Result<> check_rules(const std::vector<std::string>& rules) {
   size_t bytes = 0;
   for (const std::string& rule : rules) {
     bytes += rule.size();
-    const bool plain = is_utf8(rule) && std::ranges::none_of(rule, [](uint8_t c) { return c <= ' ' || c == 0x7f; });
-    const bool star_fits = !rule.contains('*') || (rule.find('*') == rule.size() - 1 && !rule.starts_with('+'));
+    const bool plain =
+        is_utf8(rule) && std::ranges::none_of(rule, [](uint8_t c) { return c <= ' ' || c == 0x7f; });
+    const bool star_fits =
+        !rule.contains('*') || (rule.find('*') == rule.size() - 1 && !rule.starts_with('+'));
     const std::string_view tag = without_plus(rule);
     if (plain && star_fits && !tag.empty() && !tag.starts_with('+') && rule.size() <= kRuleBytesMax) continue;
     return fail(Code::INVALID_ARGUMENT,
@@ -81,8 +83,8 @@ Result<> check_claim(const TagRules& rules, const std::set<std::string>& tags) {
   if (!rules) return {};
   for (const std::string& tag : tags) {
     if (covers(*rules, tag)) continue;
-    return fail(Code::PERMISSION_DENIED, "the ticket does not allow the tag {}; it allows {}", quoted(tag, 64),
-                rules->empty() ? "none" : fmt::format("only {}", fmt::join(*rules, ", ")));
+    return fail(Code::PERMISSION_DENIED, "the ticket does not allow the tag {}; it allows {}",
+                quoted(tag, 64), rules->empty() ? "none" : fmt::format("only {}", fmt::join(*rules, ", ")));
   }
   for (const std::string& tag : required_tags(rules)) {
     if (!tags.contains(tag))

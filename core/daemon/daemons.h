@@ -64,7 +64,8 @@ class Daemons : public module::Module {
                                     bool is_volatile, uint32_t mailbox, bool reject_when_full,
                                     bool restart_on_error, uint32_t attempts_max,
                                     DurationNs checkpoint_interval, std::vector<Bytes> snapshot,
-                                    std::string parent, std::vector<std::string> tags, std::string spread, std::string where) {
+                                    std::string parent, std::vector<std::string> tags, std::string spread,
+                                    std::string where) {
     return spawn_with(
         cx, std::move(kind), std::move(name),
         {on,

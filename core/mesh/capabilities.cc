@@ -18,10 +18,10 @@ constexpr double kExactMax = 9007199254740992.0;  // 2^53
 constexpr const char* kTypeNames[] = {"true or false", "a number", "text", "a list of texts"};
 
 constexpr std::pair<std::string_view, Type> kKnownTypes[] = {
-    {"arch", Type::text},         {"cpus", Type::number},     {"gpu.count", Type::number},
-    {"gpu.model", Type::text},    {"gpu.vendor", Type::text}, {"gpu.vram_gib", Type::number},
-    {"load", Type::number},       {"memory_gib", Type::number}, {"models", Type::list},
-    {"os", Type::text},           {"tools", Type::list}};
+    {"arch", Type::text},      {"cpus", Type::number},       {"gpu.count", Type::number},
+    {"gpu.model", Type::text}, {"gpu.vendor", Type::text},   {"gpu.vram_gib", Type::number},
+    {"load", Type::number},    {"memory_gib", Type::number}, {"models", Type::list},
+    {"os", Type::text},        {"tools", Type::list}};
 
 double number_of(const Capability& capability) {
   return std::bit_cast<double>(capability.bits);
@@ -42,17 +42,21 @@ Result<> check_name(std::string_view name) {
 }
 
 Result<> check_known_type(const Capability& capability) {
-  const auto* known = std::ranges::find(kKnownTypes, capability.name, [](const auto& one) { return one.first; });
+  const auto* known =
+      std::ranges::find(kKnownTypes, capability.name, [](const auto& one) { return one.first; });
   if (known == std::end(kKnownTypes)) return {};
   if (known->second != capability.type) {
     return fail(Code::INVALID_ARGUMENT, "capability {} is {}; it must be {}", capability.name,
-                kTypeNames[std::to_underlying(capability.type)], kTypeNames[std::to_underlying(known->second)]);
+                kTypeNames[std::to_underlying(capability.type)],
+                kTypeNames[std::to_underlying(known->second)]);
   }
   const double number = number_of(capability);
   if (capability.name == "load" && (number < 0 || number > 1))
-    return fail(Code::INVALID_ARGUMENT, "capability load is {}; it must be from 0 (idle) to 1 (full)", number);
+    return fail(Code::INVALID_ARGUMENT, "capability load is {}; it must be from 0 (idle) to 1 (full)",
+                number);
   if (number >= 0) return {};
-  return fail(Code::INVALID_ARGUMENT, "capability {} is {}; it must not be negative", capability.name, number);
+  return fail(Code::INVALID_ARGUMENT, "capability {} is {}; it must not be negative", capability.name,
+              number);
 }
 
 Result<Capability> convert(const std::string& name, const Json& value) {
@@ -70,7 +74,8 @@ Result<Capability> convert(const std::string& name, const Json& value) {
   }
   for (const Json& item : value) {  // a string iterates over itself
     if (!item.is_string())
-      return fail(Code::INVALID_ARGUMENT, "capability {} lists a {}; a list holds only texts", name, item.type_name());
+      return fail(Code::INVALID_ARGUMENT, "capability {} lists a {}; a list holds only texts", name,
+                  item.type_name());
     const std::string& text = capability.texts.emplace_back(item.get<std::string>());
     if (text.size() > module::kNameBytesMax) {
       return fail(Code::LIMIT_EXCEEDED, "capability {} has a text of {} bytes; at most {}", name, text.size(),
@@ -105,7 +110,8 @@ bool is_canonical(const Capability& one) {
     case Type::boolean:
       return one.bits <= 1 && one.texts.empty();
     case Type::number:
-      return std::abs(number_of(one)) < kExactMax && (number_of(one) != 0 || one.bits == 0) && one.texts.empty();
+      return std::abs(number_of(one)) < kExactMax && (number_of(one) != 0 || one.bits == 0) &&
+             one.texts.empty();
     case Type::text:
       return one.bits == 0 && one.texts.size() == 1;
     case Type::list:
@@ -154,8 +160,8 @@ Result<> check_capabilities(const Capabilities& capabilities) {
     for (const std::string& text : one.texts) bytes += text.size() + 1;
   }
   if (capabilities.size() <= kCapabilitiesMax && bytes <= kCapabilitiesBytesMax) return {};
-  return fail(Code::LIMIT_EXCEEDED, "{} capabilities in {} bytes; at most {} in {} bytes", capabilities.size(),
-              bytes, kCapabilitiesMax, kCapabilitiesBytesMax);
+  return fail(Code::LIMIT_EXCEEDED, "{} capabilities in {} bytes; at most {} in {} bytes",
+              capabilities.size(), bytes, kCapabilitiesMax, kCapabilitiesBytesMax);
 }
 
 std::string to_json(const Capabilities& capabilities) {
@@ -176,7 +182,8 @@ std::string to_json(const Capabilities& capabilities) {
 
 double load_of(const Capabilities& capabilities) {
   const auto load = std::ranges::find(capabilities, "load", &Capability::name);
-  return load != capabilities.end() && load->type == Type::number ? std::clamp(number_of(*load), 0.0, 1.0) : 0;
+  return load != capabilities.end() && load->type == Type::number ? std::clamp(number_of(*load), 0.0, 1.0)
+                                                                  : 0;
 }
 
 std::optional<double> parse_number(std::string_view text) {

@@ -16,7 +16,8 @@ size_t signed_size_max(const Record& record, const OfferDigest& digest) {
 bool looks_different(const Peer& a, const Peer& b) {
   const auto shown = [](const Peer& peer) {
     const Record& record = peer.record;
-    return std::tie(record.node, peer.state, record.addresses, record.tags, record.capabilities, record.reach);
+    return std::tie(record.node, peer.state, record.addresses, record.tags, record.capabilities,
+                    record.reach);
   };
   return shown(a) != shown(b);
 }

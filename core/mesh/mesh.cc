@@ -180,7 +180,7 @@ module::Counters MeshDriver::status() const {
                             {"failed", 0},
                             {"left", 0},
                             {"records_refused", gossip_.records_refused() + messages_refused_},
- {"records_replayed", catalog_.records_replayed()}};
+                            {"records_replayed", catalog_.records_replayed()}};
   for (const Peer* one : catalog_.all()) ++counters[to_string(one->state)];
   return counters;
 }
@@ -329,7 +329,8 @@ rt::Task<Result<>> MeshDriver::push_within(rt::Cx& cx, std::vector<NodeId> nodes
 }
 
 module::Ordered<> MeshDriver::set_capabilities(std::string json) {
-  Result<Capabilities> merged = merge_capabilities(wanted_.value_or(catalog_.self().record.capabilities), json);
+  Result<Capabilities> merged =
+      merge_capabilities(wanted_.value_or(catalog_.self().record.capabilities), json);
   if (!merged) return module::ready<void>(forward_error(std::move(merged)));
   wanted_ = *std::move(merged);
   const uint64_t before = capabilities_applied_;
@@ -346,8 +347,10 @@ module::Ordered<> MeshDriver::set_capabilities(std::string json) {
 // The generic cell rate algorithm. Changes that wait for it become one.
 void MeshDriver::apply_capabilities() {
   const TimeNs now = context_.executor.now();
-  const TimeNs allowed_at = capabilities_paid_at_ - static_cast<DurationNs>(kCapabilityBurst - 1) * kCapabilityPeriod;
-  if (now < allowed_at && wanted_ != catalog_.self().record.capabilities) return capability_timer_.arm(allowed_at);
+  const TimeNs allowed_at =
+      capabilities_paid_at_ - static_cast<DurationNs>(kCapabilityBurst - 1) * kCapabilityPeriod;
+  if (now < allowed_at && wanted_ != catalog_.self().record.capabilities)
+    return capability_timer_.arm(allowed_at);
   capability_timer_.disarm();
   if (catalog_.set_capabilities(*std::exchange(wanted_, {})))
     capabilities_paid_at_ = std::max(capabilities_paid_at_, now) + kCapabilityPeriod;

@@ -63,7 +63,9 @@ bool fits(std::string_view text, std::string_view pattern) {
 
 // Runs of digits compare as numbers, so that "12.10" is above "12.9" and "1.02" equals "1.2".
 std::strong_ordering compare_versions(std::string_view a, std::string_view b) {
-  const auto digits = [](std::string_view text) { return std::min(text.find_first_not_of("0123456789"), text.size()); };
+  const auto digits = [](std::string_view text) {
+    return std::min(text.find_first_not_of("0123456789"), text.size());
+  };
   const auto take_number = [&](std::string_view& text) {
     std::string_view number = text.substr(0, digits(text));
     text.remove_prefix(number.size());
@@ -86,7 +88,8 @@ std::strong_ordering compare_versions(std::string_view a, std::string_view b) {
 bool passes(const Term& term, const Scalar& value) {
   const std::string* text = std::get_if<std::string>(&value);
   if (term.kind == Kind::truth) return text ? !text->empty() : value != Scalar(false) && value != Scalar(0.0);
-  if (term.kind == Kind::equal || term.kind == Kind::unequal) return std::ranges::count(term.values, value) > 0;
+  if (term.kind == Kind::equal || term.kind == Kind::unequal)
+    return std::ranges::count(term.values, value) > 0;
   const Scalar& wanted = term.values.front();
   if (value.index() != wanted.index()) return false;
   if (term.kind == Kind::pattern) return fits(*text, std::get<std::string>(wanted));
@@ -140,11 +143,13 @@ std::string describe_values(const Term& term, const Facts& facts) {
 // Adds the tests that keep `term` from being `wanted`.
 void blame(const Term& term, bool wanted, const Facts& facts, std::vector<std::string>& reasons) {
   if (reasons.size() == kReasonsMax || (evaluate(term, facts) == Truth::yes) == wanted) return;
-  for (const Term& child : term.children) blame(child, wanted != (term.kind == Kind::negation), facts, reasons);
+  for (const Term& child : term.children)
+    blame(child, wanted != (term.kind == Kind::negation), facts, reasons);
   if (term.kind == Kind::tag) {
     reasons.push_back(fmt::format("{} the tag {}", wanted ? "lacks" : "has", quoted(term.name, kShownBytes)));
   } else if (!term.text.empty()) {
-    reasons.push_back(fmt::format("`{}` is {}: {} {}", term.text, !wanted, term.name, describe_values(term, facts)));
+    reasons.push_back(
+        fmt::format("`{}` is {}: {} {}", term.text, !wanted, term.name, describe_values(term, facts)));
   }
 }
 
@@ -152,7 +157,8 @@ void blame(const Term& term, bool wanted, const Facts& facts, std::vector<std::s
 Result<> add_scope(Term& all, const char* name, const std::string& value) {
   if (value.empty()) return {};
   ASPEN_CHECK(module::check_name(name, value));
-  const Term inside{Kind::equal, name, {Scalar(value)}, fmt::format("{} == {}", name, quoted(value, kShownBytes))};
+  const Term inside{
+      Kind::equal, name, {Scalar(value)}, fmt::format("{} == {}", name, quoted(value, kShownBytes))};
   const Term unscoped{.kind = Kind::negation, .children = {Term{Kind::truth, name}}};
   all.children.push_back({.kind = Kind::any, .children = {inside, unscoped}});
   return {};
@@ -162,7 +168,8 @@ Result<> add_scope(Term& all, const char* name, const std::string& value) {
 
 Result<Predicate> Predicate::parse(std::string_view text) {
   if (text.size() > kPredicateBytesMax)
-    return fail(Code::LIMIT_EXCEEDED, "the predicate is {} bytes; at most {}", text.size(), kPredicateBytesMax);
+    return fail(Code::LIMIT_EXCEEDED, "the predicate is {} bytes; at most {}", text.size(),
+                kPredicateBytesMax);
   Predicate predicate;
   if (text.empty()) return predicate;
   ASPEN_TRY(Term root, parse_term(text));

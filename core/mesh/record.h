@@ -52,8 +52,9 @@ Result<Peer> verify_record(SignedRecord given, const Hash& offers, const Network
 // The encoded record followed by its signature. Requires: `key` is record.node's.
 Bytes sign_record(const Record& record, const NetworkId& network, const crypto::KeyPair& key);
 
-// Checks the encoding, the signature, the membership chain and that it allows the tags. `known` is the node's previous record, if any:
-// an unchanged chain is not verified again. Errors: PROTOCOL, NOT_A_MEMBER, GRANT_EXPIRED, INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED.
+// Checks the encoding, the signature, the membership chain and that it allows the tags. `known` is the node's
+// previous record, if any: an unchanged chain is not verified again. Errors: PROTOCOL, NOT_A_MEMBER,
+// GRANT_EXPIRED, INVALID_ARGUMENT, LIMIT_EXCEEDED, PERMISSION_DENIED.
 Result<Peer> verify_record(BytesView bytes, const NetworkId& network, WallNs now,
                            const Peer* known = nullptr);
 

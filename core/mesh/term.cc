@@ -16,9 +16,9 @@ using Kind = Term::Kind;
 
 // The longer of two with the same beginning comes first.
 constexpr std::pair<std::string_view, Kind> kOperators[] = {
-    {"==", Kind::equal},   {"!=", Kind::unequal},     {"<=", Kind::at_most},
-    {">=", Kind::at_least}, {"<", Kind::less},        {">", Kind::greater},
-    {"=", Kind::equal},    {"contains", Kind::equal}, {"matches", Kind::pattern}};
+    {"==", Kind::equal},    {"!=", Kind::unequal},     {"<=", Kind::at_most},
+    {">=", Kind::at_least}, {"<", Kind::less},         {">", Kind::greater},
+    {"=", Kind::equal},     {"contains", Kind::equal}, {"matches", Kind::pattern}};
 constexpr std::string_view kKeywords[] = {"and", "or", "not", "in", "contains", "matches"};
 
 bool is_letter(char c) {

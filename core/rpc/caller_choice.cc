@@ -38,7 +38,8 @@ Caller::Link* Caller::choose(OutgoingCall& call, Directory::Route& route) {
   if (repeated || call.options->routing != Routing::round_robin || !sticky_key(*call.options).empty()) {
     return choose_best(call, route);
   }
-  if (call.options->provider || !call.options->tags.empty() || !call.options->where.empty()) return choose_best(call, route);
+  if (call.options->provider || !call.options->tags.empty() || !call.options->where.empty())
+    return choose_best(call, route);
   for (const bool suspect : {false, true}) {
     for (size_t left = route.providers.size(); left > 0; --left) {
       const NodeId& node = route.providers[route.next++ % route.providers.size()];
@@ -79,7 +80,8 @@ Caller::Link* Caller::choose_best(OutgoingCall& call, Directory::Route& route) {
     candidates.push_back({directory_.suspect(node), call.tried != nullptr && call.tried->contains(node),
                           score(*call.options, node), route.chosen_at[node], position});
   }
-  if (candidates.empty() && call.refused_by_.empty()) call.obstacle_ = directory_.mismatch(route, *call.options);
+  if (candidates.empty() && call.refused_by_.empty())
+    call.obstacle_ = directory_.mismatch(route, *call.options);
   std::ranges::sort(candidates);
   for (const Candidate& candidate : candidates) {
     if (Link* link = usable_link(call, node_at(candidate.position))) {

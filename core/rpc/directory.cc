@@ -55,7 +55,8 @@ bool Directory::matches(const NodeId& node, const CallOptions& options) const {
   const auto found = facts_.find(node);
   if (found == facts_.end()) return false;
   const Facts& facts = found->second;
-  return std::ranges::all_of(options.tags, [&](const std::string& tag) { return facts.tags.contains(tag); }) &&
+  return std::ranges::all_of(options.tags,
+                             [&](const std::string& tag) { return facts.tags.contains(tag); }) &&
          predicate(options.where).matches(facts.tags, facts.capabilities);
 }
 

@@ -2,8 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "core/mesh/predicate.h"
 #include "core/base/utf8.h"
+#include "core/mesh/predicate.h"
 
 namespace aspen::rpc {
 namespace {

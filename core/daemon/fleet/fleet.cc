@@ -32,7 +32,8 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
   if (given.where.empty()) given.where.resize(children.size());
   if (kinds.size() != children.size() || given.restarts.size() != children.size() ||
       given.tags.size() != children.size() || given.where.size() != children.size())
-    return fail(Code::INVALID_ARGUMENT, "kinds, restarts, tags and where need one entry for each of the {} children",
+    return fail(Code::INVALID_ARGUMENT,
+                "kinds, restarts, tags and where need one entry for each of the {} children",
                 children.size());
   GroupSpec spec{.options = kSupervisorDefaults, .is_volatile = given.is_volatile};
   actor::SupervisionOptions& options = spec.options;
@@ -45,7 +46,8 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
   options.backoff.first =
       given.backoff != 0 ? given.backoff : std::min(options.backoff.first, options.backoff.max);
   for (size_t i = 0; i < children.size(); ++i) {
-    MemberSpec member{.id = children[i], .kind = kinds[i], .placement = {.spread = given.spread, .where = given.where[i]}};
+    MemberSpec member{
+        .id = children[i], .kind = kinds[i], .placement = {.spread = given.spread, .where = given.where[i]}};
     ASPEN_TRY(member.restart, parse_choice<actor::Restart>("restart policy", given.restarts[i],
                                                            {"permanent", "transient", "temporary"}));
     std::istringstream tags(given.tags[i]);
@@ -58,7 +60,8 @@ Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
 Result<Group> sized_group(GroupKind type, const std::string& kind, const std::string& name, uint32_t size,
                           const GroupOptions& options) {
   Group group{name, {type, kSupervisorDefaults, options.is_volatile}};
-  group.spec.members.push_back({.id = {}, .kind = kind, .placement = {options.tags, options.spread, options.where}});
+  group.spec.members.push_back(
+      {.id = {}, .kind = kind, .placement = {options.tags, options.spread, options.where}});
   ASPEN_CHECK(set_size(group, size));
   return group;
 }

@@ -15,7 +15,8 @@ std::string domain_of(const mesh::Peer& peer, const std::string& key) {
   return tag != peer.record.tags.end() && tag->starts_with(key + '=') ? *tag : "";
 }
 
-Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& record, const mesh::Predicate& where, const Rules& rules) {
+Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& record,
+              const mesh::Predicate& where, const Rules& rules) {
   ASPEN_CHECK(module::authorize(peer.membership, module::Action::daemon, name));
   ASPEN_CHECK(authorize_record(peer.membership, record));
   const Placement& placement = record.policy.placement;
@@ -23,7 +24,8 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
     if (!peer.record.tags.contains(tag))
       return fail(Code::NOT_FOUND, "lacks the required tag {}", aspen::quoted(tag, module::kNameBytesMax));
   }
-  if (!where.matches(peer.record)) return fail(Code::NOT_FOUND, "does not match ({})", where.explain(peer.record));
+  if (!where.matches(peer.record))
+    return fail(Code::NOT_FOUND, "does not match ({})", where.explain(peer.record));
   if (!placement.spread.empty() && domain_of(peer, placement.spread).empty()) {
     return fail(Code::NOT_FOUND, "has no tag {} to spread by",
                 aspen::quoted(placement.spread + "=...", module::kNameBytesMax));
