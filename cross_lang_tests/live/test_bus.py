@@ -49,6 +49,8 @@ class BackEnd:
     def send(self, number):
         if self.process:
             self.process.send_signal(number)
+            if number == signal.SIGSTOP:  # its other threads run until one of them has taken the signal
+                os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
             if number == signal.SIGKILL:
                 self.process.wait()
                 self.process.stdout.close()
@@ -90,6 +92,7 @@ def test_contract(kind, back_ends, tmp_path, request):
     A memory bus dies with its producer. Its old cursors are refused, and the replay stores everything anew.
     """
     back_end, durable = back_ends(kind), kind != "memory"
+    patience = 0.2 if durable else 60  # of a flush that only a memory bus completes
     programs = Programs(back_end.ticket)
     request.addfinalizer(lambda: [(process.kill(), process.wait()) for process in programs.started])
 
@@ -100,7 +103,7 @@ def test_contract(kind, back_ends, tmp_path, request):
     # The paused server has the start of the batch in its socket when the producer dies.
     back_end.send(signal.SIGSTOP)
     ask(first, "emit", 501, 4000)
-    assert ("failure" in ask(first, "flush", 0.2)) == durable
+    assert ("failure" in ask(first, "flush", patience)) == durable
     first.kill()
     first.wait()
     back_end.send(signal.SIGCONT)
@@ -115,7 +118,7 @@ def test_contract(kind, back_ends, tmp_path, request):
     ask(second, "emit", 4001, 4500)
     back_end.send(signal.SIGKILL)
     ask(second, "emit", 4501, 5000)
-    outage = ask(second, "flush", 0.2)
+    outage = ask(second, "flush", patience)
     assert "1000 events are not stored yet" in outage["message"] if durable else outage["buffered"] == 0
     back_end.start()
     counts = ask(second, "flush", 60)

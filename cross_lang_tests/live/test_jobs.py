@@ -20,14 +20,14 @@ def node(cluster):
 
 def until(condition):
     deadline = time.monotonic() + 120
-    while not condition():
+    while not (value := condition()):
         assert time.monotonic() < deadline
         time.sleep(0.02)
+    return value
 
 
 def kill_leader(cluster):
-    until(lambda: (cluster.status() or {}).get("leader"))
-    leading = cluster.status()["leader"]
+    leading = until(lambda: (cluster.status() or {}).get("leader"))
     leader = next(member for member in cluster.nodes if member.id == leading)
     leader.kill()
     leader.start(["--join", cluster.ticket] if leader is not cluster.nodes[0] else ["--bootstrap"])
