@@ -308,6 +308,7 @@ rt::Task<Result<>> Host::follow_catalog(rt::Cx& cx) {
     const Result<> done =
         co_await rt::timeout(cx, kCatalogPassTime, [this](rt::Cx& task) { return compare_catalog(task); });
     if (!done) log(LogLevel::debug, "the catalog of logs is read again later: {}", done.error().to_string());
+    missing_ = missing_.value_or(0);  // a cluster that is too old for logs has no catalog
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kCatalogPeriod)));
   }
 }
@@ -317,7 +318,9 @@ rt::Task<Result<>> Host::compare_catalog(rt::Cx& cx) {
   // A node that has never had a log gets no folder for them.
   if (had_logs_ || !local.rows.empty()) ASPEN_CO_CHECK(co_await open_folder(cx));
   count_load(local);
-  if (reopen_replicas(local)) co_return Result<>();
+  const bool agrees = reopen_replicas(local);
+  count_missing(local);
+  if (agrees) co_return Result<>();
   ASPEN_CO_TRY(const Rows all, co_await catalog.list(cx, false));
   std::set<uint64_t> ids;
   std::set<std::string> unlisted;
@@ -328,6 +331,7 @@ rt::Task<Result<>> Host::compare_catalog(rt::Cx& cx) {
     learn(row.entry.name, &row, std::max(all.revision, row.revision));
   }
   for (const std::string& name : unlisted) learn(name, nullptr, all.revision);
+  count_missing(all);
   for (const Row& row : all.rows) {
     if (is_to_take_over(row.entry)) ASPEN_CO_CHECK(co_await found_again(cx, row));
   }
@@ -363,6 +367,12 @@ bool Host::reopen_replicas(const Rows& local) {
   return agrees && listed == stored_.size();
 }
 
+void Host::count_missing(const Rows& all) {
+  missing_ = std::ranges::count_if(all.rows, [this](const Row& row) {
+    return row.entry.places_on(self()) && find(row.entry.name) == nullptr;
+  });
+}
+
 rt::Task<Result<>> Host::scrub(rt::Cx& cx) {
   for (std::string last; !replicas_.empty();) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kScrubPeriod)));
@@ -379,14 +389,18 @@ rt::Task<Result<>> Host::scrub(rt::Cx& cx) {
 }
 
 void Host::report(module::Counters& counters) const {
-  for (const char* gauge :
-       {"replicas", "replicas_joining", "replicas_stopped", "leading", "under_replicated", "damaged_pages"}) {
+  for (const char* gauge : {"replicas", "replicas_stopped", "replicas_leaderless", "leading",
+                            "under_replicated", "damaged_pages"}) {
     counters[gauge] = 0;
   }
+  counters["replicas_joining"] = missing_.value_or(0);
   counters["damage_found_total"] = counts.damage_found;
   counters["pages_repaired_total"] = counts.pages_repaired;
   counters["replicas_rebuilt_total"] = counts.replicas_rebuilt;
   for (const auto& [name, replica] : replicas_) replica->report(counters);
+  if (!missing_) return;
+  counters["degraded"] = counters["replicas_joining"] + counters["replicas_stopped"] +
+                         counters["replicas_leaderless"] + counters["under_replicated"];
 }
 
 }  // namespace aspen::eventlog

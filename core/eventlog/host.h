@@ -74,6 +74,7 @@ class Host {
   rt::Task<Result<>> follow_catalog(rt::Cx& cx);
   rt::Task<Result<>> compare_catalog(rt::Cx& cx);
   bool reopen_replicas(const Rows& local);
+  void count_missing(const Rows& all);
   rt::Task<Result<>> scrub(rt::Cx& cx);
 
   rt::Region& region_;
@@ -81,6 +82,7 @@ class Host {
   std::map<std::string, std::shared_ptr<Replica>> replicas_;
   std::map<uint64_t, Stored> stored_;
   std::map<NodeId, size_t> load_;  // replicas per member
+  std::optional<size_t> missing_;  // replicas that belong here and are not started; none: not known yet
   bool folder_open_ = false;
   bool scrubbing_ = false;
   uint64_t retired_at_ = 0;  // a row that was read before this revision may be of a log that is gone

@@ -275,7 +275,9 @@ rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
 void Replica::report(module::Counters& counters) {
   ++counters["replicas"];
   node::Group* open = group();
-  if (open == nullptr || !open->is_voter()) ++counters[failure_ ? "replicas_stopped" : "replicas_joining"];
+  const bool votes = open != nullptr && open->is_voter();
+  if (!votes) ++counters[failure_ ? "replicas_stopped" : "replicas_joining"];
+  if (votes && open->leader() == nullptr) ++counters["replicas_leaderless"];
   if (open == nullptr) return;
   counters["damaged_pages"] += storage_->damaged().size();
   storage_->inspect([&](const State& state) {
@@ -291,7 +293,8 @@ void Replica::report(module::Counters& counters) {
     const auto progress = status.progress.find(member->peer);
     return progress == status.progress.end() || progress->second.active;
   };
-  if (!std::ranges::all_of(row_.entry.nodes, is_current)) ++counters["under_replicated"];
+  const std::vector<NodeId> wanted = host_.choose(row_.entry.nodes, row_.entry.settings.replicas);
+  if (!std::ranges::all_of(wanted, is_current)) ++counters["under_replicated"];
 }
 
 }  // namespace aspen::eventlog

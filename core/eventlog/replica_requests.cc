@@ -62,8 +62,10 @@ Redirect Replica::redirect() {
   } else if (open->driver().core().config().members.empty()) {
     elsewhere.reason = here + " is empty, and waits for a leader among the others";
   } else {
-    elsewhere.reason = fmt::format("no quorum: {} has no leader; start a majority of its {} replicas",
-                                   title(name()), row_.entry.nodes.size());
+    elsewhere.reason = fmt::format(
+        "no quorum: {} has no leader; start a majority of its {} replicas, not counting any that lost their "
+        "data",
+        title(name()), row_.entry.nodes.size());
   }
   return elsewhere;
 }

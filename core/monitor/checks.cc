@@ -134,6 +134,12 @@ std::string Checks::replication() {
     } else if (!vitals.confirmed && confirmed()) {
       add(Verdict::warning, &member, "is not in step with the leader",
           "let it catch up; if it does not, check its path to the leader");
+    } else if (!vitals.degraded_logs) {
+      add(Verdict::warning, &member, "is still starting", "wait before you stop another member");
+    } else if (*vitals.degraded_logs > 0) {
+      add(Verdict::warning, &member,
+          fmt::format("has event logs that lack a replica or a leader: {}", *vitals.degraded_logs),
+          "start any missing member, and stop no other until the logs are copied");
     }
   }
   return confirmed() ? fmt::format("the largest lag is {} entries", most) : "not measured without a leader";

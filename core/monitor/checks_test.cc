@@ -59,6 +59,14 @@ TEST_F(ChecksTest, AMajorityOfFullDisksIsUnhealthy) {
   EXPECT_EQ(state(), HealthState::unhealthy);
 }
 
+TEST_F(ChecksTest, ALogThatLacksAReplicaDegradesTheCluster) {
+  vitals(1).degraded_logs = 2;
+  EXPECT_EQ(state(), HealthState::degraded);
+  EXPECT_THAT(problems("replication"), HasSubstr("at b has event logs that lack a replica or a leader: 2"));
+  vitals(1).degraded_logs.reset();
+  EXPECT_THAT(problems("replication"), HasSubstr("at b is still starting"));
+}
+
 TEST_F(ChecksTest, DelayIsNotClockSkew) {
   answer(0).asked_at -= 2 * kSecond;
   EXPECT_EQ(problems(), "");

@@ -13,11 +13,12 @@ class Host {
   // By module, with those of the store.
   virtual std::map<std::string, module::Counters> counters() const = 0;
   virtual void learn_member(const NodeId& node, const std::string& address) = 0;
-  // Empty on a client. Leaves out `confirmed` and the state of connections.
+  // Empty on a client. Leaves out `confirmed`, `degraded_logs` and the state of connections.
   virtual std::optional<Vitals> vitals() const = 0;
 
   // The rest requires a replica. False on a member that has stopped.
   virtual bool lacks_leader() const = 0;
+  virtual std::optional<uint64_t> degraded_logs() const = 0;
   // One linearizable read at this member.
   virtual rt::Task<Result<>> read(rt::Cx& cx) = 0;
 };

@@ -79,14 +79,15 @@ rt::Task<Result<Bytes>> MonitorDriver::answer(rt::Cx& cx, module::Caller caller,
 }
 
 rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
-  ASPEN_CO_TRY(const Report own, co_await reporter_.report(cx, {Topic::quorum, round_time(cx)}, false));
-  if (!own.vitals) {
+  if (!host_->vitals()) {
     ASPEN_CO_TRY(const Health cluster, co_await health(cx));
     if (cluster.state == HealthState::unhealthy)
       co_return fail(Code::UNAVAILABLE, "{}", cluster.problems.front());
-  } else if (!own.vitals->trouble.empty()) {
-    co_return fail(Code::UNAVAILABLE, "{}", own.vitals->trouble);
-  } else if (!own.vitals->confirmed) {
+    co_return Result<>();
+  }
+  ASPEN_CO_TRY(const Vitals own, co_await reporter_.examine(cx, {Topic::quorum, round_time(cx)}));
+  if (!own.trouble.empty()) co_return fail(Code::UNAVAILABLE, "{}", own.trouble);
+  if (!own.confirmed) {
     co_return fail(Code::UNAVAILABLE, "{}",
                    host_->lacks_leader() ? "no quorum: this member has no leader"
                                          : "this member is behind, or could not confirm the quorum");

@@ -61,6 +61,7 @@ struct Vitals {
   DurationNs sync_median = 0;  // of the latest writes; 0: there were none
   DurationNs sync_max = 0;
   std::vector<MemberView> members;
+  std::optional<uint64_t> degraded_logs = 0;  // that lack a replica or a leader; none: the member is starting
 
   static void fields(auto& self, auto& field) {
     field("leads", self.leads);
@@ -76,6 +77,7 @@ struct Vitals {
     field("sync_median", self.sync_median);
     field("sync_max", self.sync_max);
     field("members", self.members, {.count = 2 * limits::kMembersMax});
+    field("degraded_logs", self.degraded_logs);
   }
 };
 

@@ -14,7 +14,12 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
               .received_at = context_.executor.env().wall_now(),
               .ticket_expiry = context_.identity.membership.not_after};
   if (host_.vitals()) {
+    const TimeNs until = cx.after(ask.wait);
     ASPEN_CO_TRY(made.vitals, co_await examine(cx, ask));
+    // The creation of a log, or an election, is no degradation.
+    while (made.vitals->confirmed && host_.degraded_logs() != 0u && cx.now() < until)
+      ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
+    made.vitals->degraded_logs = host_.degraded_logs();
   }
   if (ask.topic == Topic::metrics) made.samples = measure(with_names);
   made.sent_at = context_.executor.env().wall_now();

@@ -14,10 +14,11 @@ class Reporter {
 
   // `with_names`: the asker may see the names of channels, services, queues and daemons.
   rt::Task<Result<Report>> report(rt::Cx& cx, Ask ask, bool with_names);
+  // The part of the report that is about the store. Requires: this node is a member.
+  rt::Task<Result<Vitals>> examine(rt::Cx& cx, Ask ask);
 
  private:
   rt::Task<Result<>> confirm_quorum(rt::Cx& cx);
-  rt::Task<Result<Vitals>> examine(rt::Cx& cx, Ask ask);
   std::vector<Sample> measure(bool with_names) const;
 
   module::Context context_;

@@ -34,6 +34,9 @@ rt::Task<Result<>> Surveyor::ask(rt::Cx& cx, Topic topic, DurationNs time, std::
     answer.report = fail(Code::UNAVAILABLE, "no answer within {} ms", time / kMillisecond);
     region.spawn("report", [this, node, topic, time, &answer](rt::Cx& task) -> rt::Task<Result<>> {
       Result<Report> report = co_await fetch(task, node, {topic, time / 2}, answer);
+      // The connection may have been one to the node before it restarted.
+      if (!report && report.error().code == Code::CONNECTION_LOST)
+        report = co_await fetch(task, node, {topic, time / 2}, answer);
       if (report || task.checkpoint()) answer.report = std::move(report);
       answer.answered_at = context_.executor.env().wall_now();
       co_return Result<>();

@@ -1,5 +1,6 @@
 #include "core/node/monitor_host.h"
 
+#include "core/eventlog/event_logs.h"
 #include "core/module/series.h"
 #include "core/node/engine.h"
 
@@ -15,6 +16,10 @@ class MonitorHost final : public monitor::Host {
   }
   std::optional<monitor::Vitals> vitals() const override;
   bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
+  std::optional<uint64_t> degraded_logs() const override {
+    const module::Counters logs = engine_.modules().get<eventlog::EventLogs>().status();
+    return logs.contains("degraded") ? std::optional(logs.at("degraded")) : std::nullopt;
+  }
   rt::Task<Result<>> read(rt::Cx& cx) override {
     const auto done = std::make_shared<rt::Oneshot<Result<>>>();
     engine_.replica()->read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });

@@ -10,6 +10,7 @@ def monitor() -> Row:
     vitals: Row = {"leads": True, "stopped": False, "confirmed": True, "trouble": b"", "commit": 9}
     vitals |= {"cluster_version": 2, "cluster_version_max": 3, "election": 300 * 10**6}
     vitals |= {"disk_bytes": 2**34, "free_bytes": 2**30, "sync_median": 10**6, "sync_max": 10**7, "members": [member]}
+    vitals |= {"degraded_logs": Some(1)}
     sample = {"name": "channels_sent_total", "label": "channel", "label_value": "news", "value": 7}
     report: Row = {"message": 2, "release": "0.1.0", "received_at": NOW, "sent_at": NOW + 1, "ticket_expiry": 0}
     return {

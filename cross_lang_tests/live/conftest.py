@@ -64,9 +64,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "long: runs in `make test-long` instead of `make test`")
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Three `aspen node` processes, shared by the tests of one file."""
+def run_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Three `aspen node` processes. The tests of one file share `cluster`; each test has its `own_cluster`."""
     members = Cluster(str(tmp_path_factory.mktemp("cluster")))
     try:
         members.start()
@@ -75,6 +74,10 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield members
     finally:
         members.stop()
+
+
+cluster = pytest.fixture(run_cluster, scope="module", name="cluster")
+own_cluster = pytest.fixture(run_cluster, name="own_cluster")
 
 
 @pytest.fixture(scope="module")

@@ -25,14 +25,15 @@ def refusal(member, *flags):
 
 
 @pytest.mark.parametrize("index", [0, 1])
-def test_a_member_with_a_damaged_journal_rejoins(cluster, tmp_path, index):
+def test_a_member_with_a_damaged_journal_rejoins(own_cluster, tmp_path, index):
+    cluster = own_cluster
     member, ticket_file = cluster.nodes[index], tmp_path / "ticket"
     member.kill()
     member.start(["--ticket-file", str(ticket_file)])
-    records = [f"record {index} {number:03}".encode() for number in range(100)]
-    with aspen.connect(cluster.ticket) as node, node.event_log(f"orders{index}") as log:
+    records = [f"record {number:03}".encode() for number in range(100)]
+    with aspen.connect(cluster.ticket) as node, node.event_log("orders") as log:
         for record in records:
-            log.append(record)
+            log.append(record, timeout=60)
         deadline = time.monotonic() + 60
         while not any(records[-1] in path.read_bytes() for path in Path(member.directory, "journal").iterdir()):
             assert time.monotonic() < deadline
@@ -44,8 +45,9 @@ def test_a_member_with_a_damaged_journal_rejoins(cluster, tmp_path, index):
 
         member.start(["--repair", "--ticket-file", str(ticket_file)])
         assert Path(member.directory, "damaged", "journal").is_dir()
-        cluster.wait_until_whole()
+        deadline = time.monotonic() + 60
+        while (health := node.health()).state != "healthy":
+            assert time.monotonic() < deadline, health.problems
         cluster.nodes[2].kill()
         assert log.append(b"needs the repaired member", timeout=60) == len(records)
-        assert [record.data for record in log.read()][:-1] == records
-        cluster.nodes[2].start([])
+        assert [record.data for record in log.read(timeout=60)][:-1] == records
