@@ -90,12 +90,7 @@ Result<> write_ticket(const std::string& path, const std::string& ticket) {
 
 // The network id in a ticket, or in the ticket of an @FILE; empty if there is none.
 std::string network_of_ticket(const std::string& given) {
-  const Result<std::string> ticket = read_ticket(given);
-  aspen_op_t* raw = nullptr;
-  if (!ticket || aspen_ticket_inspect(ticket->c_str(), &raw) != ASPEN_OK) return "";
-  const Op op(raw);
-  const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
-  return document.is_object() ? document.value("network_id", "") : "";
+  return ticket_contents(given).value("network_id", "");
 }
 
 // Never discards the ticket of another network: it may be the only way into that network.
@@ -195,11 +190,7 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
 
 // A member is one no longer than the ticket lasts that it joined by.
 void warn_of_end(const std::string& ticket) {
-  aspen_op_t* raw = nullptr;
-  if (ticket.empty() || aspen_ticket_inspect(ticket.c_str(), &raw) != ASPEN_OK) return;
-  const Op op(raw);
-  const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
-  if (!document.is_object() || document.value("not_after_unix_ns", int64_t{0}) == 0) return;
+  if (ticket_contents(ticket).value("not_after_unix_ns", int64_t{0}) == 0) return;
   log_event(ASPEN_LOG_WARN,
             "aspen: this ticket ends, and with it this node's membership; start the node with --join and a "
             "later ticket before (`aspen ticket inspect` says when)");

@@ -2,27 +2,15 @@
 
 #include <filesystem>
 
-#include "tools/client.h"
-#include "tools/output.h"
+#include "tools/serve.h"
 
 namespace aspen::tools {
-namespace {
-
-bool names_several_members(const std::string& given) {
-  const Result<std::string> ticket = read_ticket(given);
-  aspen_op_t* raw = nullptr;
-  if (!ticket || aspen_ticket_inspect(ticket->c_str(), &raw) != ASPEN_OK) return false;
-  const Op op(raw);
-  const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
-  return document.is_object() && document.value("peers", Json::array()).size() > 1;
-}
-
-}  // namespace
 
 Result<std::string> prepare_repair(const std::string& dir, const std::string& ticket_file,
                                    const std::string& join) {
   namespace fs = std::filesystem;
-  const bool file_serves = !ticket_file.empty() && names_several_members("@" + ticket_file);
+  const bool file_serves =
+      !ticket_file.empty() && ticket_contents("@" + ticket_file).value("peers", Json::array()).size() > 1;
   if (!file_serves && join.empty()) {
     return fail(ASPEN_CORRUPT, "--repair needs --join, or a --ticket-file that names another member");
   }

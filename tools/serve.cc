@@ -97,6 +97,15 @@ Result<std::string> node_ticket(const Node& node, aspen_cq_t* queue, Signals& si
   return std::string(aspen_op_text(raw));
 }
 
+Json ticket_contents(const std::string& given) {
+  const Result<std::string> ticket = read_ticket(given);
+  aspen_op_t* raw = nullptr;
+  if (!ticket || aspen_ticket_inspect(ticket->c_str(), &raw) != ASPEN_OK) return Json::object();
+  const Op op(raw);
+  const Json document = Json::parse(aspen_op_text(raw), nullptr, false);
+  return document.is_object() ? document : Json::object();
+}
+
 void close_nodes(std::vector<Node>& nodes, Signals& signals) {
   signals.second_interrupt_ends_process();
   while (!nodes.empty()) nodes.pop_back();  // freeing closes, and waits for it

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/output.h"
 #include "tools/signals.h"
 
 namespace aspen::tools {
@@ -54,6 +55,8 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> options, aspen
 
 // A ticket without a limit in time.
 Result<std::string> node_ticket(const Node& node, aspen_cq_t* queue, Signals& signals);
+// What `aspen ticket inspect` reports about a ticket or an @FILE; an empty object if there is no ticket.
+Json ticket_contents(const std::string& given);
 
 // Closes all, the last one first; a second Ctrl-C ends the process instead.
 void close_nodes(std::vector<Node>& nodes, Signals& signals);
