@@ -237,6 +237,7 @@ class BlobModule final : public Blobs {
     if (settings.capacity_bytes > 0) parts_.files.set_capacity(settings.capacity_bytes);
     if (settings.cache_bytes > 0) parts_.cache.set_bytes_max(settings.cache_bytes);
     if (settings.repair_after > 0) keeper_.set_repair_after(std::min(settings.repair_after, kTtlMax));
+    if (settings.upload_idle > 0) server_.set_upload_idle(settings.upload_idle);
     keeper_.wake();
     co_return Result<>();
   }

@@ -123,6 +123,26 @@ TEST_F(BlobsTest, AFullMemberRefusesAndKeepsWhatItHas) {
   EXPECT_EQ(get(node, digest), content(3000));
 }
 
+TEST_F(BlobsTest, AnIdleUploadIsDroppedAndFreesItsSpace) {
+  form(1);
+  TestNode sender = client();
+  const uint64_t writer = call(sender, &Blobs::create, {}).value();
+  const auto write = [&] {
+    return sender.with<Blobs, void>([&](Blobs& blobs, rt::Cx& cx) -> rt::Task<Result<>> {
+      auto writing = blobs.write(writer, content(kTestChunk));
+      co_return co_await writing(cx);
+    });
+  };
+  ASSERT_TRUE(write());
+  ASSERT_TRUE(eventually([&] { return counter(nodes_[0], "used_bytes") == kTestChunk; }));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::configure, {.upload_idle = kMillisecond}));
+  (void)write();  // the wait for the chunk after this one is short
+  EXPECT_TRUE(eventually([&] { return counter(nodes_[0], "used_bytes") == 0; }));
+  Result<> refused;
+  ASSERT_TRUE(eventually([&] { return !(refused = write()); }));
+  EXPECT_THAT(refused.error().to_string(), testing::AllOf(HasSubstr("UNAVAILABLE"), HasSubstr("was idle")));
+}
+
 TEST_F(BlobsTest, RepairsDamagedCopiesFromEachOtherAndReplacesALostOne) {
   form(3);
   TestNode reader = client();

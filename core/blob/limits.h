@@ -42,6 +42,7 @@ inline constexpr DurationNs kStragglerTime =
     3 * kSecond;  // for the other holders once a majority has replied
 inline constexpr DurationNs kLongAnswerTime = 86'400 * kSecond;  // for work on a whole blob or on all blobs
 inline constexpr DurationNs kRetryTime = 10 * kSecond;           // of a call without a deadline
+inline constexpr DurationNs kUploadIdleTime = 600 * kSecond;     // between two chunks of an upload
 inline constexpr DurationNs kRetryPause = 100 * kMillisecond;
 inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreachable member is asked last
 

@@ -97,7 +97,14 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request)
   Files::Draft draft(files, parts_.chunk_bytes);
   for (;;) {
     call.pipe->send(codec::encode(Done{}));
-    ASPEN_CO_TRY(const Bytes chunk, co_await call.pipe->next(cx, kNever));
+    const TimeNs until = cx.after(upload_idle_);
+    Result<Bytes> frame = co_await call.pipe->next(cx, upload_idle_);
+    if (!frame && cx.now() >= until) {
+      co_return fail(Code::UNAVAILABLE,
+                     "the upload was idle for {} s and was dropped; put the blob again, without such a pause",
+                     upload_idle_ / kSecond);
+    }
+    ASPEN_CO_TRY(const Bytes chunk, std::move(frame));
     if (chunk.empty()) break;
     ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
   }

@@ -11,6 +11,7 @@ class Server {
  public:
   Server(Parts& parts, Keeper& keeper) : parts_(parts), keeper_(keeper) {}
   void accept(net::Stream& stream);
+  void set_upload_idle(DurationNs time) { upload_idle_ = time; }
 
  private:
   struct Call {
@@ -37,6 +38,7 @@ class Server {
   // A request counts until both its stream and its task have ended.
   std::multimap<NodeId, std::weak_ptr<Pipe>> requests_;
   size_t uploads_ = 0;
+  DurationNs upload_idle_ = kUploadIdleTime;
 };
 
 }  // namespace aspen::blob

@@ -35,6 +35,7 @@ struct Settings {
   uint64_t capacity_bytes = 0;
   uint64_t cache_bytes = 0;
   DurationNs repair_after = 0;
+  DurationNs upload_idle = 0;  // replaces kUploadIdleTime; for tests
 };
 
 }  // namespace aspen::blob
