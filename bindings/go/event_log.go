@@ -47,15 +47,19 @@ func AsProducer(producer string, sequence uint64) AppendOption {
 	return func(o *appendOptions) { o.producer, o.sequence = producer, sequence }
 }
 
+// UnknownOffset is the offset of a producer's old duplicate, which the log has not kept.
+const UnknownOffset = ^uint64(0)
+
 // Appended is the result of AppendMany.
 type Appended struct {
-	Offset     uint64 // of the first record
+	Offset     uint64 // of the first record, or UnknownOffset
 	Records    uint64 // stored by this call
 	Duplicates uint64 // skipped, because the producer had stored them
 	End        uint64 // a reader that reaches this offset has seen all of them
 }
 
-// Append appends a record of up to 4 MiB and returns its offset once it is durable.
+// Append appends a record of up to 4 MiB and returns its offset once it is durable. For a duplicate it returns the
+// original's offset, or UnknownOffset.
 func (l *EventLog) Append(ctx context.Context, data []byte, options ...AppendOption) (uint64, error) {
 	appended, err := l.AppendMany(ctx, [][]byte{data}, options...)
 	return appended.Offset, err

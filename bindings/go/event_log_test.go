@@ -35,6 +35,10 @@ func TestEventLogAppendsAndReads(t *testing.T) {
 		wantEqual(t, must(logTexts(t, output, FromCursor("c"))), "c")
 		wantEqual(t, must(output.Cursors(ctx)), map[string]uint64{"c": 2})
 		wantEqual(t, output.DeleteCursor(ctx, "c"), nil)
+		gaps := writer.EventLog("gaps")
+		must(gaps.Append(ctx, nil, AsProducer("p", 5)))
+		wantEqual(t, must(gaps.Append(ctx, nil, AsProducer("p", 1))), UnknownOffset)
+		wantEqual(t, gaps.Delete(ctx), nil)
 		settings := EventLogSettings{RecordsMax: 2, AgeMax: NoRetentionLimit}
 		wantEqual(t, must(input.Configure(ctx, settings)).Durability, DurabilitySynced)
 		wantCode(t, errorOf(logTexts(t, output, FromOffset(0))), ErrCompacted)

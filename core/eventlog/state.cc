@@ -42,7 +42,7 @@ struct Applier {
     if (known && append.count > 0 && append.sequence <= row->sequence) {
       const uint64_t back = row->sequence - append.sequence + 1;
       result.duplicates = std::min<uint64_t>(back, append.count);
-      if (back <= row->run) result.offset = row->end - back;
+      result.offset = back <= row->run ? row->end - back : kUnknownOffset;
       if (result.duplicates == append.count) {
         result.end = row->end - (back <= row->run ? back - append.count : 0);
         return result;

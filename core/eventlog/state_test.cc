@@ -189,8 +189,10 @@ TEST(LogState, AProducersOverlappingBatchesAreStoredOnce) {
   log.fill(6);
   EXPECT_EQ(summary(records_from(0, 2, "p", 1)), (Numbers{0, 0, 2, 2}));
   EXPECT_EQ(summary(records_from(6, 1, "p", 10)), (Numbers{6, 1, 0, 7}));
-  EXPECT_EQ(summary(records_from(0, 1, "p", 1)), (Numbers{7, 0, 1, 7}));
-  log.expect_whole(0, 7);
+  EXPECT_EQ(summary(records_from(0, 1, "p", 1)), (Numbers{kUnknownOffset, 0, 1, 7}));
+  EXPECT_EQ(summary(records_from(6, 1, "p", 10)), (Numbers{6, 0, 1, 7}));
+  EXPECT_EQ(summary(records_from(5, 3, "p", 9)), (Numbers{kUnknownOffset, 1, 2, 8}));
+  log.expect_whole(0, 8);
 }
 
 TEST(LogState, RetentionUnderOlderSettingsRemovesNothing) {

@@ -38,9 +38,11 @@ struct AppendOptions {
   uint64_t sequence = 0;
 };
 
+inline constexpr uint64_t kUnknownOffset = UINT64_MAX;
+
 struct Appended {
   // Of the first record. If that is a duplicate, the original's offset while the producer's records since
-  // then are contiguous in the log; otherwise the offset at which the new records, if any, begin.
+  // then have consecutive numbers and offsets; otherwise kUnknownOffset.
   uint64_t offset = 0;
   uint64_t records = 0;     // stored by this call
   uint64_t duplicates = 0;  // skipped

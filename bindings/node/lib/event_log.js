@@ -15,6 +15,7 @@ const { Reader } = require('./reader.js');
 const DURABILITIES = [undefined, 'synced', 'interval', 'memory'];
 const BATCH_TIMEOUT_MS = 10_000;
 const UNLIMITED_MS = 9e12;
+const UNKNOWN_OFFSET = 2n ** 64n - 1n;
 
 /** @type {(info: api.LogInfo) => aspen.EventLogInfo} */
 const toInfo = (info) => ({
@@ -61,7 +62,7 @@ class EventLog {
 
   /** @type {aspen.EventLog['append']} */
   async append(data, options) {
-    return (await this.appendMany([data], options)).offset;
+    return /** @type {bigint} only a producer's is null */ ((await this.appendMany([data], options)).offset);
   }
 
   /** @type {aspen.EventLog['appendMany']} */
@@ -76,7 +77,8 @@ class EventLog {
       Array.from(records, (data) => bytes(data, 'a record')), expectedOffset !== undefined,
       offset64(expectedOffset ?? 0n, 'expectedOffset'), text(producer, 'producer'),
       offset64(sequence ?? 0n, 'sequence'));
-    return { ...done, records: Number(done.records), duplicates: Number(done.duplicates) };
+    const offset = done.offset === UNKNOWN_OFFSET ? null : done.offset;
+    return { ...done, offset, records: Number(done.records), duplicates: Number(done.duplicates) };
   }
 
   /** @type {aspen.EventLog['read']} */

@@ -22,6 +22,10 @@ everywhere('appends keep their order and are read back', async (writer, reader) 
   assert.deepEqual(await texts(await output.read({ cursor: 'c' })), ['b']);
   assert.deepEqual(await output.cursors(), new Map([['c', 51n]]));
   await output.deleteCursor('c');
+  const gaps = writer.eventLog('gaps');
+  assert.deepEqual(await Promise.all([1, 5, 5, 1].map((sequence) => gaps.append('', { producer: 'p', sequence }))),
+    [0n, 1n, 1n, null]);
+  await gaps.delete();
   assert.equal((await input.configure({ recordsMax: 2, ageMaxMs: null })).recordsMax, 2);
   await rejects(collect(output.read({ start: 0n })), { code: 'COMPACTED', firstRevision: 50n });
   assert.equal((await input.trim(51)).first, 51n);

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from asyncio import get_running_loop
 from collections.abc import Callable, Iterable
-from typing import TypeVar, Unpack
+from typing import TypeVar, Unpack, overload
 
 from . import _event_log_calls, _fold_calls
 from ._aio_fold import Fold, Memories, Tasks
@@ -26,6 +26,20 @@ class LogReader(AsyncReader[EventRecord]):
 class EventLog(EventLogBase, AsyncHandle):
     """As `aspen.EventLog`, for asyncio."""
 
+    @overload
+    async def append(self, data: Bytes, *, expected_offset: int | None = None, timeout: float | None = None) -> int: ...
+
+    @overload
+    async def append(
+        self,
+        data: Bytes,
+        *,
+        expected_offset: int | None = None,
+        producer: str | None,
+        sequence: int | None,
+        timeout: float | None = None,
+    ) -> int | None: ...
+
     async def append(
         self,
         data: Bytes,
@@ -34,7 +48,7 @@ class EventLog(EventLogBase, AsyncHandle):
         producer: str | None = None,
         sequence: int | None = None,
         timeout: float | None = None,
-    ) -> int:
+    ) -> int | None:
         """As `aspen.EventLog.append`."""
         return (await run(self._append([data], expected_offset, producer, sequence, timeout))).offset
 

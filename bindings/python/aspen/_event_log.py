@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar, Unpack
+from typing import TypeVar, Unpack, overload
 
 from . import _event_log_calls, _fold_calls
 from ._event_log_calls import Appended, EventLogBase, EventLogInfo, EventLogSettings, EventRecord, Start, Time
@@ -25,6 +25,20 @@ class LogReader(Reader[EventRecord]):
 class EventLog(EventLogBase, Handle):
     """A named, append-only log of records, with offsets from 0."""
 
+    @overload
+    def append(self, data: Bytes, *, expected_offset: int | None = None, timeout: float | None = None) -> int: ...
+
+    @overload
+    def append(
+        self,
+        data: Bytes,
+        *,
+        expected_offset: int | None = None,
+        producer: str | None,
+        sequence: int | None,
+        timeout: float | None = None,
+    ) -> int | None: ...
+
     def append(
         self,
         data: Bytes,
@@ -33,11 +47,12 @@ class EventLog(EventLogBase, Handle):
         producer: str | None = None,
         sequence: int | None = None,
         timeout: float | None = None,
-    ) -> int:
+    ) -> int | None:
         """Appends a record of up to 4 MiB, and returns its offset once it is durable.
 
         Raises Fenced unless the record would get `expected_offset`. With a `producer`, the record is skipped if the
-        log has that producer's `sequence` or a higher one, so that a retry after a restart is stored once.
+        log has that producer's `sequence` or a higher one, so that a retry after a restart is stored once. The result
+        is then the original's offset, or None if the log has not kept it.
         """
         return run(self._append([data], expected_offset, producer, sequence, timeout)).offset
 

@@ -29,6 +29,7 @@ _DURABILITIES: dict[int, Durability] = {
     _native.LOG_DURABILITY_MEMORY: "memory",
 }
 _UNLIMITED = _native.limits()["EVENT_LOG_UNLIMITED"]
+_UNKNOWN_OFFSET = 2**64 - 1
 _SECONDS_MAX = 9e9  # as nanoseconds within 63 bits
 
 
@@ -44,8 +45,8 @@ class EventRecord(NamedTuple):
 class Appended(NamedTuple):
     """The result of `append_many`."""
 
-    offset: int
-    """Of the first record."""
+    offset: int | None
+    """Of the first record. None for an old duplicate, whose offset the log has not kept."""
     records: int
     """How many this call stored."""
     duplicates: int
@@ -160,7 +161,8 @@ class EventLogBase:
         origin = to_name(producer or "", "producer"), _positive(sequence, "sequence", 64)
 
         def appended(op: _native.Op) -> Appended:
-            return Appended(*_native.read_log_appended(op))
+            offset, *counts = _native.read_log_appended(op)
+            return Appended(None if offset == _UNKNOWN_OFFSET else offset, *counts)
 
         return self._call(_native.event_log_append, appended, timeout, payloads, *condition, *origin)
 

@@ -41,6 +41,8 @@ def test_appends_can_be_conditional_or_idempotent(node):
     assert log.append("b", producer="p", sequence=1) == 1
     assert log.append_many(["b", "c"], producer="p", sequence=1)[1:] == (1, 1, 3)
     assert (log.last_sequence("p"), data_of(log.read())) == (2, [b"a", b"b", b"c"])
+    log.append("other")
+    assert [log.append("d", producer="p", sequence=number) for number in (3, 3, 2)] == [4, 4, None]
 
 
 def test_retention_is_set_reported_and_lifted(node):

@@ -25,8 +25,8 @@ export interface AppendOptions extends CallOptions {
 }
 
 export interface Appended {
-  /** Of the first record. */
-  readonly offset: bigint;
+  /** Of the first record. Null for an old duplicate, whose offset the log has not kept. */
+  readonly offset: bigint | null;
   /** How many this call stored. */
   readonly records: number;
   /** How many it skipped, because the producer had stored them. */
@@ -75,7 +75,8 @@ export interface EventLogInfo extends Readonly<Required<EventLogSettings>> {
 export interface EventLog {
   readonly name: string;
   /** Appends a record of up to 4 MiB and resolves to its offset once it is durable. Appends keep their order. */
-  append(data: Bytes, options?: AppendOptions): Promise<bigint>;
+  append<O extends AppendOptions = CallOptions>(data: Bytes, options?: O):
+    Promise<bigint | ('producer' extends keyof O ? null : never)>;
   /** Appends up to 16,384 records of 4 MiB in total: all of them, or none. */
   appendMany(records: Iterable<Bytes>, options?: AppendOptions): Promise<Appended>;
   /** Opens a reader. A `for await` loop also takes the result without `await`. */
