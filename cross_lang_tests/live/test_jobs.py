@@ -132,7 +132,7 @@ def test_ticks_and_membership_changes_get_one_job_across_a_failover(node, cluste
     node.jobs.schedule("tick", every=0.1, missed="all")
     node.jobs.hook("members", members=True)
     kill_leader(cluster)
-    with aspen.join(tmp_path / "joiner", cluster.ticket, listen="127.0.0.1:0") as joiner:
+    with aspen.join(tmp_path / "joiner", "127.0.0.1:0", cluster.ticket) as joiner:
         until(lambda: list(node.jobs.list("members", timeout=60)))
         node.remove_member(joiner.id)
     until(lambda: len(list(node.jobs.list("members"))) == 2)

@@ -1,4 +1,4 @@
-"""Jobs, workflows, schedules and hooks on an embedded node."""
+"""Jobs, workflows, schedules and hooks, mostly on an embedded node."""
 
 import asyncio
 import threading
@@ -136,6 +136,16 @@ def test_a_schedule_and_a_hook_submit_jobs(node):
         remove(kind)
         with pytest.raises(aspen.NotFound):
             remove(kind)
+
+
+def test_a_hook_reports_a_new_member(tmp_path):
+    with aspen.found(tmp_path / "a", "127.0.0.1:0") as node:
+        node.jobs.hook("members", members=True)
+        with aspen.join(tmp_path / "b", "127.0.0.1:0", node.ticket()) as joiner:
+            wait_until(lambda: list(node.jobs.list("members")))
+            change = node.jobs.get("members/1").info().payload
+            assert (change["event"], change["added"], change["removed"]) == ("members", [joiner.id], [])
+            assert set(change["members"]) == {node.id, joiner.id}
 
 
 def test_cron_follows_a_zone_beyond_its_listed_transitions(embedded):
