@@ -53,7 +53,9 @@ class Bundle:
             name = package.partition(":")[0]
             shutil.copy(f"/usr/share/doc/{name}/copyright", folder / name)
         shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", dirs_exist_ok=True)
-        for licence in RELEASE.glob("blake3/blake3-*/LICENSE_CC0"):
+        # BLAKE3 is compiled from the downloaded crate, else from Debian's. A shared one is among the packages.
+        debian = Path("/usr/share/doc").glob("librust-blake3-dev/copyright")
+        for licence in [*RELEASE.glob("blake3/blake3-*/LICENSE_CC0"), *debian][:1]:
             shutil.copy(licence, folder / "blake3")
         row = "${Package;-32} apt-get source ${source:Package}=${source:Version}\n"
         (folder / "README").write_text(NOTICE + run("dpkg-query", "--show", "-f", row, *self.packages) + "\n")
