@@ -20,6 +20,7 @@ class ChannelModule final : public Channels {
         policies_(context, mesh,
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
+                    subscriber_.pause_for_policies();
                     if (changed) keeper_.retained().on_policies_changed();
                   }),
         publisher_(context, mesh, policies_),

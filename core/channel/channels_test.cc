@@ -270,6 +270,24 @@ TEST_F(ChannelsTest, APublisherSendsNothingOutOfItsSubnet) {
   EXPECT_EQ(counter(outside, "refused"), 0u);
 }
 
+TEST_F(ChannelsTest, AMessageDoesNotOvertakeThePolicyThatAllowsIt) {
+  auto members = cluster(1);
+  TestNode reader = client();
+  const uint64_t id = subscribe(reader, "news").value();
+  for (const Bytes& number : numbers(20)) {
+    for (const char* where : {"absent", ""}) {
+      ASSERT_TRUE(members[0].with<Channels>([&](Channels& channels, rt::Cx& cx) -> rt::Task<Result<>> {
+        ASPEN_CO_CHECK(co_await channels.set_policy(cx, "news", {.subscribe_where = where}));
+        auto publishing = channels.publish("news", {number});
+        co_return co_await publishing(cx);
+      }));
+    }
+    ASSERT_TRUE(flush(members[0]));
+    ASSERT_EQ(counter(reader, "refused"), 0u);
+    ASSERT_THAT(read(reader, id, 1), ElementsAre(number));
+  }
+}
+
 TEST_F(ChannelsTest, APrefixTicketLimitsPatternsAndChannels) {
   auto members = cluster(1);
   ticket_ = members[0].ticket({.scope = "app/"}).value();

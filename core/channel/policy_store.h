@@ -21,6 +21,7 @@ class PolicyStore {
   const PolicyTable& table() const { return table_; }
   // False while the first read or that of an announced change is pending.
   bool current() const { return finished_ > 0 && finished_ == wanted_; }
+  bool reading() const { return finished_ != wanted_; }
   rt::Task<Result<>> wait_until_current(rt::Cx& cx);
 
   rt::Task<Result<>> set(rt::Cx& cx, Policy policy);

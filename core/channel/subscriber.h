@@ -30,7 +30,11 @@ class Subscriber {
   void on_datagram(net::Connection& connection, BytesView datagram);
   void on_change(const mesh::Change& change) {
     forget_if_left({change.peer.id(), change.peer.record.session});
+    pause_for_policies();
   }
+  // Pauses the publishers' streams while changed policies are read, and resumes them afterwards. A publisher
+  // may have read them sooner, and the old ones would refuse what the new ones allow.
+  void pause_for_policies();
   void add_status(module::Counters& counters) const;
 
  private:
@@ -87,6 +91,7 @@ class Subscriber {
   std::map<uint64_t, Subscription> subscriptions_;
   uint64_t last_id_ = 0;
   std::map<NodeId, Link> links_;
+  bool paused_ = false;
   std::map<Origin, TimeNs> absent_;  // publishers without a stream, and since when
   std::map<Origin, std::set<uint64_t>> owed_;
   std::set<uint64_t> read_;  // subscriptions that were read since the last report

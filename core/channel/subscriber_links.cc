@@ -40,12 +40,18 @@ Result<> Subscriber::accept(net::Stream& stream, const Open& opening) {
     if (const Result<> delivered = deliver(link, frame); !delivered) reject(*link.stream, delivered.error());
   });
   stream.on_close([this, &stream](const Error&) { detach(stream); });
+  if (paused_) stream.pause();
   absent_.erase(origin);
   std::set<uint64_t>& owed = owe_ack(origin);
   for (const auto& [id, subscription] : subscriptions_) {
     if (subscription.inbox.knows(origin)) owed.insert(id);
   }
   return {};
+}
+
+void Subscriber::pause_for_policies() {
+  if (std::exchange(paused_, policies_.reading()) == policies_.reading()) return;
+  for (const auto& [node, link] : links_) paused_ ? link.stream->pause() : link.stream->resume();
 }
 
 void Subscriber::on_datagram(net::Connection& connection, BytesView datagram) {
