@@ -12,10 +12,11 @@ import glob
 import os
 import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, BinaryIO
 
-from clusters import Aspen
+from clusters import MEMBERS, Aspen
 from report import run_json, say
 
 NAME = "a store six times its cache"
@@ -30,11 +31,24 @@ RECORD_BYTES = 256 + len("bench/cold/00000000")
 EVICT_PERIOD_SECONDS = 0.05
 
 
-def evict(directory: str) -> None:
-    """Removes a member's state files from the page cache."""
+def state_files(directory: str) -> Iterator[BinaryIO]:
     for path in glob.glob(os.path.join(glob.escape(directory), "state", "*.sst")):
         with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:  # a compaction may delete it
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            yield file
+
+
+def evict(directory: str) -> None:
+    """Removes a member's state files from the page cache."""
+    for file in state_files(directory):
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def warm(cluster: Aspen) -> None:
+    """Reads all state files into the page cache. Some hosts reclaim idle pages even when they have free memory."""
+    for member in range(MEMBERS):
+        for file in state_files(cluster.data(member)):
+            while file.read(1 << 20):
+                pass
 
 
 def gets_with_probe(cluster: Aspen, keys: int, timing: dict[str, float]) -> list[Any]:
@@ -62,6 +76,7 @@ def measure(build: str, parent: str, cache_mib: int, timing: dict[str, float]) -
         ):
             cluster.load(clients=1, seconds=0.1, warm_up=0, keys=count, prefix="cold", fill=True)
             for row, read_ratio in [("get", 1), ("put", 0)]:
+                warm(cluster)
                 document[row][size] = cluster.load(**timing, clients=64, keys=count, prefix="cold",
                                                    read_ratio=read_ratio)  # fmt: skip
             document["disk"][size], document["probe"][size] = gets_with_probe(cluster, count, timing)
