@@ -4,9 +4,13 @@
 
 #include "core/base/mutant.h"
 #include "core/blob/outside.h"
+#include "core/module/peer_table.h"
 
 namespace aspen::blob {
 namespace {
+
+constexpr DurationNs kNearRoundTrip = 3 * kMillisecond;
+constexpr size_t kNearWindowChunks = 3;
 
 // This node's own copy, then the holders in rotation. Other members may have a copy that is not listed yet.
 std::vector<NodeId> sources_of(Parts& parts, const Entry& entry, size_t chunk) {
@@ -23,6 +27,15 @@ std::vector<NodeId> sources_of(Parts& parts, const Entry& entry, size_t chunk) {
     if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
   }
   return nodes;
+}
+
+// Chunks from one holder share its connection. Many of them arrive late and together, and by then have left
+// the processor's cache. So the full window is used only with several holders, or a distant one.
+size_t chunks_ahead(Parts& parts, const Entry& entry) {
+  if (entry.holders.size() != 1) return kWindowChunks;
+  const net::Connection* connection = parts.context.peers.find(*entry.holders.begin());
+  return connection != nullptr && connection->round_trip() < kNearRoundTrip ? kNearWindowChunks
+                                                                            : kWindowChunks;
 }
 
 rt::Task<Result<Chunk>> verify_chunk(rt::Cx& cx, Parts& parts, const Layout& layout, size_t number,
@@ -117,7 +130,8 @@ std::shared_ptr<Reader::Fetch> Reader::begin(size_t number, bool cached) {
 
 rt::Task<Result<Chunk>> Reader::chunk(rt::Cx& cx, size_t number, size_t last_wanted) {
   ASPEN_CO_CHECK(cx.checkpoint());
-  const size_t last = std::min({last_wanted, number + kWindowChunks - 1, layout_->chunks() - 1});
+  const size_t last =
+      std::min({last_wanted, number + chunks_ahead(parts_, *entry_) - 1, layout_->chunks() - 1});
   std::erase_if(window_,
                 [&](const auto& one) { return one.first < number || one.first >= number + kWindowChunks; });
   // A scan of a large blob would only evict everything else.
