@@ -130,8 +130,7 @@ rt::Task<Result<>> Writer::run(rt::Cx& cx) {
     const size_t answered = concluded ? batch_.size() : 0;
     batch_.clear();
     if (concluded) search_ = {};
-    if (answered > 1 && !(running = co_await linger(cx, queue_.size() + answered, (cx.now() - sent) / 2)))
-      break;
+    if (answered > 1 && !(running = co_await linger(cx, queue_.size() + answered, cx.now() - sent))) break;
   }
   queue_.insert(queue_.begin(), batch_.begin(), batch_.end());
   batch_.clear();

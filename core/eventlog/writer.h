@@ -5,7 +5,7 @@
 // under the same sequence number, until it is answered or nobody waits for it.
 //
 // Callers that append again at once would split into two groups that take turns, each with half a batch. So
-// after a shared batch the writer waits for them, for at most half of that batch's round trip.
+// after a shared batch the writer waits for them, for at most that batch's round trip.
 //
 // Thread safety: none; the engine thread.
 #pragma once
