@@ -1,5 +1,6 @@
 #include "core/coord/extension.h"
 
+#include "core/coord/board/rules.h"
 #include "core/coord/limits.h"
 #include "core/coord/lock_rules.h"
 #include "core/coord/object.h"
@@ -15,7 +16,7 @@ constexpr BytesView kTickName = " ";
 constexpr uint32_t kTickScanRows = 256;
 constexpr size_t kTickRowsMax = (limits::kRevisionKeysMax - kHookRowsMax) / 2;
 constexpr uint64_t kLingerWaitersMin = 2;  // the first one's grant may be on its way
-constexpr size_t kLingerBytesMax = 128;
+constexpr size_t kLingerBytesMax = 1024;
 constexpr size_t kTimerPrefixBytes = 1 + sizeof(uint64_t);
 constexpr size_t kClaimPrefixBytes = 1 + (2 * sizeof(uint64_t));
 
@@ -143,12 +144,15 @@ class ObjectExtension final : public kv::Extension {
   bool can_linger(const kv::StateMachine& machine, const kv::Op& op) const override {
     if (op.value.size() > kLingerBytesMax) return false;
     const Result<Step> step = to_step(op);
-    if (!step || step->action != Step::Action::apply || rules_of(step->kind) != &kLockRules) return false;
-    const Result<LockRequest> request = codec::decode<LockRequest>(step->body, "lock request");
+    if (!step || step->action != Step::Action::apply) return false;
+    const Rules* rules = rules_of(step->kind);
+    if (rules != &kLockRules && rules != &kJobBoardRules) return false;
     const Result<kv::GetReply> row = machine.get({.key = header_key(step->name)}, kv::Keyspace::system);
-    if (!request || !request->waits || !row || !row->record) return false;
-    return codec::decode<Header>(row->record->value, "object").value_or(Header{}).waiters >=
-           kLingerWaitersMin;
+    if (!row || !row->record) return false;
+    const Header header = codec::decode<Header>(row->record->value, "object").value_or(Header{});
+    if (rules == &kJobBoardRules) return is_idle_worker_step(*step, header);
+    const Result<LockRequest> request = codec::decode<LockRequest>(step->body, "lock request");
+    return request && request->waits && header.waiters >= kLingerWaitersMin;
   }
 
   Result<BytesView> awaited_name(BytesView key) const override {

@@ -62,6 +62,24 @@ TEST_F(BoardTest, DeliversByPriorityToWorkersWithTheTags) {
   EXPECT_THAT(take_ids(open({"gpu", "ssd"})), ElementsAre(2));
 }
 
+TEST_F(BoardTest, OnlyAnIdleWorkersSuccessMayWaitForTheNextCommit) {
+  const ClaimId worker = open();
+  const auto can_linger = [&](Operation operation) {
+    const Step step = make_step("k", Batch{{std::move(operation), Take{worker, 1, 2}}});
+    return cluster_.machine->extension()->can_linger(*cluster_.machine, to_op(step));
+  };
+  const uint64_t first = submit();
+  const Receipt receipt = take(worker).receipt;
+  EXPECT_TRUE(can_linger(Finish{worker, receipt}));
+  EXPECT_FALSE(can_linger(Finish{worker, receipt, Ending::failure}));
+  EXPECT_FALSE(can_linger(Submit{.payloads = {"p"}}));
+  submit();
+  EXPECT_FALSE(can_linger(Finish{worker, receipt})) << "a job is ready";
+  take(worker);
+  submit({}, {{"k", first}});
+  EXPECT_FALSE(can_linger(Finish{worker, receipt})) << "a job is blocked";
+}
+
 TEST_F(BoardTest, HandsAJobToTheFirstMatchingWaiterAndRecallsItWithoutAnAttempt) {
   std::vector<ClaimId> workers;
   for (int i = 0; i < 8; ++i)

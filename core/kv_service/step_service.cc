@@ -5,6 +5,20 @@
 #include "core/module/system_store.h"
 
 namespace aspen::node {
+namespace {
+
+bool is_job_row(BytesView key) {
+  return key.starts_with(module::system_key(module::Area::job, {}));
+}
+
+// An idle job worker's step may linger too, but not while a client waits for some job: it may be the result.
+bool may_be_awaited(const kv::Op& step, const auto& waits) {
+  if (!step.key.starts_with(module::kJobKindMark)) return false;
+  const auto first = waits.lower_bound(module::system_key(module::Area::job, {}));
+  return first != waits.end() && is_job_row(first->first);
+}
+
+}  // namespace
 
 StepService::StepService(rt::Executor& executor, Replica& replica) : executor_(executor), replica_(replica) {}
 
@@ -38,7 +52,7 @@ Result<kv::GetReply> StepService::read(const Bytes& key) const {
 void StepService::wait(const Caller& caller, BytesView body, Answer answer) {
   const auto begin = [&]() -> Result<> {
     ASPEN_TRY(kv::GetRequest request, kv::decode_get_request(body));
-    if (request.key.starts_with(module::system_key(module::Area::job, {}))) {
+    if (is_job_row(request.key)) {
       ASPEN_CHECK(authorize_read(caller, request.key, request.key + '\0', kv::Keyspace::system));
     } else {
       ASPEN_TRY(const BytesView name, replica_.machine().extension()->awaited_name(request.key));
@@ -53,6 +67,7 @@ void StepService::wait(const Caller& caller, BytesView body, Answer answer) {
       unconfirmed_.erase(grant);
     }
     if (now.record && now.record->mod_revision <= request.revision) {
+      if (is_job_row(request.key)) propose_lingering();
       waits_.emplace(std::move(request.key), Wait{executor_.now() + kWaitTimeMax, std::move(answer)});
     } else {
       answer(kv::encode(now));
@@ -107,7 +122,8 @@ void StepService::propose(const kv::Transaction& transaction, Bytes command, Ans
                           raft::Driver::Adds adds) {
   const std::vector<kv::Op>& ops = transaction.then;
   if (alive_ && adds == raft::Driver::Adds::nothing && ops.size() == 1 && ops[0].kind == kv::Op::Kind::step &&
-      leads() && replica_.machine().extension()->can_linger(replica_.machine(), ops[0])) {
+      leads() && !may_be_awaited(ops[0], waits_) &&
+      replica_.machine().extension()->can_linger(replica_.machine(), ops[0])) {
     if (lingering_.empty()) linger_.arm(executor_.now() + kLingerTime);
     lingering_.emplace_back(std::move(command), std::move(answer));
     return;

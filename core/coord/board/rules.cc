@@ -66,4 +66,16 @@ namespace aspen::coord {
 
 const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due, board::adds_work};
 
+bool is_idle_worker_step(const Step& step, const Header& header) {
+  const auto routine = [](const board::Operation& operation) {
+    const auto* finish = std::get_if<board::Finish>(&operation);
+    return finish != nullptr ? finish->ending == board::Ending::success
+                             : std::holds_alternative<board::Take>(operation);
+  };
+  const Result<board::Batch> batch = codec::decode<board::Batch>(step.body, "job step");
+  if (!batch || !std::ranges::all_of(batch->operations, routine)) return false;
+  const Result<board::State> state = board::State::decode(header.state);
+  return state && state->count(board::Status::ready) == 0 && state->count(board::Status::blocked) == 0;
+}
+
 }  // namespace aspen::coord
