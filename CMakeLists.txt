@@ -38,7 +38,7 @@ endif()
 include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs admin discovery group kv_service backup eventlog projection node lab)
+foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm admin discovery group kv_service backup eventlog projection node lab)
   add_subdirectory(core/${folder})
 endforeach()
 add_subdirectory(capi)
@@ -55,6 +55,6 @@ if(ASPEN_TOOLS AND ASPEN_EXAMPLES)
   add_subdirectory(torture)
   # What `make build` makes: everything but the tests.
   add_custom_target(product DEPENDS
-    aspen aspen_plugins aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads mesh_sim rpc_load example_c example_cpp)
+    aspen aspen_plugins aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads mesh_sim rpc_load wasm_start example_c example_cpp)
 endif()
 include(cmake/install.cmake)

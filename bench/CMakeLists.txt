@@ -37,6 +37,10 @@ target_link_libraries(groups_bench PRIVATE aspen_node nlohmann_json::nlohmann_js
 add_executable(find_bench find_bench.cc)
 target_link_libraries(find_bench PRIVATE aspen_mesh)
 
+# bench/wasm runs it.
+add_executable(wasm_start wasm_start.cc)
+target_link_libraries(wasm_start PRIVATE aspen aspen_wasm)
+
 # bench/mesh runs it.
 add_executable(mesh_sim mesh_sim.cc)
 target_link_libraries(mesh_sim PRIVATE aspen_lab ${CMAKE_DL_LIBS})

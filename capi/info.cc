@@ -84,7 +84,7 @@ const char* aspen_version(void) {
   return ASPEN_VERSION;
 }
 uint32_t aspen_abi_version(void) {
-  return 7;
+  return 8;
 }
 
 int32_t aspen_error_count(void) {

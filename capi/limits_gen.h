@@ -14,6 +14,7 @@
 #include "core/monitor/limits.h"
 #include "core/projection/limits.h"
 #include "core/rpc/limits.h"
+#include "core/wasm/limits.h"
 
 // clang-format off
 #define ASPEN_MODULE_LIMITS(X) \
@@ -58,5 +59,6 @@
   X(EVENT_LOG_RECORD_BYTES, aspen::eventlog::kRecordBytesMax) \
   X(EVENT_LOG_BATCH_RECORDS, aspen::eventlog::kBatchRecordsMax) \
   X(EVENT_LOG_UNLIMITED, aspen::eventlog::kUnlimited) \
-  X(FOLD_STATE_BYTES, aspen::projection::kStateBytesMax)
+  X(FOLD_STATE_BYTES, aspen::projection::kStateBytesMax) \
+  X(WASM_MODULE_BYTES, aspen::wasm::kModuleBytesMax)
 // clang-format on

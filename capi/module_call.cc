@@ -16,7 +16,8 @@ void ModuleHandle::close() const {
 }
 
 OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
-  if (std::string_view(handle_.kind->name) != "daemon host") return;
+  const std::string_view kind = handle_.kind->name;
+  if (kind != "daemon host" && kind != "wasm host") return;
   if (const auto owner = handle_.node.lock()) owner->hosts_daemons = true;
 }
 

@@ -6,7 +6,7 @@ install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION 
 if(TARGET aspen_dht)
   install(TARGETS aspen_dht LIBRARY DESTINATION lib OPTIONAL)
 endif()
-install(FILES capi/include/aspen.h DESTINATION include)
+install(FILES capi/include/aspen.h capi/include/aspen_guest.h DESTINATION include)
 install(FILES LICENSE DESTINATION share/doc/aspen)
 if(TARGET aspen_command)
   install(TARGETS aspen_command RUNTIME DESTINATION bin)

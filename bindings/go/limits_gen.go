@@ -49,6 +49,7 @@ type ModuleLimits struct {
 	RPCMethods           uint64 // methods of one service
 	RPCServices          uint64 // services that one node provides
 	RPCServiceCalls      uint64 // queued and running calls per service and node
+	WasmModuleBytes      uint64 // size of a WebAssembly module
 }
 
 func moduleLimits() (limits ModuleLimits) {
@@ -94,5 +95,6 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.RPCMethods = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_METHODS))
 	limits.RPCServices = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICES))
 	limits.RPCServiceCalls = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_RPC_SERVICE_CALLS))
+	limits.WasmModuleBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_WASM_MODULE_BYTES))
 	return limits
 }

@@ -4646,6 +4646,137 @@ ASPEN_API int32_t aspen_service_drain(aspen_service_t* service, const aspen_rpc_
 ASPEN_API int32_t aspen_rpc_drain(aspen_node_t* node, const aspen_rpc_options_t* options, aspen_cq_t* queue,
                                   uint64_t tag, aspen_op_t** op);
 
+/* ---- WebAssembly ------------------------------------------------------------------------------------ */
+
+/* Sandboxed guests, run by the nodes that host a pool. `code` is a binary module, or the digest of a blob
+ * that holds one. A guest may do only what `allow` grants. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_WASM_MODULE_BYTES = 75 /* size of a WebAssembly module */
+};
+
+/* What a guest wrote. */
+typedef struct aspen_wasm_result {
+  const void* output;
+  size_t output_size;
+  uint8_t json;    /* the guest marked its output as JSON */
+  uint64_t fuel;   /* used by the guest and its children */
+  const char* job; /* the job that ran it; empty for a local run */
+} aspen_wasm_result_t;
+ASPEN_API const aspen_wasm_result_t* aspen_op_wasm_result(const aspen_op_t* op);
+
+/* A module that a pool provides under a name. A limit of 0 is the default. */
+typedef struct aspen_wasm_deployment {
+  const char* name;
+  const char* role; /* job, service or daemon */
+  const char* digest;
+  const char* pool;
+  const char* const* allow;
+  size_t allow_count;
+  uint64_t memory_bytes;
+  uint64_t fuel;
+  uint32_t children;
+  int64_t time_limit_ns;
+  const char* const* methods; /* of a service */
+  size_t methods_count;
+  uint32_t hosts; /* the live hosts of the pool that have seen it */
+} aspen_wasm_deployment_t;
+ASPEN_API const aspen_wasm_deployment_t* aspen_op_wasm_deployment(const aspen_op_t* op);
+ASPEN_API const aspen_wasm_deployment_t* const* aspen_op_wasm_deployment_list(const aspen_op_t* op,
+                                                                              size_t* count);
+
+/* The outcome of removing a deployment. */
+typedef struct aspen_wasm_removed {
+  uint8_t existed;
+} aspen_wasm_removed_t;
+ASPEN_API const aspen_wasm_removed_t* aspen_op_wasm_removed(const aspen_op_t* op);
+
+/* Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up its
+ * jobs. */
+typedef struct aspen_wasm_host aspen_wasm_host_t;
+ASPEN_API aspen_wasm_host_t* aspen_op_take_wasm_host(aspen_op_t* op);
+ASPEN_API void aspen_wasm_host_close(aspen_wasm_host_t* wasm_host);
+ASPEN_API void aspen_wasm_host_free(aspen_wasm_host_t* wasm_host);
+
+typedef struct aspen_wasm_start_host_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;       /* 0: the default */
+  const char* pool;         /* empty: `wasm` */
+  const char* const* allow; /* the most that a guest can be granted, as PERMISSION or PERMISSION:PREFIX */
+  size_t allow_count;
+  uint64_t memory_bytes; /* the most for one instance; 0: 256 MiB */
+  uint64_t fuel;         /* the most for one run; 0: 10^12 */
+  uint32_t children;     /* the most for one run; 0: 64 */
+  int64_t time_limit_ns; /* the most for one run; 0: an hour */
+  uint32_t concurrency;  /* runs at a time, of each job kind and service; 0: 32 */
+  uint32_t instances;    /* in all, with daemons and children; 0: 1,024 */
+  const char* library;   /* the path of Wasmtime's C library; empty: ASPEN_WASMTIME, or libwasmtime.so */
+} aspen_wasm_start_host_options_t;
+ASPEN_API void aspen_wasm_start_host_options_init(aspen_wasm_start_host_options_t* options,
+                                                  size_t struct_size);
+
+/* Lets this node run a pool's guests. Without Wasmtime it logs a warning, and each guest fails. Result:
+ * aspen_op_take_wasm_host. Errors: ALREADY_EXISTS, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_wasm_start_host(aspen_node_t* node, const aspen_wasm_start_host_options_t* options,
+                                        aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_wasm_run_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;       /* 0: the default */
+  const char* pool;         /* empty: `wasm` */
+  const char* const* allow; /* PERMISSION or PERMISSION:PREFIX */
+  size_t allow_count;
+  uint64_t memory_bytes; /* of each instance; 0: 64 MiB */
+  uint64_t fuel;         /* 0: 10^10 */
+  uint32_t children;     /* instances that it may spawn, at a time */
+  int64_t time_limit_ns; /* 0: ten minutes */
+  const char* entry;     /* the exported function; empty: `run` */
+  uint8_t local;         /* run it on this node's host of the pool, without a job */
+} aspen_wasm_run_options_t;
+ASPEN_API void aspen_wasm_run_options_init(aspen_wasm_run_options_t* options, size_t struct_size);
+
+/* Runs a module once, as a job of the pool. A guest that fails is REMOTE_ERROR, with the cause. Result:
+ * aspen_op_wasm_result. Errors: NOT_FOUND, REMOTE_ERROR, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_wasm_run(aspen_node_t* node, const void* code, size_t code_size, const void* input,
+                                 size_t input_size, const aspen_wasm_run_options_t* options,
+                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_wasm_deploy_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;       /* 0: the default */
+  const char* pool;         /* empty: `wasm` */
+  const char* const* allow; /* PERMISSION or PERMISSION:PREFIX */
+  size_t allow_count;
+  uint64_t memory_bytes; /* of each instance; 0: 64 MiB */
+  uint64_t fuel;         /* of each job, call or event; 0: 10^10 */
+  uint32_t children;     /* instances that a job or call may spawn, at a time */
+  int64_t time_limit_ns; /* of a job or call; 0: ten minutes */
+} aspen_wasm_deploy_options_t;
+ASPEN_API void aspen_wasm_deploy_options_init(aspen_wasm_deploy_options_t* options, size_t struct_size);
+
+/* Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. `role` is job,
+ * service or daemon. Result: aspen_op_wasm_deployment. Errors: ALREADY_EXISTS, LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_wasm_deploy(aspen_node_t* node, const char* name, const void* code, size_t code_size,
+                                    const char* role, const aspen_wasm_deploy_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_wasm_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_wasm_options_t;
+ASPEN_API void aspen_wasm_options_init(aspen_wasm_options_t* options, size_t struct_size);
+
+/* Removes a deployment. Its jobs and daemons wait until it is deployed again. Result:
+ * aspen_op_wasm_removed. Errors: PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_wasm_remove(aspen_node_t* node, const char* name, const aspen_wasm_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the deployments of all pools, by name. Result: aspen_op_wasm_deployment_list. */
+ASPEN_API int32_t aspen_wasm_deployments(aspen_node_t* node, const aspen_wasm_options_t* options,
+                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* END generated by scripts/gen_api */
 
 #ifdef __cplusplus

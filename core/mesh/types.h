@@ -10,7 +10,7 @@
 
 namespace aspen::mesh {
 
-enum class OfferKind : uint8_t { subscription = 1, publication = 2, service = 3, daemon_kind = 4 };
+enum class OfferKind : uint8_t { subscription = 1, publication = 2, service = 3, daemon_kind = 4, wasm = 5 };
 
 // Something a node provides or wants. The module that owns the kind gives the fields their meaning, and
 // checks a peer's offer against Peer::membership before it acts on it.

@@ -49,6 +49,7 @@ enum class Area : uint8_t {
   job_hook = 25,
   subnet_policy = 26,
   bus = 27,
+  wasm = 28,
 };
 
 inline Bytes system_key(Area area, BytesView rest) {

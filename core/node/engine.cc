@@ -24,6 +24,7 @@
 #include "core/node/monitor_host.h"
 #include "core/node/revocation_host.h"
 #include "core/relay/relays.h"
+#include "core/wasm/wasm.h"
 
 namespace aspen::node {
 namespace {
@@ -38,6 +39,18 @@ constexpr DurationNs kAskAgain = 20 * kMillisecond;
 
 bool any_address(const std::string& address) {
   return address.starts_with("0.0.0.0:") || address.starts_with("[::]:");
+}
+
+wasm::UserStore make_user_store(Router& router) {
+  const auto get = [&router](rt::Cx& cx, kv::GetRequest request) -> rt::Task<Result<kv::GetReply>> {
+    ASPEN_CO_CHECK(kv::validate_key(request.key));
+    co_return co_await router.get(cx, std::move(request));
+  };
+  const auto write = [&router](rt::Cx& cx, kv::Transaction changes) -> rt::Task<Result<kv::WriteReply>> {
+    ASPEN_CO_CHECK(kv::validate(changes));
+    co_return co_await router.write(cx, {.transaction = std::move(changes)});
+  };
+  return {get, write};
 }
 
 }  // namespace
@@ -225,6 +238,7 @@ Result<> Engine::make_modules() {
                                            make_discovery_host(*this, platform_.loop(), options_)));
   modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
                                                modules_->get<daemon::Fleet>().orders()));
+  modules_->add(wasm::Wasm::make(context, *modules_, make_user_store(*router_), platform_.loop()));
   if (has_replica()) modules_->add(jobs::make_hook_runner(context, make_job_hook_host(*this)));
   // Last, so that it reports only on modules that run.
   modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));

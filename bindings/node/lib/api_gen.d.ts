@@ -2525,3 +2525,68 @@ export function serviceDrain(
 export function rpcDrain(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<void>;
+
+/** Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up its
+ * jobs. */
+export interface WasmHostHandle { readonly opaque: 'wasm_host' }
+export function wasmHostClose(handle: WasmHostHandle): void;
+
+/** What a guest wrote. */
+export interface WasmResult {
+  output: Buffer;
+  /** the guest marked its output as JSON */
+  json: boolean;
+  /** used by the guest and its children */
+  fuel: bigint;
+  /** the job that ran it; empty for a local run */
+  job: string;
+}
+
+/** A module that a pool provides under a name. A limit of 0 is the default. */
+export interface WasmDeployment {
+  name: string;
+  /** job, service or daemon */
+  role: string;
+  digest: string;
+  pool: string;
+  allow: string[];
+  memoryBytes: bigint;
+  fuel: bigint;
+  children: number;
+  timeLimitNs: number;
+  /** of a service */
+  methods: string[];
+  /** the live hosts of the pool that have seen it */
+  hosts: number;
+}
+
+/** The outcome of removing a deployment. */
+export interface WasmRemoved {
+  existed: boolean;
+}
+
+/** Lets this node run a pool's guests. Without Wasmtime it logs a warning, and each guest fails. */
+export function wasmStartHost(
+  node: NodeHandle, tag: number, timeoutNs: number, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number, concurrency: number, instances: number, library: string,
+): Promise<WasmHostHandle>;
+
+/** Runs a module once, as a job of the pool. A guest that fails is REMOTE_ERROR, with the cause. */
+export function wasmRun(
+  node: NodeHandle, tag: number, timeoutNs: number, code: Uint8Array, input: Uint8Array, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number, entry: string, local: boolean,
+): Promise<WasmResult>;
+
+/** Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. `role` is job,
+ * service or daemon. */
+export function wasmDeploy(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, code: Uint8Array, role: string, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number,
+): Promise<WasmDeployment>;
+
+/** Removes a deployment. Its jobs and daemons wait until it is deployed again. */
+export function wasmRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<WasmRemoved>;
+
+/** Lists the deployments of all pools, by name. */
+export function wasmDeployments(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<WasmDeployment[]>;

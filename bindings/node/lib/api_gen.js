@@ -1817,3 +1817,81 @@ exports.serviceFailWithStatus = native.serviceFailWithStatus;
 exports.serviceReject = native.serviceReject;
 exports.serviceDrain = native.serviceDrain;
 exports.rpcDrain = native.rpcDrain;
+
+/** @param {unknown[]} flat */
+function readWasmResult(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      output: flat[at + 0],
+      json: flat[at + 1],
+      fuel: flat[at + 2],
+      job: flat[at + 3],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readWasmDeployment(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 11) {
+    records.push({
+      name: flat[at + 0],
+      role: flat[at + 1],
+      digest: flat[at + 2],
+      pool: flat[at + 3],
+      allow: flat[at + 4],
+      memoryBytes: flat[at + 5],
+      fuel: flat[at + 6],
+      children: flat[at + 7],
+      timeLimitNs: flat[at + 8],
+      methods: flat[at + 9],
+      hosts: flat[at + 10],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readWasmRemoved(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      existed: flat[at + 0],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readWasmDeploymentList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 11) {
+    records.push({
+      name: flat[at + 0],
+      role: flat[at + 1],
+      digest: flat[at + 2],
+      pool: flat[at + 3],
+      allow: flat[at + 4],
+      memoryBytes: flat[at + 5],
+      fuel: flat[at + 6],
+      children: flat[at + 7],
+      timeLimitNs: flat[at + 8],
+      methods: flat[at + 9],
+      hosts: flat[at + 10],
+    });
+  }
+  return records;
+}
+
+exports.wasmHostClose = native.wasmHostClose;
+exports.wasmStartHost = native.wasmStartHost;
+/** @param {unknown[]} args */
+exports.wasmRun = (...args) => native.wasmRun(...args).then(readWasmResult);
+/** @param {unknown[]} args */
+exports.wasmDeploy = (...args) => native.wasmDeploy(...args).then(readWasmDeployment);
+/** @param {unknown[]} args */
+exports.wasmRemove = (...args) => native.wasmRemove(...args).then(readWasmRemoved);
+/** @param {unknown[]} args */
+exports.wasmDeployments = (...args) => native.wasmDeployments(...args).then(readWasmDeploymentList);

@@ -85,4 +85,6 @@ export interface ModuleLimits {
   readonly rpcServices: number;
   /** queued and running calls per service and node */
   readonly rpcServiceCalls: number;
+  /** size of a WebAssembly module */
+  readonly wasmModuleBytes: number;
 }

@@ -5117,6 +5117,168 @@ Napi::Value rpc_drain(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+void flatten_wasm_result(FlatArray& to, const aspen_wasm_result_t& from) {
+  to.add(from.output, from.output_size);
+  to.add(from.json);
+  to.add(from.fuel);
+  to.add(from.job);
+}
+
+void flatten_wasm_deployment(FlatArray& to, const aspen_wasm_deployment_t& from) {
+  to.add(from.name);
+  to.add(from.role);
+  to.add(from.digest);
+  to.add(from.pool);
+  to.add(from.allow, from.allow_count);
+  to.add(from.memory_bytes);
+  to.add(from.fuel);
+  to.add(from.children);
+  to.add(from.time_limit_ns);
+  to.add(from.methods, from.methods_count);
+  to.add(from.hosts);
+}
+
+void flatten_wasm_removed(FlatArray& to, const aspen_wasm_removed_t& from) {
+  to.add(from.existed);
+}
+
+Napi::Value wasm_start_host(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_pool = in.text("pool");
+  const auto c_allow = in.text_list("allow");
+  const auto c_memory_bytes = in.bigint("memoryBytes");
+  const auto c_fuel = in.bigint("fuel");
+  const auto c_children = in.number<uint32_t>("children");
+  const auto c_time_limit_ns = in.number<int64_t>("timeLimitNs");
+  const auto c_concurrency = in.number<uint32_t>("concurrency");
+  const auto c_instances = in.number<uint32_t>("instances");
+  const auto c_library = in.text("library");
+  if (!in.valid()) return in.throw_error();
+  aspen_wasm_start_host_options_t options;
+  aspen_wasm_start_host_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  options.concurrency = c_concurrency;
+  options.instances = c_instances;
+  options.library = c_library;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wasm_start_host(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_wasm_host, aspen_wasm_host_free>, start);
+}
+
+Napi::Value wasm_run(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_code = in.bytes("code");
+  const auto c_input = in.bytes("input");
+  const auto c_pool = in.text("pool");
+  const auto c_allow = in.text_list("allow");
+  const auto c_memory_bytes = in.bigint("memoryBytes");
+  const auto c_fuel = in.bigint("fuel");
+  const auto c_children = in.number<uint32_t>("children");
+  const auto c_time_limit_ns = in.number<int64_t>("timeLimitNs");
+  const auto c_entry = in.text("entry");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_wasm_run_options_t options;
+  aspen_wasm_run_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  options.entry = c_entry;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wasm_run(node, c_code.data(), c_code.size(), c_input.data(), c_input.size(), &options, queue,
+                          tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_wasm_result, flatten_wasm_result>, start);
+}
+
+Napi::Value wasm_deploy(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_code = in.bytes("code");
+  const auto c_role = in.text("role");
+  const auto c_pool = in.text("pool");
+  const auto c_allow = in.text_list("allow");
+  const auto c_memory_bytes = in.bigint("memoryBytes");
+  const auto c_fuel = in.bigint("fuel");
+  const auto c_children = in.number<uint32_t>("children");
+  const auto c_time_limit_ns = in.number<int64_t>("timeLimitNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_wasm_deploy_options_t options;
+  aspen_wasm_deploy_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wasm_deploy(node, c_name, c_code.data(), c_code.size(), c_role, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_wasm_deployment, flatten_wasm_deployment>, start);
+}
+
+Napi::Value wasm_remove(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_wasm_options_t options;
+  aspen_wasm_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wasm_remove(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_wasm_removed, flatten_wasm_removed>, start);
+}
+
+Napi::Value wasm_deployments(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_wasm_options_t options;
+  aspen_wasm_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wasm_deployments(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_wasm_deployment_list, flatten_wasm_deployment>,
+                  start);
+}
+
 }  // namespace
 
 void add_api_functions(Napi::Object exports) {
@@ -5376,4 +5538,10 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "rpcDrain", rpc_drain);
   add_function(exports, "rpcStreamClose", close_handle<aspen_rpc_stream_t, aspen_rpc_stream_close>);
   add_function(exports, "serviceClose", close_handle<aspen_service_t, aspen_service_close>);
+  add_function(exports, "wasmStartHost", wasm_start_host);
+  add_function(exports, "wasmRun", wasm_run);
+  add_function(exports, "wasmDeploy", wasm_deploy);
+  add_function(exports, "wasmRemove", wasm_remove);
+  add_function(exports, "wasmDeployments", wasm_deployments);
+  add_function(exports, "wasmHostClose", close_handle<aspen_wasm_host_t, aspen_wasm_host_close>);
 }

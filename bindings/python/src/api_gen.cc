@@ -3976,6 +3976,140 @@ Op rpc_drain(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_rpc_drain");
 }
 
+using WasmHost = Handle<aspen_wasm_host_t, aspen_wasm_host_free>;
+
+py::tuple wasm_result_tuple(const aspen_wasm_result_t& from) {
+  return py::make_tuple(to_python(from.output, from.output_size), to_python(from.json), to_python(from.fuel),
+                        to_python(from.job));
+}
+
+py::tuple wasm_deployment_tuple(const aspen_wasm_deployment_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.role), to_python(from.digest),
+                        to_python(from.pool), to_python(from.allow, from.allow_count),
+                        to_python(from.memory_bytes), to_python(from.fuel), to_python(from.children),
+                        to_python(from.time_limit_ns), to_python(from.methods, from.methods_count),
+                        to_python(from.hosts));
+}
+
+py::tuple wasm_removed_tuple(const aspen_wasm_removed_t& from) {
+  return py::make_tuple(to_python(from.existed));
+}
+
+Op wasm_start_host(Node& node, const py::str& pool, const std::vector<py::str>& allow, uint64_t memory_bytes,
+                   uint64_t fuel, uint32_t children, int64_t time_limit_ns, uint32_t concurrency,
+                   uint32_t instances, const py::str& library, int64_t timeout_ns, Queue* queue,
+                   uint64_t tag) {
+  const auto c_pool = c_text("pool", pool);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_memory_bytes = memory_bytes;
+  const auto c_fuel = fuel;
+  const auto c_children = children;
+  const auto c_time_limit_ns = time_limit_ns;
+  const auto c_concurrency = concurrency;
+  const auto c_instances = instances;
+  const auto c_library = c_text("library", library);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_wasm_start_host_options_t options;
+  aspen_wasm_start_host_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  options.concurrency = c_concurrency;
+  options.instances = c_instances;
+  options.library = c_library;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wasm_start_host(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wasm_start_host");
+}
+
+Op wasm_run(Node& node, const py::bytes& code, const py::bytes& input, const py::str& pool,
+            const std::vector<py::str>& allow, uint64_t memory_bytes, uint64_t fuel, uint32_t children,
+            int64_t time_limit_ns, const py::str& entry, bool local, int64_t timeout_ns, Queue* queue,
+            uint64_t tag) {
+  const auto c_code = std::string_view(code);
+  const auto c_input = std::string_view(input);
+  const auto c_pool = c_text("pool", pool);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_memory_bytes = memory_bytes;
+  const auto c_fuel = fuel;
+  const auto c_children = children;
+  const auto c_time_limit_ns = time_limit_ns;
+  const auto c_entry = c_text("entry", entry);
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_wasm_run_options_t options;
+  aspen_wasm_run_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  options.entry = c_entry;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wasm_run(node.handle(), c_code.data(), c_code.size(), c_input.data(),
+                                        c_input.size(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wasm_run");
+}
+
+Op wasm_deploy(Node& node, const py::str& name, const py::bytes& code, const py::str& role,
+               const py::str& pool, const std::vector<py::str>& allow, uint64_t memory_bytes, uint64_t fuel,
+               uint32_t children, int64_t time_limit_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_code = std::string_view(code);
+  const auto c_role = c_text("role", role);
+  const auto c_pool = c_text("pool", pool);
+  const auto c_allow = c_text_list("allow", allow);
+  const auto c_memory_bytes = memory_bytes;
+  const auto c_fuel = fuel;
+  const auto c_children = children;
+  const auto c_time_limit_ns = time_limit_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_wasm_deploy_options_t options;
+  aspen_wasm_deploy_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.pool = c_pool;
+  options.allow = c_allow.data();
+  options.allow_count = c_allow.size();
+  options.memory_bytes = c_memory_bytes;
+  options.fuel = c_fuel;
+  options.children = c_children;
+  options.time_limit_ns = c_time_limit_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wasm_deploy(node.handle(), c_name, c_code.data(), c_code.size(), c_role,
+                                           &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wasm_deploy");
+}
+
+Op wasm_remove(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_wasm_options_t options;
+  aspen_wasm_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wasm_remove(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wasm_remove");
+}
+
+Op wasm_deployments(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_wasm_options_t options;
+  aspen_wasm_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wasm_deployments(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wasm_deployments");
+}
+
 }  // namespace
 
 void bind_api(py::module_& module) {
@@ -4451,6 +4585,17 @@ void bind_api(py::module_& module) {
   module.def("service_reject", &service_reject);
   module.def("service_drain", &service_drain);
   module.def("rpc_drain", &rpc_drain);
+  bind_handle<WasmHost, aspen_op_take_wasm_host, aspen_wasm_host_close>(module, "WasmHost", "take_wasm_host");
+  module.def("read_wasm_result", &read_record<aspen_op_wasm_result, wasm_result_tuple>);
+  module.def("read_wasm_deployment", &read_record<aspen_op_wasm_deployment, wasm_deployment_tuple>);
+  module.def("read_wasm_removed", &read_record<aspen_op_wasm_removed, wasm_removed_tuple>);
+  module.def("read_wasm_deployment_list",
+             &read_records<aspen_op_wasm_deployment_list, wasm_deployment_tuple>);
+  module.def("wasm_start_host", &wasm_start_host);
+  module.def("wasm_run", &wasm_run);
+  module.def("wasm_deploy", &wasm_deploy);
+  module.def("wasm_remove", &wasm_remove);
+  module.def("wasm_deployments", &wasm_deployments);
 }
 
 }  // namespace aspen::python

@@ -1,0 +1,112 @@
+/* The host functions of a WebAssembly guest, for C and C++. docs/webassembly.md is the guide.
+ *
+ * They are imports of the module "aspen". Bytes are an i32 address and an i32 size, every other parameter is
+ * an i64, and so is every result. A negative result is an error code of aspen.h, negated.
+ *
+ * An instance has one buffer, which guest_read copies from. It starts as the input. A function that returns
+ * data puts it there and returns its size; one that fails puts its message there.
+ *
+ * A call that the guest's grant does not allow never returns: it ends the instance. */
+#ifndef ASPEN_GUEST_H
+#define ASPEN_GUEST_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* Defines an entry point: ASPEN_EXPORT(run) { ... } */
+#define ASPEN_EXPORT(name) __attribute__((export_name(#name))) void aspen_export_##name(void)
+/* A string literal as an address and a size. */
+#define ASPEN_TEXT(literal) "" literal, sizeof(literal) - 1
+#define ASPEN_IMPORT(name) __attribute__((import_module("aspen"), import_name(#name))) int64_t guest_##name
+
+enum { GUEST_NOT_FOUND = -3, GUEST_TIMED_OUT = -13 };
+
+/* ---- Every guest ---- */
+
+/* Copies up to `capacity` bytes from the start of the buffer, and returns the buffer's whole size. */
+ASPEN_IMPORT(read)(void* into, size_t capacity);
+/* Appends to the job's result or the call's reply. */
+ASPEN_IMPORT(write)(const void* data, size_t size);
+/* Marks that result or reply as JSON. */
+ASPEN_IMPORT(json)(void);
+/* Ends the job, call or event with an error. */
+__attribute__((noreturn)) ASPEN_IMPORT(fail)(const char* message, size_t size);
+/* Adds a line to the job's log, or else to the host's. */
+ASPEN_IMPORT(log)(const char* line, size_t size);
+
+enum {
+  GUEST_SELF,    /* this instance's id */
+  GUEST_PARENT,  /* 0 for the first instance */
+  GUEST_SENDER,  /* of the last message received */
+  GUEST_TAG,     /* of that message */
+  GUEST_HANDLE,  /* that came with it, or 0 */
+  GUEST_TIME_MS, /* since 1970; in a daemon, the event's time */
+  GUEST_POSITION /* of a daemon's event, from 1. A daemon has only this and the time */
+};
+ASPEN_IMPORT(info)(int64_t fact);
+
+/* Needs `publish`. In a daemon, this and guest_post are outputs of the event. */
+ASPEN_IMPORT(publish)(const char* channel, size_t channel_size, const void* data, size_t size);
+/* Sends an event to a daemon. Needs `daemon`. */
+ASPEN_IMPORT(post)(const char* daemon, size_t daemon_size, const void* data, size_t size);
+
+/* ---- Jobs and services ---- */
+
+/* Needs `kv-read`. Returns the value, or GUEST_NOT_FOUND. */
+ASPEN_IMPORT(get)(const void* key, size_t key_size);
+/* These need `kv-write`, and return the store's revision. */
+ASPEN_IMPORT(put)(const void* key, size_t key_size, const void* value, size_t size);
+ASPEN_IMPORT(delete)(const void* key, size_t key_size);
+/* Calls SERVICE.METHOD and returns the reply. Needs `call` for the service. */
+ASPEN_IMPORT(call)(const char* target, size_t target_size, const void* data, size_t size, int64_t is_json);
+
+enum { GUEST_LINKED = 1, GUEST_MAY_SPAWN = 2 };
+/* Runs the export `entry` in a new instance of this module, and returns its id. Needs `children`. The child
+ * has only the permissions in `allow`, separated by spaces. A limit of 0 is the parent's. */
+ASPEN_IMPORT(spawn)(const char* entry, size_t entry_size, const void* input, size_t input_size,
+                    const char* allow, size_t allow_size, int64_t memory_bytes, int64_t fuel, int64_t flags);
+/* From now on a failure of either instance ends the other. An instance that has ended counts as failed. */
+ASPEN_IMPORT(link)(int64_t instance);
+/* Makes the end of a linked instance a message with the tag GUEST_EXIT. It holds the error, or is empty. */
+ASPEN_IMPORT(trap_exits)(int64_t enabled);
+enum { GUEST_EXIT = -1, GUEST_FOREVER = -1 };
+/* Sends to an instance of this run, without waiting. The tag is not negative. A `handle` other than 0 moves
+ * to the receiver, who needs no permission to use it. */
+ASPEN_IMPORT(send)(int64_t instance, int64_t tag, const void* data, size_t size, int64_t handle);
+/* Returns the oldest message with one of the tags, or with any if there are none, or GUEST_TIMED_OUT. Others
+ * stay in order. `tags_size` is in bytes. GUEST_EXIT cannot be combined with other tags. */
+ASPEN_IMPORT(receive)(const int64_t* tags, size_t tags_size, int64_t timeout_ms);
+
+/* Returns a handle of the lock. Needs `coordinate`. The lock is released when its holder ends. */
+ASPEN_IMPORT(lock)(const char* name, size_t name_size, int64_t wait);
+/* Returns the lock's fencing token, or fails if the lock was lost. */
+ASPEN_IMPORT(token)(int64_t lock);
+/* Stores a blob and returns its handle; the buffer gets the digest. Needs `blob-write` for the pin. A
+ * `ttl_ms` of 0 keeps the pin until it is removed. */
+ASPEN_IMPORT(blob_put)(const char* pin, size_t pin_size, const void* data, size_t size, int64_t ttl_ms);
+/* Returns a handle. Needs `blob-read` for one of the blob's pins. */
+ASPEN_IMPORT(blob_open)(const char* digest, size_t digest_size);
+/* Returns bytes of the blob; fewer than `length` only at its end. */
+ASPEN_IMPORT(blob_read)(int64_t blob, int64_t offset, int64_t length);
+ASPEN_IMPORT(close)(int64_t handle);
+
+/* ---- Daemons ---- */
+
+/* Returns the name of the event's channel, timer or daemon; empty for a program's call. */
+ASPEN_IMPORT(source)(void);
+/* The timer's events go to the export on_timer. A `period_ms` of 0 fires once. */
+ASPEN_IMPORT(set_timer)(const char* name, size_t name_size, const void* data, size_t size, int64_t delay_ms,
+                        int64_t period_ms);
+ASPEN_IMPORT(cancel_timer)(const char* name, size_t name_size);
+/* The daemon exits after this event; with a reason, as a failure. */
+ASPEN_IMPORT(exit)(const char* reason, size_t size);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
