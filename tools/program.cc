@@ -113,6 +113,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_kv(*this);
   add_index(*this);
   add_blob(*this);
+  add_wasm(*this);
   add_dir(*this);
   add_collection(*this);
   add_registry(*this);

@@ -92,6 +92,7 @@ void add_index(Program& program);
 void add_quota(Program& program);
 void add_queue(Program& program);
 void add_blob(Program& program);
+void add_wasm(Program& program);
 void add_bus(Program& program);
 void add_event_log(Program& program);
 void add_jobs(Program& program);

@@ -20,6 +20,7 @@ if [ -x "$root/build/release/bin/aspen" ]; then
   export ASPEN_BIN=${ASPEN_BIN:-$root/build/release/bin/aspen}
 fi
 # A checkout may belong to another user, whose history Go then refuses to read.
+export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export GOFLAGS="-buildvcs=false ${GOFLAGS:-}"
 
 echo "go: gofmt and go vet ($(go version))"

@@ -29,6 +29,7 @@ import type { Daemons } from './types/daemon.js';
 import type { EventLogMethods } from './types/event_log.js';
 import type * as collections from './types/collections.js';
 import type { Blobs } from './types/blob.js';
+import type { Wasm } from './types/wasm.js';
 import type { Registry } from './types/registry.js';
 import type { Capabilities, Mesh, NetworkOptions } from './types/mesh.js';
 import type { MonitorMethods } from './types/monitor.js';
@@ -62,6 +63,7 @@ export * from './types/supervision.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/blob.js';
+export * from './types/wasm.js';
 export * from './types/registry.js';
 export * from './types/mesh.js';
 export * from './types/paths.js';
@@ -444,6 +446,7 @@ export interface Node
   extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
     RpcMethods {
   readonly blobs: Blobs;
+  readonly wasm: Wasm;
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

@@ -27,6 +27,7 @@ const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
 const { Jobs } = require('./jobs.js');
 const { Queue, listQueues } = require('./queue.js');
+const { Wasm } = require('./wasm.js');
 
 const EMBEDDED = 0;
 const FOUND = 1;
@@ -61,6 +62,7 @@ class Node {
       address: { value: address, enumerable: true },
       kv: { value: new KV(handle) },
       blobs: { value: new Blobs(this.#owner) },
+      wasm: { value: new Wasm(this.#owner) },
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       admin: { value: new Admin(this.#owner) },

@@ -111,6 +111,8 @@ from ._types import (
     Status,
     TicketInfo,
 )
+from ._wasm import Wasm, WasmHost
+from ._wasm_calls import WasmDeployment, WasmGrant, WasmResult
 from ._watch import Watch
 from .errors import (
     AlreadyExists,
@@ -210,6 +212,11 @@ _MESSAGING: Collection[type] = (
     BlobWriter,
     Blobs,
     BlobsCollected,
+    Wasm,
+    WasmDeployment,
+    WasmGrant,
+    WasmHost,
+    WasmResult,
     Bus,
     BusEvent,
     BusPage,
@@ -530,6 +537,11 @@ __all__ = [
     "Unavailable",
     "Unsupported",
     "Verification",
+    "Wasm",
+    "WasmDeployment",
+    "WasmGrant",
+    "WasmHost",
+    "WasmResult",
     "Watch",
     "WatchBatch",
     "Worker",

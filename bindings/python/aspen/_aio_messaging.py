@@ -17,6 +17,7 @@ from ._aio_queue import Queues
 from ._aio_rpc_node import RpcMethods
 from ._aio_run import Items, run
 from ._aio_supervision import Supervised, Supervising
+from ._aio_wasm import Wasm
 from ._daemon_host import Factory
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
 from ._dispatcher import AsyncServing
@@ -197,6 +198,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def blobs(self) -> Blobs:
         """As `aspen.Node.blobs`."""
         return Blobs(self)
+
+    @property
+    def wasm(self) -> Wasm:
+        """As `aspen.Node.wasm`."""
+        return Wasm(self)
 
     @property
     def admin(self) -> Admin:

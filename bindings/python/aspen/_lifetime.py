@@ -25,6 +25,7 @@ class NodeBase:
         self._handle: _native.Node | None = native
         self._closed = False
         self._hosts_daemons = False
+        self._wasm_hosts: set[_native.WasmHost] = set()  # which the garbage collector would close
         self._inherited = False  # from the parent of a fork
         #: The node's id, 52 characters: its public key.
         self.id: str = native.id

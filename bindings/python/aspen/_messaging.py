@@ -28,6 +28,7 @@ from ._rpc_node import RpcMethods
 from ._run import run, walk
 from ._supervision import Supervised, Supervising
 from ._types import Bytes
+from ._wasm import Wasm
 
 
 class MeshWatch(Reader[MeshPeer]):
@@ -206,6 +207,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def blobs(self) -> Blobs:
         """Large objects, addressed by their content."""
         return Blobs(self)
+
+    @property
+    def wasm(self) -> Wasm:
+        """Sandboxed WebAssembly guests."""
+        return Wasm(self)
 
     @property
     def admin(self) -> Admin:

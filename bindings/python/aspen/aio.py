@@ -58,6 +58,7 @@ from ._aio_rpc_node import Duplex, Service, Stream
 from ._aio_run import Items, Range, run, run_read
 from ._aio_supervision import DaemonExits, DaemonGroup, hand_over
 from ._aio_transaction import Branch, Transaction, open_branch, transact
+from ._aio_wasm import Wasm, WasmHost
 from ._aio_watch import Watch
 from ._changes import watch_call
 from ._calls import NodeOptions
@@ -544,6 +545,8 @@ __all__ = [
     "Stream",
     "Subscription",
     "Transaction",
+    "Wasm",
+    "WasmHost",
     "Watch",
     "Worker",
     "connect",
@@ -598,6 +601,8 @@ for _class in (
     Semaphore,
     Sequence,
     Transaction,
+    Wasm,
+    WasmHost,
     Watch,
     DaemonHandle,
     Daemons,

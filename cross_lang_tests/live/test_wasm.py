@@ -1,0 +1,203 @@
+"""C guests on `aspen wasm host` processes."""
+
+import json
+import os
+import signal
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+import aspen
+import pytest
+from demo_support import ASPEN, COMPILE_GUEST
+
+ALLOW = [f"{name}:app/" for name in ("kv-read", "kv-write", "publish", "coordinate", "blob-read", "blob-write")]
+ALLOW += ["call:upper"]
+FOREVER = 10**12
+
+
+@pytest.fixture(scope="module")
+def guest(tmp_path_factory):
+    path = tmp_path_factory.mktemp("guest") / "guest.wasm"
+    subprocess.run([*COMPILE_GUEST, "-o", path, Path(__file__).parent / "guests/guest.c"], check=True)
+    return path
+
+
+@pytest.fixture(scope="module")
+def node(cluster):
+    with aspen.connect(cluster.ticket) as connected:
+        yield connected
+
+
+@pytest.fixture(scope="module")
+def start_host(cluster):
+    """Returns the process, with its node's `id`."""
+    with ExitStack() as stack:
+
+        def start(*flags):
+            command = [ASPEN, "wasm", "host", "-o", "json", "--timeout", "60s", *flags]
+            command += [f"--allow={entry}" for entry in ALLOW]
+            environment = {**os.environ, "ASPEN_TICKET": cluster.ticket}
+            process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, env=environment))
+            stack.callback(process.kill)
+            process.id = json.loads(process.stdout.readline())["node"]
+            return process
+
+        yield start
+
+
+@pytest.fixture(scope="module")
+def run(node, guest, start_host):
+    start_host()
+    digest = node.blobs.put(guest.read_bytes())
+    return lambda entry, data=b"", **grant: node.wasm.run(digest, data, entry=entry, timeout=60, **grant)
+
+
+def failure(function, *arguments, **options):
+    with pytest.raises(aspen.RemoteError) as caught:
+        function(*arguments, **options)
+    return str(caught.value)
+
+
+def test_a_daemon_counts_and_migrates_beside_guests_that_misbehave(node, guest, start_host):
+    hosts = [start_host("--pool", "busy") for _ in range(3)]
+    assert node.wasm.deploy("counter", guest, "daemon", pool="busy", timeout=60).hosts == 3
+    counter = node.daemons.spawn("counter", "visits", timeout=60)
+    node.wasm.deploy("loop", guest, "service", pool="busy", fuel=FOREVER, timeout=60)
+    counts, done = [], threading.Event()
+
+    def count():
+        while not done.is_set():
+            counts.append(int(counter.call(b"", timeout=60)))
+
+    def misbehave():
+        for entry, cause in [("hog", "ran out of memory"), ("overstep", 'denied kv-write on "secret"')]:
+            assert cause in failure(node.wasm.run, guest, entry=entry, pool="busy", timeout=60)
+
+    def loop(client, entry, host):
+        with pytest.raises(aspen.AspenError):
+            client.call(f"loop.{entry}", b"", provider=host.id, timeout=600)
+
+    def advance():
+        goal = len(counts) + 20
+        while len(counts) < goal:
+            assert not counting.done(), counting.result()
+            time.sleep(0.01)
+
+    with ThreadPoolExecutor(12) as threads, aspen.connect(node.ticket()) as client:
+        endless = [threads.submit(loop, client, entry, host) for entry in ("spin", "spin_on_host") for host in hosts]
+        counting, others = threads.submit(count), threads.submit(misbehave)
+        try:
+            for _ in range(3):
+                advance()
+                target = next(host for host in hosts if host.id != counter.info().host)
+                assert counter.migrate(to=target.id, timeout=60).host == target.id
+            others.result()
+            assert not any(call.done() for call in endless)
+            for how in (signal.SIGTERM, signal.SIGKILL):
+                advance()
+                next(host for host in hosts if host.id == counter.info().host).send_signal(how)
+            advance()
+        finally:
+            done.set()
+        counting.result()
+    assert counts == list(range(1, len(counts) + 1))
+    assert node.kv.get("secret") is None
+
+
+def test_a_daemon_outlives_its_failed_events(node, guest, run):
+    node.wasm.deploy("fragile", guest, "daemon", fuel=10**7, allow=["publish:app/"], timeout=60)
+    daemon = node.daemons.spawn("fragile", "fragile", timeout=60)
+    causes = {"spin": "out of fuel", "hog": "out of memory", "get": "replayed", "shout": "denied publish"}
+    # Each crash leaves a frame on the guest's stack, which has room for three.
+    for event, cause in [*causes.items(), *[("crash", "unreachable")] * 5]:
+        assert cause in failure(daemon.call, event.encode())
+    with node.subscribe("app/due") as reminders:
+        assert daemon.call(b"remind") == b"1"
+        assert reminders.next(timeout=60).data == b"tea"
+    state = daemon.snapshot()
+    assert len(state) < 2**15
+    assert node.daemons.spawn("fragile", "copy", snapshot=state).call(b"") == b"2"
+    assert "deploy that one" in failure(
+        node.daemons.spawn, "fragile", "other", snapshot=state.replace(state[5:9], b"0000", 1)
+    )
+    with pytest.raises(aspen.AlreadyExists, match="is a daemon kind"):
+        node.wasm.deploy("fragile", guest, "daemon")
+
+
+def test_limits_end_one_run(run):
+    for entry in ("spin", "spin_on_host", "spin_on_memory"):
+        assert "out of fuel after 100000000 units" in failure(run, entry, fuel=10**8)
+    assert "its limit is 4194304" in failure(run, "hog", memory_bytes=2**22)
+    assert "its limit is 1000" in failure(run, "run", memory_bytes=1000)
+    for entry in ("wait", "spin"):
+        assert "time limit of 100 ms" in failure(run, entry, time_limit=0.1, fuel=FOREVER)
+    assert "fd_write" in failure(run, "open_file")
+    assert 'exports no function "none"' in failure(run, "none")
+    assert '"kv-write", which the host does not have' in failure(run, "overstep", allow=["kv-write"])
+    assert "the host allows 268435456" in failure(run, "run", memory_bytes=2**29)
+    assert run("fresh").fuel == run("fresh").fuel > 60_000
+
+
+def test_a_guest_uses_what_it_is_granted(node, run):
+    node.kv.put("app/in", "text")
+    with node.serve("upper", {"run": bytes.upper}), node.subscribe("app/done") as done:
+        for missing in ("kv-read", "call", "kv-write"):
+            allow = [entry for entry in ALLOW if not entry.startswith(missing)]
+            assert f"denied {missing}" in failure(run, "cluster", allow=allow)
+        run("cluster", allow=ALLOW)
+        assert done.next(timeout=60).data == b"TEXT"
+    assert (node.kv.get("app/in"), node.kv.get("app/out").value) == (None, b"TEXT")
+    shared, private = (node.blobs.put(pin, pin=pin).encode() for pin in ("app/a", "other"))
+    assert run("read_blob", shared, allow=ALLOW).output == b"pp/a"
+    for digest in (private, b"0" * 64):
+        assert "denied blob-read" in failure(run, "read_blob", digest, allow=ALLOW)
+
+
+def test_children_link_receive_and_only_narrow(run):
+    family = {"allow": ALLOW, "children": 3}
+    assert run("bequeath", **family).output == b"heirloom"
+    assert "denied `spawn`" in failure(run, "bequeath", allow=ALLOW)
+    assert "which its parent does not have" in failure(run, "depend", b"overstep kv-write", **family)
+    assert "linked to ended: the guest was denied kv-read" in failure(run, "depend", b"cluster publish:app/", **family)
+    assert run("supervise", b"run", **family).output == b""
+    assert b"denied `spawn`" in run("supervise", b"breed", **family).output
+    assert b"out of memory" in run("supervise", b"hog", **family).output
+    assert run("breed", **family).output == b"3"
+    assert "out of fuel" in failure(run, "depend", b"spin", fuel=10**7, **family)
+
+
+def test_deployed_jobs_and_services(node, guest, run):
+    node.wasm.deploy("echo", guest, "job", timeout=60)
+    job = node.jobs.submit("echo", b"hello")
+    assert job.result(timeout=60) == b"hello"
+    fuel = run("run", b"hello").fuel
+    assert [line.text for line in job.logs()] == ["a line\\x1b[2J", f"used {fuel} units of fuel"]
+
+    made = node.wasm.deploy("echo", guest, "service", fuel=10**6, timeout=60)
+    assert "run" in made.methods and "_heir" not in made.methods
+    assert "out of fuel" in failure(node.call, "echo.spin", b"")
+    assert node.call("echo.run", b"hello") == b"hello"
+    pins = node.blobs.stat(made.digest).pins
+    assert node.wasm.remove("echo", timeout=60)
+    assert len(node.blobs.stat(made.digest).pins) == len(pins) - 1
+    assert "echo" not in [service.name for service in node.services()]
+    assert "is a WebAssembly pool" in failure(node.jobs.submit("wasm", 1).result, timeout=60)
+
+
+def test_a_narrow_ticket_runs_guests_but_cannot_deploy(node, guest, run):
+    with aspen.connect(node.ticket(allow=["job:wasm", "blob-write:wasm"])) as tenant:
+        assert tenant.wasm.run(guest, b"hi", timeout=60).output == b"hi"
+        with pytest.raises(aspen.PermissionDenied, match="admin"):
+            tenant.wasm.deploy("mine", guest, "job")
+
+
+def test_a_missing_wasmtime_fails_the_guest_and_not_the_host(node, guest, start_host):
+    host = start_host("--pool", "bare", "--library", "/nowhere/libwasmtime.so")
+    node.wasm.deploy("stuck", guest, "daemon", pool="bare", timeout=60)
+    assert "cannot load Wasmtime" in failure(node.daemons.spawn, "stuck", "stuck", timeout=60)
+    host.terminate()
+    assert host.wait(60) == 0
