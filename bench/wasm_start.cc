@@ -28,15 +28,21 @@ void require(bool ok, std::string_view why) {
   std::exit(2);
 }
 
-// Wasmtime's default configuration, with fuel as its only addition.
+// Wasmtime's default configuration, with fuel, and optionally with its pooling allocator.
 class Bare {
  public:
-  explicit Bare(const std::string& binary) : library_(std::getenv("ASPEN_WASMTIME")) {
+  Bare(const std::string& binary, bool pooled) : library_(std::getenv("ASPEN_WASMTIME")) {
     const aspen::Result<Wasmtime> loaded = Wasmtime::load("");
     require(loaded.has_value(), loaded ? "" : loaded.error().message);
     api_ = *loaded;
     Config* config = api_.wasm_config_new();
     api_.wasmtime_config_consume_fuel_set(config, true);
+    if (pooled) {
+      void* pool = library_.find<void*()>("wasmtime_pooling_allocation_config_new")();
+      library_.find<void(void*, size_t)>(
+          "wasmtime_pooling_allocation_config_linear_memory_keep_resident_set")(pool, 512U << 10);
+      library_.find<void(Config*, void*)>("wasmtime_pooling_allocation_strategy_set")(config, pool);
+    }
     engine_ = api_.wasm_engine_new_with_config(config);
     Module* module = nullptr;
     check(api_.wasmtime_module_new(engine_, binary.data(), binary.size(), &module));
@@ -138,11 +144,12 @@ int main(int argc, char** argv) {
   std::ifstream file(argv[2], std::ios::binary);
   const std::string binary(std::istreambuf_iterator<char>(file), {});
   const double seconds = std::atof(argv[3]) / kRounds;
-  Bare bare(binary);
+  Bare bare(binary, false), pooled(binary, true);
   Hosted hosted(argv[1], binary);
   hosted.run(1);  // compiles it
   for (int round = 0; round < kRounds; ++round) {
     time_round("bare", 1, seconds, [&] { bare.run(); }, [] {});
+    time_round("pooled", 1, seconds, [&] { pooled.run(); }, [] {});
     for (const size_t in_flight : {1U, 64U})
       time_round("aspen", in_flight, seconds, [&] { hosted.run(in_flight); }, [&] { hosted.drain(0); });
   }

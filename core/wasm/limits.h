@@ -38,6 +38,7 @@ inline constexpr size_t kCachedModulesMax = 64;  // compiled; the least recently
 // Of one node.
 inline constexpr size_t kHostsMax = 16;
 inline constexpr size_t kGuestThreadsMax = 64;
+inline constexpr size_t kSpareMappingsMax = 32;  // of the process
 
 // A guest gives up its thread after this much fuel. Changing these changes where a daemon runs out of fuel.
 inline constexpr uint64_t kSliceFuel = 1'000'000;

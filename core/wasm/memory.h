@@ -1,12 +1,19 @@
-// A guest's linear memory. It reserves address space for its limit, so it never moves.
+// A guest's linear memory and its call stack.
+//
+// Unmapping interrupts every other running thread of the process, which costs more than starting a guest. So
+// up to kSpareMappingsMax mappings of each kind are kept for later guests.
 //
 // Thread safety: any thread, one at a time.
 #pragma once
 
 #include <cstddef>
+#include <span>
+
+#include "core/wasm/wasmtime.h"
 
 namespace aspen::wasm {
 
+// It reserves address space for its limit, so it never moves.
 class Memory {
  public:
   Memory() = default;
@@ -20,13 +27,15 @@ class Memory {
   void grow(size_t size) { size_ = size; }
   void zero();
 
-  char* data() const { return data_; }
+  char* data() const { return reserved_.data(); }
   size_t size() const { return size_; }
 
  private:
-  char* data_ = nullptr;
+  std::span<char> reserved_;
   size_t size_ = 0;
-  size_t capacity_ = 0;
 };
+
+// A wt::StackCreator's function. `api` is the wt::Wasmtime.
+wt::Failure* create_stack(void* api, size_t size, bool zeroed, wt::Stack* stack) noexcept;
 
 }  // namespace aspen::wasm

@@ -8,7 +8,8 @@
 namespace aspen::wasm {
 namespace {
 
-wt::Engine* make_engine(const wt::Wasmtime& api) {
+// `api` outlives it.
+wt::Engine* make_engine(wt::Wasmtime& api) {
   wt::Config* config = api.wasm_config_new();
   api.wasmtime_config_consume_fuel_set(config, true);
   api.wasmtime_config_max_wasm_stack_set(config, kGuestStackBytes);
@@ -22,6 +23,8 @@ wt::Engine* make_engine(const wt::Wasmtime& api) {
   api.wasmtime_config_memory_init_cow_set(config, false);
   const wt::MemoryCreator memories{nullptr, &Instance::create_memory, nullptr};
   api.wasmtime_config_host_memory_creator_set(config, &memories);
+  const wt::StackCreator stacks{&api, &create_stack, nullptr};
+  api.wasmtime_config_host_stack_creator_set(config, &stacks);
   // A daemon's replay must agree on every processor, and its state must be one memory.
   api.wasmtime_config_cranelift_nan_canonicalization_set(config, true);
   api.wasmtime_config_wasm_relaxed_simd_deterministic_set(config, true);
@@ -63,10 +66,11 @@ Result<const Runtime*> Runtime::open(const std::string& library) {
   const std::lock_guard lock(*mutex);
   if (const auto found = opened->find(library); found != opened->end()) return &found->second;
   ASPEN_TRY(const wt::Wasmtime api, wt::Wasmtime::load(library));
-  Runtime runtime{api, make_engine(api)};
+  Runtime& runtime = opened->emplace(library, Runtime{api}).first->second;
+  runtime.engine = make_engine(runtime.api);
   runtime.linker = api.wasmtime_linker_new(runtime.engine);
   for (const Signature& function : kImports) define_import(runtime, function);
-  return &opened->emplace(library, runtime).first->second;
+  return &runtime;
 }
 
 Result<std::shared_ptr<const Compiled>> Compiled::make(const Runtime& runtime, std::string digest,

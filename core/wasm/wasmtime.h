@@ -76,6 +76,17 @@ struct MemoryCreator {
   void (*finalize)(void*);
 };
 
+struct Stack {
+  void* data;
+  char* (*top)(void* data, size_t* size);
+  void (*finalize)(void*);
+};
+struct StackCreator {
+  void* data;
+  Failure* (*create)(void* data, size_t size, bool zeroed, Stack*);
+  void (*finalize)(void*);
+};
+
 // clang-format off
 #define ASPEN_WASMTIME_FUNCTIONS(F)                                                                          \
   F(wasm_config_new, Config*())                                                                              \
@@ -96,6 +107,7 @@ struct MemoryCreator {
   F(wasmtime_config_memory_guard_size_set, void(Config*, uint64_t))                                          \
   F(wasmtime_config_max_wasm_stack_set, void(Config*, size_t))                                               \
   F(wasmtime_config_host_memory_creator_set, void(Config*, const MemoryCreator*))                            \
+  F(wasmtime_config_host_stack_creator_set, void(Config*, const StackCreator*))                              \
   F(wasm_engine_new_with_config, Engine*(Config*))                                                           \
   F(wasm_engine_delete, void(Engine*))                                                                       \
   F(wasm_valtype_new, ValueType*(uint8_t))                                                                   \
