@@ -3,6 +3,7 @@
 
 #include "tools/bytes_text.h"
 #include "tools/job_options.h"
+#include "tools/streams.h"
 
 namespace aspen::tools {
 namespace {

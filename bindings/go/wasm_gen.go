@@ -186,7 +186,8 @@ func apiWasmDeploy(ctx context.Context, node *Node, name string, code []byte, ro
 	return apiCopyWasmDeployment(C.aspen_op_wasm_deployment(op.result.op)), nil
 }
 
-// apiWasmRemove removes a deployment. Its jobs and daemons wait until it is deployed again.
+// apiWasmRemove removes a deployment. Its jobs wait until it is deployed again. A daemon kind must have
+// no daemons.
 func apiWasmRemove(ctx context.Context, node *Node, name string) (result apiWasmRemoved, err error) {
 	var in apiInputs
 	defer in.release(node)

@@ -4768,8 +4768,8 @@ typedef struct aspen_wasm_options {
 } aspen_wasm_options_t;
 ASPEN_API void aspen_wasm_options_init(aspen_wasm_options_t* options, size_t struct_size);
 
-/* Removes a deployment. Its jobs and daemons wait until it is deployed again. Result:
- * aspen_op_wasm_removed. Errors: PERMISSION_DENIED. */
+/* Removes a deployment. Its jobs wait until it is deployed again. A daemon kind must have no daemons.
+ * Result: aspen_op_wasm_removed. Errors: ALREADY_EXISTS, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_wasm_remove(aspen_node_t* node, const char* name, const aspen_wasm_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 

@@ -8,7 +8,7 @@ namespace aspen::wasm {
 namespace {
 
 constexpr BytesView kBinaryHeader{"\0asm\1\0\0\0", 8};
-enum Section : uint8_t { kMemories = 5, kGlobals = 6, kExports = 7, kStart = 8, kDataCount = 12 };
+enum Section : uint8_t { kMemories = 5, kGlobals = 6, kExports = 7, kStart = 8, kCode = 10, kDataCount = 12 };
 enum ExportKind : uint8_t { kFunctionKind = 0, kMemoryKind = 2, kGlobalKind = 3 };
 
 // After a fault it is at its end and returns zeros.
@@ -39,6 +39,19 @@ struct Cursor {
     return 0;
   }
 };
+
+Result<> check_functions(Cursor& code) {
+  const uint64_t count = code.number();
+  if (count > kFunctionsMax)
+    return fail(Code::LIMIT_EXCEEDED, "the module has {} functions; at most {}", count, kFunctionsMax);
+  for (uint64_t index = 0; index < count && code.ok; ++index) {
+    const size_t size = code.take(code.number()).size();
+    if (size <= kFunctionBytesMax) continue;
+    return fail(Code::LIMIT_EXCEEDED, "function {} of the module is {} bytes; at most {}", index, size,
+                kFunctionBytesMax);
+  }
+  return {};
+}
 
 void put_number(Bytes& out, uint64_t value) {
   for (; value >= 0x80; value >>= 7) out += static_cast<char>(value | 0x80);
@@ -75,6 +88,7 @@ Result<Outline> read_outline(BytesView binary) {
     Cursor section{file.take(file.number())};
     if (id == kMemories) outline.has_memory = section.number() > 0;
     if (id == kGlobals) outline.globals = section.number();
+    if (id == kCode) ASPEN_CHECK(check_functions(section));
     if (id == kExports && outline.exports_begin == 0) {
       outline.export_count = section.number();
       outline.exports_begin = begin;

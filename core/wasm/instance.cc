@@ -64,7 +64,8 @@ Result<Instance::Stop> Instance::resume() {
     if (api_.wasmtime_call_future_poll(future_)) {
       finish_stage();
     } else if (!failure_) {
-      if (!paused_) fuel_used_ = std::min(fuel_used_ + kSliceFuel, fuel_);
+      // One bulk instruction can use many slices' worth. The suspended call has saved its count in the store.
+      if (!paused_) read_fuel(context_);
       return call_.function != nullptr ? Stop::called : Stop::yielded;
     }
   }

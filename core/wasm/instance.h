@@ -41,7 +41,7 @@ class Instance {
   void abandon(Error why) { failure_ = std::move(why); }
 
   Output take_output() { return std::exchange(output_, {}); }
-  // Of this call; up to a slice behind while it runs.
+  // Of this call.
   uint64_t fuel_used() const { return fuel_used_; }
   bool released() const { return store_ == nullptr; }
   const Compiled& code() const { return *code_; }

@@ -18,8 +18,14 @@ void Instance::find_globals() {
     wt::Value value;
     api_.wasmtime_global_get(context_, &global, &value);
     // Setting a constant fails.
-    if (value.kind <= wt::kV128 && api_.take(api_.wasmtime_global_set(context_, &global, &value)).empty())
+    if (!api_.take(api_.wasmtime_global_set(context_, &global, &value)).empty()) continue;
+    if (value.kind <= wt::kV128) {
       globals_.push_back(global);
+    } else {
+      failure_.emplace(
+          Code::INVALID_ARGUMENT,
+          fmt::format("global {} is a mutable reference, which a daemon's state cannot hold", index));
+    }
   }
 }
 

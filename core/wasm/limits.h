@@ -9,6 +9,9 @@
 namespace aspen::wasm {
 
 inline constexpr size_t kModuleBytesMax = 16U << 20;
+// Compiling cannot be interrupted, and its cost grows faster than a function's size.
+inline constexpr size_t kFunctionBytesMax = 512U << 10;
+inline constexpr size_t kFunctionsMax = 100'000;
 inline constexpr size_t kGlobalsMax = 4096;
 inline constexpr int64_t kTablesMax = 4;
 inline constexpr int64_t kTableElementsMax = 100'000;
@@ -34,6 +37,7 @@ inline constexpr uint32_t kConcurrencyMax = 1000;
 inline constexpr uint32_t kInstancesDefault = 1024;
 inline constexpr uint32_t kInstancesMax = 10'000;
 inline constexpr size_t kCachedModulesMax = 64;  // compiled; the least recently used one is dropped
+inline constexpr size_t kCachedModuleBytesMax = 128U << 20;  // of their binaries
 
 // Of one node.
 inline constexpr size_t kHostsMax = 16;
@@ -46,6 +50,7 @@ inline constexpr uint64_t kHostCallFuel = 1000;  // and one for each byte that i
 
 inline constexpr size_t kDataBytesMax = 4U << 20;  // of a result, a message or an argument of a host call
 inline constexpr size_t kHandlesMax = 64;          // of one instance
+inline constexpr size_t kLocksMax = 64;            // of one run, also in messages
 inline constexpr size_t kMailboxMessagesMax = 1024;
 inline constexpr size_t kReceiveTagsMax = 64;
 inline constexpr size_t kLogLinesMax = 1000;   // of one run or event; the rest is dropped

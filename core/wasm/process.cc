@@ -17,8 +17,8 @@ actor::SpawnOptions Process::spawn_options() {
   return {.mailbox = {kMailboxMessagesMax, kDataBytesMax}};
 }
 
-rt::Task<Result<Output>> Process::main(actor::Self& self, Sandbox::Guest guest, std::string entry,
-                                       Bytes input) {
+rt::Task<Result<Output>> Process::execute(actor::Self& self, Sandbox::Guest guest, std::string entry,
+                                          Bytes input) {
   self_ = &self;
   guest->begin(std::move(entry), std::move(input), grant_.fuel);
   const Sandbox::Answer answers = [this](rt::Cx& cx, HostCall call) { return answer(cx, std::move(call)); };
@@ -127,7 +127,7 @@ Result<HostReply> Process::spawn(HostCall call) {
                       input = std::move(input)](actor::Self& self) mutable -> rt::Task<Result<>> {
     Process child(run, std::move(grant), parent);
     const Result<Output> output =
-        co_await child.main(self, std::move(guest), std::move(entry), std::move(input));
+        co_await child.execute(self, std::move(guest), std::move(entry), std::move(input));
     --run.children;
     co_return output ? Result<>() : std::unexpected(output.error());
   };

@@ -16,6 +16,7 @@ struct Run {
   Sandbox::Tank tank;
   uint32_t children_max = 0;
   uint32_t children = 0;
+  size_t locks = 0;
 };
 
 class Process {
@@ -24,7 +25,7 @@ class Process {
       : run_(run), grant_(std::move(grant)), parent_(parent) {}
 
   // The actor's body.
-  rt::Task<Result<Output>> main(actor::Self& self, Sandbox::Guest guest, std::string entry, Bytes input);
+  rt::Task<Result<Output>> execute(actor::Self& self, Sandbox::Guest guest, std::string entry, Bytes input);
   static actor::SpawnOptions spawn_options();
 
  private:

@@ -45,9 +45,13 @@ rt::Task<Result<HostReply>> Process::use_cluster(rt::Cx& cx, HostCall call) {
     }
     case Import::lock: {
       ASPEN_CO_CHECK(check_handles());
+      if (run_.locks >= kLocksMax)
+        co_return fail(Code::LIMIT_EXCEEDED, "the run holds {} locks, which is the limit", kLocksMax);
       coord::Locks& locks = modules.get<coord::Locks>();
       ASPEN_CO_TRY(const uint64_t held, co_await locks.lock(cx, {std::move(name)}, 0, number == 0, false));
-      const auto unlock = [&locks](const uint64_t* id) {
+      ++run_.locks;
+      const auto unlock = [&locks, &run = run_](const uint64_t* id) {
+        --run.locks;
         locks.close_held(*id);
         delete id;
       };

@@ -18,8 +18,8 @@ rt::Task<Result<Output>> run_family(rt::Cx& cx, Run& run, Grant grant, RunReques
   const Result<actor::ActorId> id = system.spawn(
       "guest",
       [&](actor::Self& self) -> rt::Task<Result<>> {
-        outcome =
-            co_await first.main(self, std::move(guest), std::move(request.entry), std::move(request.input));
+        outcome = co_await first.execute(self, std::move(guest), std::move(request.entry),
+                                         std::move(request.input));
         co_return *outcome ? Result<>() : std::unexpected(outcome->error());
       },
       Process::spawn_options());

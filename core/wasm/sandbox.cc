@@ -6,9 +6,9 @@ namespace aspen::wasm {
 
 // A cancelled slice stays in the pool's queue after it has given its place back, hence the margin.
 Machine::Machine(rt::Loop& loop, rt::Region& region)
-    : guests(loop, std::clamp<size_t>(std::thread::hardware_concurrency(), 1, kGuestThreadsMax)),
+    : loop(loop),
+      guests(loop, std::clamp<size_t>(std::thread::hardware_concurrency(), 1, kGuestThreadsMax)),
       queue_places(region, limits::kBlockingQueueMax / 4, "places for guests' slices"),
-      compiler(loop),
       cleaner(loop) {}
 
 void Sandbox::Dispose::operator()(Instance* instance) const {
@@ -22,28 +22,40 @@ void Sandbox::Dispose::operator()(Instance* instance) const {
 }
 
 rt::Task<Result<const Runtime*>> Sandbox::runtime(rt::Cx& cx) {
-  return machine_.compiler.run(cx, [this] { return Runtime::open(library_); });
+  return compiler_.run(cx, [this] { return Runtime::open(library_); });
 }
 
 rt::Task<Result<std::shared_ptr<const Compiled>>> Sandbox::compile(rt::Cx& cx, std::string digest) {
-  if (!cache_.contains(digest) && cache_.size() >= kCachedModulesMax)
-    cache_.erase(
-        std::ranges::min_element(cache_, {}, [](const auto& entry) { return entry.second->last_use; }));
   std::shared_ptr<Cached>& slot = cache_[digest];
   if (!slot) slot = std::make_shared<Cached>();
   const std::shared_ptr<Cached> cached = slot;
   cached->last_use = ++uses_;
   if (const auto* ready = cached->code.get()) co_return *ready;
-  ASPEN_CO_TRY(const auto* code,
-               co_await cached->code.get_or_init(cx, [&](rt::Cx& task) { return fetch(task, digest); }));
+  trim_cache();
+  ASPEN_CO_TRY(const auto* code, co_await cached->code.get_or_init(
+                                     cx, [&](rt::Cx& task) { return fetch(task, digest, *cached); }));
   co_return *code;
 }
 
-rt::Task<Result<std::shared_ptr<const Compiled>>> Sandbox::fetch(rt::Cx& cx, const std::string& digest) {
+rt::Task<Result<std::shared_ptr<const Compiled>>> Sandbox::fetch(rt::Cx& cx, const std::string& digest,
+                                                                 Cached& into) {
   ASPEN_CO_TRY(const Runtime* loaded, co_await runtime(cx));
   ASPEN_CO_TRY(const Bytes binary, co_await blobs_.get(cx, digest, 0, kModuleBytesMax + 1));
+  into.bytes = binary.size();
+  trim_cache();
   ++machine_.compilations;
-  co_return co_await machine_.compiler.run(cx, [&] { return Compiled::make(*loaded, digest, binary); });
+  co_return co_await compiler_.run(cx, [&] { return Compiled::make(*loaded, digest, binary); });
+}
+
+void Sandbox::trim_cache() {
+  size_t bytes = 0;
+  for (const auto& [digest, cached] : cache_) bytes += cached->bytes;
+  while (cache_.size() > kCachedModulesMax || bytes > kCachedModuleBytesMax) {
+    const auto oldest =
+        std::ranges::min_element(cache_, {}, [](const auto& entry) { return entry.second->last_use; });
+    bytes -= oldest->second->bytes;
+    cache_.erase(oldest);
+  }
 }
 
 Result<Sandbox::Guest> Sandbox::admit(std::shared_ptr<const Compiled> code, uint64_t memory_max,
@@ -64,7 +76,7 @@ rt::Task<Result<Output>> Sandbox::drive(rt::Cx& cx, Instance& guest, Tank& tank,
       ran = true;
       return guest.resume();
     });
-    tank.used = tank.used + guest.fuel_used() - std::exchange(counted, guest.fuel_used());
+    tank.used += guest.fuel_used() - std::exchange(counted, guest.fuel_used());
     if (!ran && stop.error().code == Code::OVERLOADED) {
       // The host's load must not fail a daemon's event, or its replay would differ.
       ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));

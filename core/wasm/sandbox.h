@@ -23,9 +23,9 @@ namespace aspen::wasm {
 struct Machine {
   Machine(rt::Loop& loop, rt::Region& region);
 
+  rt::Loop& loop;
   rt::BlockingPool guests;
   rt::Semaphore queue_places;  // so that a slice waits instead of being refused
-  rt::ThreadLane compiler;
   rt::ThreadLane cleaner;
 
   uint64_t instances = 0;
@@ -51,7 +51,11 @@ class Sandbox {
   };
 
   Sandbox(Machine& machine, blob::Blobs& blobs, std::string library, size_t instances_max)
-      : machine_(machine), blobs_(blobs), library_(std::move(library)), instances_max_(instances_max) {}
+      : machine_(machine),
+        blobs_(blobs),
+        library_(std::move(library)),
+        instances_max_(instances_max),
+        compiler_(machine.loop) {}
 
   // Errors: UNSUPPORTED.
   rt::Task<Result<const Runtime*>> runtime(rt::Cx& cx);
@@ -75,14 +79,18 @@ class Sandbox {
   struct Cached {
     rt::Once<std::shared_ptr<const Compiled>> code;
     uint64_t last_use = 0;
+    size_t bytes = 0;
   };
 
-  rt::Task<Result<std::shared_ptr<const Compiled>>> fetch(rt::Cx& cx, const std::string& digest);
+  rt::Task<Result<std::shared_ptr<const Compiled>>> fetch(rt::Cx& cx, const std::string& digest,
+                                                          Cached& into);
+  void trim_cache();
 
   Machine& machine_;
   blob::Blobs& blobs_;
   const std::string library_;
   const size_t instances_max_;
+  rt::ThreadLane compiler_;  // its own, so that one pool cannot hold up another
   size_t instances_ = 0;
   std::map<std::string, std::shared_ptr<Cached>> cache_;  // by digest
   uint64_t uses_ = 0;

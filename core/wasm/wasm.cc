@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/blob/blobs.h"
+#include "core/daemon/daemons.h"
 #include "core/rt/timeout.h"
 #include "core/wasm/host.h"
 
@@ -172,6 +173,9 @@ class WasmModule final : public Wasm {
 
   rt::Task<Result<Removed>> remove(rt::Cx& cx, std::string name) override {
     ASPEN_CO_CHECK(check_deployment_name(name));
+    ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
+    if (catalog.deployments.contains(name) && catalog.deployments.at(name).role == Role::daemon)
+      ASPEN_CO_CHECK(co_await require_no_daemons(cx, name));
     kv::Transaction erase;
     erase.then.push_back({.kind = kv::Op::Kind::erase, .key = deployment_key(name), .previous = true});
     ASPEN_CO_TRY(const kv::WriteReply written, co_await context_.store->write(cx, std::move(erase)));
@@ -267,6 +271,22 @@ class WasmModule final : public Wasm {
     co_return result;
   }
 
+  // A daemon without a checkpoint is only its events, which another module or grant would replay differently.
+  rt::Task<Result<>> require_no_daemons(rt::Cx& cx, const std::string& kind) {
+    for (std::string after;;) {
+      ASPEN_CO_TRY(const std::vector<daemon::Info> page,
+                   co_await modules_.get<daemon::Daemons>().list(cx, after));
+      if (page.empty()) co_return Result<>();
+      if (const auto found = std::ranges::find(page, kind, &daemon::Info::kind); found != page.end()) {
+        co_return fail(Code::ALREADY_EXISTS,
+                       "the daemon {} is of the kind {}, and its state depends on that code; "
+                       "stop the kind's daemons first",
+                       found->name, kind);
+      }
+      after = page.back().name;
+    }
+  }
+
   // Returns the revision.
   rt::Task<Result<uint64_t>> record(rt::Cx& cx, const std::string& name, const Deployment& deployment) {
     for (;;) {
@@ -281,6 +301,8 @@ class WasmModule final : public Wasm {
             "name, or stop its daemons and remove it first",
             name);
       }
+      if (deployment.role == Role::daemon && !(before && before.mapped().same_as(deployment)))
+        ASPEN_CO_CHECK(co_await require_no_daemons(cx, name));
       kv::Transaction change{
           .compares = {kv::mod_revision_is(deployment_key(name), catalog.changed_at[name])}};
       change.then.push_back({.key = deployment_key(name), .value = codec::encode(deployment)});

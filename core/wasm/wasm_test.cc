@@ -39,6 +39,10 @@ TEST(WasmBinary, FaultsAreNamed) {
   EXPECT_THAT(read_outline("\0asm\x0d\0\1\0"s).error().message, HasSubstr("component"));
   EXPECT_THAT(read_outline(kHeader + "\7\5\xff\xff\xff\xff\x0f").error().message, HasSubstr("at byte 8"));
   EXPECT_THAT(read_outline(kHeader + "\6\2\xff\x7f").error().message, HasSubstr("16383 globals"));
+  EXPECT_THAT(read_outline(kHeader + "\x0a\x85\x80\x20\1\x81\x80\x20" + Bytes(kFunctionBytesMax + 1, '\0'))
+                  .error()
+                  .message,
+              HasSubstr("function 0 of the module is 524289 bytes"));
   EXPECT_EQ(read_outline(kHeader + Bytes(kModuleBytesMax, '\0')).error().code, Code::LIMIT_EXCEEDED);
 }
 

@@ -6,6 +6,7 @@ DIGEST = "ab" * 32
 READ, WRITE, GET, FAIL, JSON = (bytes([0x10, index]) for index in range(5))  # calls of the imports
 DROP, WRAP = b"\x1a", b"\xa7"
 HOST_CALL_FUEL = 1000
+START_FUEL = 5  # to copy the three bytes of data into a new instance
 
 
 def i32(*values: int) -> bytes:
@@ -33,7 +34,7 @@ def guests() -> list[Row]:
     echo = i32(0, 0, 63) + READ + WRAP + WRITE + DROP
 
     def good(name: str, body: bytes, json: bool, fuel: int) -> Row:
-        return {"name": name, "hex": module(body).hex(), "output": "42", "json": json, "fuel": fuel}
+        return {"name": name, "hex": module(body).hex(), "output": "42", "json": json, "fuel": START_FUEL + fuel}
 
     def bad(name: str, code: bytes, reason: str, error: str = "REMOTE_ERROR") -> Row:
         return {"name": name, "hex": code.hex(), "error": error, "reason": reason}

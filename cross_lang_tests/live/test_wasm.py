@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -54,6 +55,13 @@ def run(node, guest, start_host):
     start_host()
     digest = node.blobs.put(guest.read_bytes())
     return lambda entry, data=b"", **grant: node.wasm.run(digest, data, entry=entry, timeout=60, **grant)
+
+
+class Idle(aspen.Daemon):
+    def process(self, event): ...
+    def restore(self, state): ...
+    def snapshot(self):
+        return b""
 
 
 def failure(function, *arguments, **options):
@@ -126,6 +134,12 @@ def test_a_daemon_outlives_its_failed_events(node, guest, run):
     )
     with pytest.raises(aspen.AlreadyExists, match="is a daemon kind"):
         node.wasm.deploy("fragile", guest, "daemon")
+    with pytest.raises(aspen.AlreadyExists, match="stop the kind's daemons"):
+        node.wasm.remove("fragile")
+    with node.daemons.register("native", Idle):
+        node.daemons.spawn("native", "native")
+        with pytest.raises(aspen.AlreadyExists, match="stop the kind's daemons"):
+            node.wasm.deploy("native", guest, "daemon")
 
 
 def test_limits_end_one_run(run):
@@ -157,7 +171,7 @@ def test_a_guest_uses_what_it_is_granted(node, run):
         assert "denied blob-read" in failure(run, "read_blob", digest, allow=ALLOW)
 
 
-def test_children_link_receive_and_only_narrow(run):
+def test_children_link_receive_and_only_narrow(node, run):
     family = {"allow": ALLOW, "children": 3}
     assert run("bequeath", **family).output == b"heirloom"
     assert "denied `spawn`" in failure(run, "bequeath", allow=ALLOW)
@@ -168,6 +182,9 @@ def test_children_link_receive_and_only_narrow(run):
     assert b"out of memory" in run("supervise", b"hog", **family).output
     assert run("breed", **family).output == b"3"
     assert "out of fuel" in failure(run, "depend", b"spin", fuel=10**7, **family)
+    assert run("hoard", **family).output == b"64"
+    job = re.search(r"wasm/\d+", failure(run, "gang", fuel=10**9, children=8))[0]
+    assert 10**9 < int(node.jobs.get(job).logs()[-1].text.split()[1]) < 2 * 10**9
 
 
 def test_deployed_jobs_and_services(node, guest, run):

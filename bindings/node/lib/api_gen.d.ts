@@ -2581,7 +2581,7 @@ export function wasmDeploy(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, code: Uint8Array, role: string, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number,
 ): Promise<WasmDeployment>;
 
-/** Removes a deployment. Its jobs and daemons wait until it is deployed again. */
+/** Removes a deployment. Its jobs wait until it is deployed again. A daemon kind must have no daemons. */
 export function wasmRemove(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<WasmRemoved>;

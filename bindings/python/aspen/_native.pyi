@@ -2265,8 +2265,8 @@ def wasm_deploy(
 def wasm_remove(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Removes a deployment. Its jobs and daemons wait until it is deployed again. Result:
-    read_wasm_removed."""
+    """Removes a deployment. Its jobs wait until it is deployed again. A daemon kind must have no daemons.
+    Result: read_wasm_removed."""
 
 def wasm_deployments(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /

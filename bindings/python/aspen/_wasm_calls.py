@@ -139,7 +139,9 @@ class WasmBase:
         arguments = _code(code), encode(data, "input")[0], *_grant(grant), to_name(entry, "entry"), local
         return Call(partial(_native.wasm_run, self._node._native, *arguments, to_nanoseconds(timeout)), _result)
 
-    def _deploy(self, name: str, code: Code, role: str, timeout: float | None, grant: WasmGrant) -> Call[WasmDeployment]:
+    def _deploy(
+        self, name: str, code: Code, role: str, timeout: float | None, grant: WasmGrant
+    ) -> Call[WasmDeployment]:
         arguments = to_name(name, "name"), _code(code), to_name(role, "role"), *_grant(grant)
         submit = partial(_native.wasm_deploy, self._node._native, *arguments, to_nanoseconds(timeout))
         return Call(submit, lambda op: _to_deployment(_native.read_wasm_deployment(op)))

@@ -3,9 +3,9 @@ import re
 
 import aspen
 import pytest
-from support import fixture
+from support import rows
 
-GUESTS = fixture("wasm")["guests"]
+GUESTS = rows("wasm", "guests")
 ECHO = bytes.fromhex(GUESTS[0]["hex"])
 
 

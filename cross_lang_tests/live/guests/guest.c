@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define CHECK(condition) ((condition) ? (void)0 : (void)guest_fail(ASPEN_TEXT(#condition)))
 
@@ -119,6 +120,18 @@ ASPEN_EXPORT(breed) {
   print(children);
 }
 
+ASPEN_EXPORT(gang) {
+  while (guest_spawn(ASPEN_TEXT("spin_on_memory"), NULL, 0, NULL, 0, 0, 0, 0) > 0) {
+  }
+  for (;;) guest_receive(NULL, 0, 1);
+}
+ASPEN_EXPORT(hoard) {
+  int locks = 0;
+  for (int64_t lock; (lock = guest_lock(text, sprintf(text, "app/hoard%d", locks), 0)) > 0; ++locks)
+    guest_send(guest_info(GUEST_SELF), 0, NULL, 0, lock);
+  print(locks);
+}
+
 /* The daemon keeps a node on its heap for each event, and counts in a global that it does not export. */
 __asm__(".globaltype counted, i32\ncounted:");
 static struct Node {
@@ -136,7 +149,7 @@ static __attribute__((noinline)) void crash(void) {
 ASPEN_EXPORT(process) {
   if (is("crash")) crash();
   if (is("spin")) aspen_export_spin();
-  if (is("hog")) __builtin_wasm_memory_grow(0, 10000), abort();
+  if (is("hog") && sbrk(600 << 20) == (void*)-1) abort();
   if (is("get")) guest_get(ASPEN_TEXT("app/in"));
   if (is("shout")) guest_publish(ASPEN_TEXT("secret"), NULL, 0);
   if (is("remind")) guest_set_timer(ASPEN_TEXT("due"), ASPEN_TEXT("tea"), 10, 0);
