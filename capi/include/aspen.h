@@ -2565,7 +2565,7 @@ ASPEN_API const aspen_log_record_t* const* aspen_op_log_record_list(const aspen_
 
 /* The result of an append. */
 typedef struct aspen_log_appended {
-  uint64_t offset;     /* of the first record */
+  uint64_t offset;     /* of the first record; UINT64_MAX for a duplicate that is too old to be located */
   uint64_t records;    /* stored by this call */
   uint64_t duplicates; /* skipped, because the producer had stored them */
   uint64_t end;        /* a reader that reaches this offset has seen all of them */

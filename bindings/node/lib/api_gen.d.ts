@@ -1006,7 +1006,7 @@ export interface LogRecord {
 
 /** The result of an append. */
 export interface LogAppended {
-  /** of the first record */
+  /** of the first record; UINT64_MAX for a duplicate that is too old to be located */
   offset: bigint;
   /** stored by this call */
   records: bigint;
