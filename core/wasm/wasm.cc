@@ -261,9 +261,16 @@ class WasmModule final : public Wasm {
     ASPEN_CO_TRY(const std::vector<jobs::Submitted> accepted, co_await submitted(cx));
     const std::string id = accepted.at(0).id;
     const Result<jobs::Value> value = co_await jobs.result(cx, id);
-    if (!value && cx.cancelled()) {
+    if (!value && (cx.cancelled() || value.error().code == Code::DEADLINE_EXCEEDED)) {
       context_.background.spawn(
           "wasm cancel", [&jobs, id](rt::Cx& own) { return jobs.cancel(own, id); }, cx.after(kTidyTimeMax));
+    }
+    if (!value && value.error().code == Code::DEADLINE_EXCEEDED) {
+      co_return fail(
+          Code::DEADLINE_EXCEEDED,
+          "job {} did not finish before the deadline, and is cancelled; check that the pool {} has a host, "
+          "or allow more time",
+          id, pool);
     }
     ASPEN_CO_CHECK(value);
     ASPEN_CO_TRY(RunResult result, codec::decode<RunResult>(value->data, "the result of a pool's job"));

@@ -218,3 +218,18 @@ def test_a_missing_wasmtime_fails_the_guest_and_not_the_host(node, guest, start_
     assert "cannot load Wasmtime" in failure(node.daemons.spawn, "stuck", "stuck", timeout=60)
     host.terminate()
     assert host.wait(60) == 0
+
+
+def test_the_command(cluster, node, guest, run):
+    def wasm(*arguments):
+        command = [ASPEN, "wasm", *map(str, arguments), "-o", "json", "--ticket", cluster.ticket]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        return json.loads(done.stdout) if done.returncode == 0 else done.stdout + done.stderr
+
+    assert wasm("run", guest, "hi")["output"] == "hi"
+    assert "denied kv-write" in wasm("run", guest, "--entry", "overstep")
+    assert "the pool empty has a host" in wasm("run", guest, "--pool", "empty", "--timeout", "2s")
+    made = wasm("deploy", "typed", guest, "--as", "job", "--memory", "1MiB", "--allow", "kv-read:app/")
+    assert (made["memory_bytes"], made["allow"]) == (2**20, ["kv-read:app/"])
+    assert made in wasm("list")["deployments"]
+    assert wasm("remove", "typed")["existed"]
