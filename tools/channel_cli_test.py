@@ -49,6 +49,7 @@ class Channels(Case):
     def test_stopped_and_killed_subscribers_cost_the_others_nothing(self):
         healthy, stopped, killed = (self.subscribe() for _ in range(3))
         stopped.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, stopped.pid, os.WSTOPPED)
         killed.kill()
         reading = self.threads.submit(read_to_last, healthy)
         publisher = self.start("pub", "logs/app")

@@ -7,6 +7,7 @@ Run the tests with `scripts/test demo live`; the demo step installs the packages
 import functools
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -58,6 +59,12 @@ class Programs:
         process = subprocess.Popen([*command(language, name), *map(str, arguments)], encoding="utf-8", **options)
         self.started.append(process)
         return process
+
+
+def interrupt(process: subprocess.Popen[Any], how: signal.Signals) -> None:
+    """Sends SIGSTOP or SIGKILL and waits: the process runs on until one of its threads takes the signal."""
+    process.send_signal(how)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 def pytest_configure(config: pytest.Config) -> None:

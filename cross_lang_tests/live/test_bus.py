@@ -10,7 +10,7 @@ import time
 
 import aspen
 import pytest
-from conftest import ROOT, Programs
+from conftest import ROOT, Programs, interrupt
 from demo_support import ASPEN, Node
 
 BROKERS = ["redis", "nats"]
@@ -47,10 +47,10 @@ class BackEnd:
             assert any("Ready to accept" in line or "Server is ready" in line for line in self.process.stdout)
 
     def send(self, number):
-        if self.process:
+        if self.process and number == signal.SIGSTOP:
+            interrupt(self.process, number)
+        elif self.process:
             self.process.send_signal(number)
-            if number == signal.SIGSTOP:  # its other threads run until one of them has taken the signal
-                os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
             if number == signal.SIGKILL:
                 self.process.wait()
                 self.process.stdout.close()

@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 import pytest
+from conftest import interrupt
 from demo_support import ASPEN, ROOT
 
 LANGUAGES = ["go", "node", "python"]
@@ -69,7 +70,7 @@ def test_a_stopped_node_loses_its_group_messages_to_another_and_fails_a_reliable
     stopped, healthy = (start(programs, "sub jobs --group g --delivery reliable --count 10") for _ in range(2))
     auditor = start(programs, "sub audit --delivery reliable")
     for process in stopped, auditor:
-        process.send_signal(signal.SIGSTOP)
+        interrupt(process, signal.SIGSTOP)
     unflushed = start(programs, "pub audit x --timeout 60")
     finish(start(programs, "pub jobs --handled --timeout 60"), "\n".join("0123456789"))
     assert sorted(one["data"] for one in messages(healthy)) == list("0123456789")

@@ -5,9 +5,11 @@ import signal
 import subprocess
 import zlib
 from concurrent.futures import ThreadPoolExecutor
+from itertools import count, dropwhile, islice
 
 import aspen
 import pytest
+from conftest import interrupt
 from demo_support import ASPEN
 
 WAIT = 90
@@ -65,14 +67,14 @@ def test_a_frozen_host_loses_the_daemon_and_its_timer(programs, node, volatile):
     tape = node.daemons.spawn(name, name, on=loser.id, volatile=volatile)
     tape.call("tick")
     tape.snapshot()
-    loser.send_signal(signal.SIGSTOP)
+    interrupt(loser, signal.SIGSTOP)
     size = int(tape.call("x" * 10_000, timeout=WAIT))
     loser.send_signal(signal.SIGCONT)
     with node.subscribe(name) as sizes:
-        outputs = [sizes.next(timeout=WAIT) for _ in range(20)]
-    # Only outputs of events that the loser committed before it froze can be smaller.
-    recent = [output for output in outputs if int(output.data) >= size]
-    assert {output.publisher for output in recent + outputs[10:]} == {winner.id}
+        outputs = (sizes.next(timeout=WAIT) for _ in count())
+        # Either host may first deliver the outputs of events from before the freeze.
+        recent = list(islice(dropwhile(lambda output: int(output.data) < size, outputs), 20))
+    assert {output.publisher for output in recent} == {winner.id}
     node.daemons.verify(recent)
     tape.stop()
 

@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import pytest
+from conftest import interrupt
 from demo_support import ASPEN
 
 LANGUAGES = ["python", "node", "go"]
@@ -50,7 +51,7 @@ def test_fenced_counters_are_exact(programs, aspen):
     for (name, victim, fault), holders in counters.items():
         advance(holders[victim])
         stale[name] = int(answer(holders[victim]))
-        holders[victim].send_signal(fault)
+        interrupt(holders[victim], fault)
         for language in set(LANGUAGES) - {victim}:
             advance(holders[language], 2 * rounds)
 
@@ -89,7 +90,7 @@ def test_the_command_and_its_children_end_with_the_lock(aspen):
     stubborn = ["--ttl", "1s", "--grace", "50ms", "--", "sh", "-c", "trap '' TERM; sleep 100 & echo ready; wait"]
     paused, killed = aspen("lock", "paused", *stubborn), aspen("lock", "killed", *stubborn)
     assert answer(paused) == answer(killed) == "ready"
-    paused.send_signal(signal.SIGSTOP)
+    interrupt(paused, signal.SIGSTOP)
     killed.kill()
     assert finish(aspen("lock", "paused", "--", "true")) == (0, "")
     paused.send_signal(signal.SIGCONT)
@@ -119,7 +120,7 @@ def test_a_stalled_leader_cannot_expire_a_lock_renewed_with_its_successor(cluste
     fence = answer(holder)
     leader_id = cluster.status()["leader"]
     leader = next(node.process for node in cluster.nodes if node.id == leader_id)
-    leader.send_signal(signal.SIGSTOP)
+    interrupt(leader, signal.SIGSTOP)
     time.sleep(ttl + 0.5)
     leader.send_signal(signal.SIGCONT)
     cluster.wait_until_whole()

@@ -7,6 +7,7 @@ import time
 
 import aspen
 import pytest
+from conftest import interrupt
 from demo_support import ASPEN, ROOT, WORK
 
 LANGUAGES = "python", "node", "go"
@@ -30,15 +31,15 @@ def test_the_tally_is_exact_with_workers_killed_and_paused(node, programs):
     for key in range(30):
         queue.put_many(numbers, key=str(key))
 
-    def interrupt(language, how):
+    def interrupted(language, how):
         worker = programs.start(language, "queue_tally")
         assert worker.stdout.readline()  # it is inside a handler
-        worker.send_signal(how)
+        interrupt(worker, how)
         return worker
 
     for language in LANGUAGES:
-        interrupt(language, signal.SIGKILL)
-    paused = [interrupt(language, signal.SIGSTOP) for language in LANGUAGES]
+        interrupted(language, signal.SIGKILL)
+    paused = [interrupted(language, signal.SIGSTOP) for language in LANGUAGES]
     until(lambda: queue.info().in_flight == 0)
     for worker in paused:
         worker.send_signal(signal.SIGCONT)  # its handlers go on with items that it has lost

@@ -75,6 +75,7 @@ def test_calls_to_a_frozen_provider_end_by_their_deadline_and_free_their_memory(
     with provider(member) as frozen:
         streams = [member.call_duplex("s.hang") for _ in range(64)]
         frozen.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, frozen.pid, os.WSTOPPED)
         before, start = resident_mib(), time.monotonic()
         for stream in streams:  # the first eight fill the send buffer
             with stream:
