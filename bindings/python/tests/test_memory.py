@@ -10,6 +10,7 @@ from pathlib import Path
 import aspen
 import pytest
 from aspen import aio
+from support import wait_until
 
 OPERATIONS = 100_000
 # A leaked operation with its result is over 500 bytes: 50 MB. The store itself is overwritten in place.
@@ -22,6 +23,7 @@ def resident_bytes() -> int:
 
 
 def descriptors() -> int:
+    """Also counts those that the C library opens for a moment, or that uncollected objects of other tests hold."""
     return len(os.listdir("/proc/self/fd"))
 
 
@@ -33,7 +35,7 @@ def test_reads(embedded: aspen.Node) -> None:
     for _ in range(OPERATIONS):
         embedded.kv.get("k", stale=True)
     assert resident_bytes() - before < GROWTH_BYTES_MAX
-    assert descriptors() == files
+    wait_until(lambda: descriptors() <= files)
 
 
 def test_asyncio_reads(tmp_path: Path) -> None:
@@ -49,7 +51,7 @@ def test_asyncio_reads(tmp_path: Path) -> None:
             before, files = resident_bytes(), descriptors()
             await read(OPERATIONS // 100)
             assert resident_bytes() - before < GROWTH_BYTES_MAX
-            assert descriptors() == files
+            wait_until(lambda: descriptors() <= files)
 
     asyncio.run(main())
 
@@ -102,5 +104,5 @@ def test_opening_and_closing(tmp_path: Path) -> None:
     for _ in range(20):
         with aspen.open(tmp_path / "n") as node:
             node.kv.put("k", "v")
-    assert descriptors() == files  # though `node` still exists
-    assert len(os.listdir("/proc/self/task")) == threads
+    wait_until(lambda: descriptors() <= files)  # though `node` still exists
+    wait_until(lambda: len(os.listdir("/proc/self/task")) <= threads)
