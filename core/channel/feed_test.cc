@@ -168,6 +168,29 @@ TEST_F(FeedTest, ARestartOrDepartureFreesTheQueue) {
   EXPECT_EQ(publish(1000), 1000u);
 }
 
+TEST_F(FeedTest, ADepartureWaitsForTheLastReceiptWhileTheStreamIsOpen) {
+  const std::pair<std::function<void()>, Outcome> endings[] = {
+      {[&] { exchange(); }, Outcome::delivered},
+      {[&] { outbox().detach(); }, Outcome::closed},
+      {[&] { router_.expire(now_ += kCloseTime); }, Outcome::closed}};
+  for (const auto& [end, outcome] : endings) {
+    resubscribe(kTerms);
+    outbox().attach(peer_.membership);
+    const auto tally = std::make_shared<Tally>();
+    Publication one{.channel = "a", .messages = {"x"}, .tally = tally};
+    ASSERT_TRUE(router_.try_publish(one, now_).value());
+    transmit();
+    inbox_.close();
+    set_state(mesh::State::left);
+    ASSERT_FALSE(router_.complete(*tally, now_));
+    EXPECT_EQ(publish(1000), 1000u);
+    end();
+    router_.rebalance(now_);
+    EXPECT_EQ(tally->begin()->second, outcome);
+    EXPECT_TRUE(router_.outboxes().empty());
+  }
+}
+
 TEST_F(FeedTest, AMessageTravelsOnceToANode) {
   offer("a", {2});
   offer("b", {3});

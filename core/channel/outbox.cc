@@ -119,6 +119,11 @@ void Outbox::withdraw(uint64_t subscription, TimeNs now) {
   withdrawn_.try_emplace(subscription, now);
 }
 
+void Outbox::leave(TimeNs now) {
+  left_ = true;
+  for (auto it = feeds_.begin(); it != feeds_.end();) withdraw((it++)->first, now);
+}
+
 void Outbox::remove(uint64_t subscription) {
   Feed& feed = feeds_.at(subscription);
   if (feed.terms.redelivers()) release(subscription);
@@ -270,7 +275,7 @@ void Outbox::unlist_unsent(const Feed& feed) {
 }
 
 void Outbox::attach(const crypto::Membership& membership) {
-  was_attached_ = true;
+  was_attached_ = attached_ = true;
   membership_ = membership;
   for (auto& [subscription, feed] : feeds_) {
     for (size_t i = feed.queue.size(); i-- > 0;) {
@@ -283,6 +288,11 @@ void Outbox::attach(const crypto::Membership& membership) {
     feed.streamed = 0;
     list_unsent(feed);
   }
+}
+
+void Outbox::detach() {
+  attached_ = false;
+  all_.changed |= left_;
 }
 
 Bytes Outbox::take_frame() {

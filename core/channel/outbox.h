@@ -38,6 +38,10 @@ class Outbox {
   void add(const std::string& pattern, const Terms& terms, uint64_t start);
   // Stops routing to the feed. One that has messages waits kCloseTime for the subscriber's last receipt.
   void withdraw(uint64_t subscription, TimeNs now);
+  // The node has left the mesh. That news can overtake its last receipts, so every feed is withdrawn.
+  void leave(TimeNs now);
+  // The node has left, and no receipt is needed or can still arrive.
+  bool departed() const { return left_ && (feeds_.empty() || !attached_ || !live()); }
   void keep_only(const std::set<uint64_t>& subscriptions);
   void set_live(bool live, TimeNs now);
   // Notes the loss of the reliable messages that the node lacks, unless another group member can take them.
@@ -56,6 +60,8 @@ class Outbox {
 
   // A stream has opened on a connection with that membership. Unacknowledged messages are sent again.
   void attach(const crypto::Membership& membership);
+  // The stream has ended.
+  void detach();
   bool has_unsent() const { return !unsent_.empty(); }
   // An encoded Batch of the oldest unsent messages.
   Bytes take_frame();
@@ -79,6 +85,7 @@ class Outbox {
   void set_capabilities(const mesh::Capabilities& capabilities) { capabilities_ = capabilities; }
   bool live() const { return failed_at_ == kNever; }
   TimeNs failed_at() const { return failed_at_; }
+  bool left() const { return left_; }
   bool was_attached() const { return was_attached_; }
   size_t bytes() const { return bytes_; }
   const std::map<uint64_t, Feed>& feeds() const { return feeds_; }
@@ -109,6 +116,8 @@ class Outbox {
   TimeNs failed_at_ = kNever;
   bool expired_ = false;  // it failed kFailedWindowTime ago
   bool was_attached_ = false;
+  bool attached_ = false;
+  bool left_ = false;
 };
 
 }  // namespace aspen::channel

@@ -32,12 +32,16 @@ void Router::update(const mesh::Change& change, TimeNs now) {
   changed_.insert(node);
   feeds_.changed = true;
   if (Outbox* old = find(node); old != nullptr && old->session() != peer.record.session) {
-    old->abandon("the node restarted");
+    if (!old->left()) old->abandon("the node restarted");
     outboxes_.erase(node);
   }
-  if (peer.state == mesh::State::left || (ASPEN_MUTANT("channel-forgets-failed-node") && !peer.live())) {
-    return void(outboxes_.erase(node));
+  if (peer.state == mesh::State::left) {
+    Outbox* last = find(node);
+    if (last != nullptr) last->leave(now);
+    if (last != nullptr && last->departed()) outboxes_.erase(node);
+    return;
   }
+  if (ASPEN_MUTANT("channel-forgets-failed-node") && !peer.live()) return void(outboxes_.erase(node));
 
   const auto [place, created] = outboxes_.try_emplace(node, feeds_, peer);
   Outbox& outbox = place->second;
@@ -61,7 +65,12 @@ void Router::update(const mesh::Change& change, TimeNs now) {
 }
 
 void Router::rebalance(TimeNs now) {
-  if (!std::exchange(feeds_.changed, false)) return;
+  if (!feeds_.changed) return;
+  std::erase_if(outboxes_, [this](const auto& one) {
+    if (one.second.departed()) changed_.insert(one.first);
+    return one.second.departed();
+  });
+  feeds_.changed = false;
   expiring_ = true;
   for (auto& [id, one] : producers_) {
     if (one.selective()) admit(one, now);

@@ -5,11 +5,11 @@
 
 namespace aspen::channel {
 
-Sender::Sender(const module::Context& context, Router& router, NodeId node, std::function<void()> on_ack)
+Sender::Sender(const module::Context& context, Router& router, NodeId node, std::function<void()> on_change)
     : context_(context),
       router_(router),
       node_(node),
-      on_ack_(std::move(on_ack)),
+      on_change_(std::move(on_change)),
       timer_(context.executor, [this] { pump(); }) {}
 
 void Sender::pump() {
@@ -72,9 +72,9 @@ void Sender::connect(Outbox& outbox) {
   stream_ = *opened;
   stream_->on_frame([this](const Bytes& frame) { receive(frame); });
   stream_->on_close([this](const Error&) {
-    stream_ = nullptr;
-    accepted_ = false;
+    detach();
     timer_.arm(connect_at_);
+    on_change_();
   });
   outbox.attach(connection->membership());
   send(codec::encode(Open{context_.identity.session, outbox.session(), router_.self().record.tags}));
@@ -84,8 +84,14 @@ void Sender::disconnect(const Error& why) {
   if (stream_ == nullptr) return;
   stream_->on_frame(nullptr);
   stream_->on_close(nullptr);
-  std::exchange(stream_, nullptr)->reset(why.code, why.message);
+  stream_->reset(why.code, why.message);
+  detach();
+}
+
+void Sender::detach() {
+  stream_ = nullptr;
   accepted_ = false;
+  if (Outbox* outbox = router_.find(node_)) outbox->detach();
 }
 
 void Sender::send(Bytes frame) {
@@ -105,7 +111,7 @@ void Sender::receive(const Bytes& frame) {
     connect_at_ = std::min(connect_at_, context_.executor.now() + kProgressInterval);
     redial_delay_ = kProgressInterval;
     outbox->acknowledge(*ack, context_.executor.now());
-    on_ack_();
+    on_change_();
   }
   pump();
 }

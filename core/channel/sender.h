@@ -10,7 +10,7 @@ namespace aspen::channel {
 
 class Sender {
  public:
-  Sender(const module::Context& context, Router& router, NodeId node, std::function<void()> on_ack);
+  Sender(const module::Context& context, Router& router, NodeId node, std::function<void()> on_change);
   ~Sender() { disconnect(Error(Code::CANCELLED, "the publisher has no more messages for this node")); }
   Sender(const Sender&) = delete;
   Sender& operator=(const Sender&) = delete;
@@ -22,6 +22,7 @@ class Sender {
  private:
   void connect(Outbox& outbox);
   void disconnect(const Error& why);
+  void detach();
   void send(Bytes frame);
   void send_lossy(Outbox& outbox);
   void receive(const Bytes& frame);
@@ -29,7 +30,7 @@ class Sender {
   module::Context context_;
   Router& router_;
   NodeId node_;
-  std::function<void()> on_ack_;
+  std::function<void()> on_change_;
   net::Stream* stream_ = nullptr;
   bool accepted_ = false;  // the subscriber has answered on this stream
   size_t buffered_ = 0;    // in the stream, after the last pump
