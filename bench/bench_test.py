@@ -113,7 +113,7 @@ class BenchTest(unittest.TestCase):
 
     def test_vs_grpc(self):
         only = ["--only", "128 in flight, C: aspen", "--only", "parts: aspen"]
-        rows = run("vs_grpc", [0], "--seconds", "0.1", *only)["rows"]
+        rows = run("vs_grpc", [0], *only)["rows"]
         self.assertEqual([row["aspen"]["per_s"] > 0 for row in rows.values()], [True, True])
 
     @unittest.skipUnless(os.path.exists(os.path.join(PEERS, "nats-server")), "no NATS here (scripts/setup --bench)")

@@ -134,7 +134,7 @@ class Nodes {
     const auto end = Clock::now() + std::chrono::duration<double>(seconds);
     std::function<void(Client&)> next = [&](Client& client) {
       client.begun = Clock::now();
-      if (client.begun >= end) return client.ended.set_value();
+      if (client.begun >= end && !client.took.empty()) return client.ended.set_value();
       client.node->propose(client.group, "12345678", kTimeout, [&](Result<Bytes> reply) {
         need(std::move(reply), "a command");
         client.took.push_back(

@@ -72,7 +72,7 @@ Json measure(const std::string& what, size_t records, size_t bytes, double secon
   auto start =
       Clock::now() + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds / 10));
   auto end = start + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
-  for (auto now = Clock::now(); now < end;) {
+  for (auto now = Clock::now(); now < end || latencies.empty();) {
     once();
     auto after = Clock::now();
     if (now >= start) latencies.push_back((after - now) / std::chrono::nanoseconds(1));

@@ -64,7 +64,8 @@ class Reader {
     uint64_t done = 0;
     const int64_t count_from_ns = monotonic_ns() + static_cast<int64_t>(kWarmUpSeconds * 1e9);
     const int64_t end_ns = count_from_ns + static_cast<int64_t>(seconds * 1e9);
-    for (int64_t start_ns = monotonic_ns(); start_ns < end_ns; start_ns = monotonic_ns()) {
+    for (int64_t start_ns = monotonic_ns(); start_ns < end_ns || latency.count() == 0;
+         start_ns = monotonic_ns()) {
       const std::string key = fmt::format("{}{:08}", kPrefix, random_() % kKeys);
       const int64_t asked_ns = monotonic_ns();
       TOOLS_TRY(const Op op, get(key));

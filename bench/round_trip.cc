@@ -62,7 +62,8 @@ Result<> ping(int fd, double seconds) {
   Histogram latency;
   const int64_t count_from_ns = monotonic_ns() + static_cast<int64_t>(kWarmUpSeconds * 1e9);
   const int64_t end_ns = count_from_ns + static_cast<int64_t>(seconds * 1e9);
-  for (int64_t start_ns = monotonic_ns(); start_ns < end_ns; start_ns = monotonic_ns()) {
+  for (int64_t start_ns = monotonic_ns(); start_ns < end_ns || latency.count() == 0;
+       start_ns = monotonic_ns()) {
     if (::send(fd, buffer, sizeof buffer, 0) < 0 || ::recv(fd, buffer, sizeof buffer, 0) < 0) {
       return fail(ASPEN_IO, "no reply: {}", std::strerror(errno));
     }
