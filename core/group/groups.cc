@@ -176,7 +176,7 @@ rt::Task<Result<bool>> Groups::is_elsewhere(rt::Cx& cx, raft::GroupId id) {
 
 rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
   DurationNs pause = kAskAgainMin;
-  for (;;) {
+  for (std::string last;;) {
     Group* group = find(id);
     if (group == nullptr) co_return fail(Code::SHUTDOWN, "group {} is closing", id);
     const JoinRequest join{id, group->peer(), defaults_.address, again};
@@ -189,9 +189,10 @@ rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
       joined = co_await ask_to_join(cx, {.kind = RequestKind::join, .body = encode(join)});
     }
     if (joined || joined.error().code == Code::NOT_A_MEMBER) co_return joined;
+    // An attempt that the deadline cut short says less than the one before.
+    if (last.empty() || !cx.cancelled()) last = joined.error().to_string();
     if (auto slept = co_await cx.sleep(pause); !slept) {
-      co_return fail(slept.error().code, "{}, joining group {}; last: {}", slept.error().message, id,
-                     joined.error().to_string());
+      co_return fail(slept.error().code, "{}, joining group {}; last: {}", slept.error().message, id, last);
     }
     pause = std::min(2 * pause, kAskAgainMax);
   }

@@ -419,9 +419,14 @@ TEST_F(GroupsTest, WhatCannotBeIsRefused) {
   EXPECT_EQ(code(propose(node, kOrders, Bytes(raft::kEntryBytesMax + 1, 'x'))), Code::LIMIT_EXCEEDED);
   // Nobody has it: the join does not come about, and the number is free again.
   TestNode other = open(options(Mode::join, "other", ticket_));
-  auto nowhere = open_group(other, kStock, false, 300 * kMillisecond);
-  EXPECT_EQ(code(nowhere), Code::DEADLINE_EXCEEDED);
-  EXPECT_NE(nowhere.error().message.find("no part in group 8"), std::string::npos) << nowhere.error().message;
+  std::string why;
+  for (DurationNs limit = 300 * kMillisecond; limit < kCallTimeout && !why.contains("no part in group 8");
+       limit *= 2) {
+    auto nowhere = open_group(other, kStock, false, limit);
+    ASSERT_EQ(code(nowhere), Code::DEADLINE_EXCEEDED);
+    why = nowhere.error().message;
+  }
+  EXPECT_TRUE(why.contains("no part in group 8")) << why;
   EXPECT_TRUE(open_group(node, kStock, true));
   EXPECT_TRUE(open_group(other, kStock));
   TestNode client = open(options(Mode::client, "", ticket_));
