@@ -224,7 +224,7 @@ TEST_F(MembersTest, ANewLeaderDoesNotRelyOnTheDead) {
 TEST_F(MembersTest, WhoCatchesUpWasNotRemoved) {
   auto nodes = cluster(3);
   for (int i = 0; i < 40; ++i) ASSERT_TRUE(nodes[0].put(fmt::format("k{}", i), Bytes(1u << 20, 'x')));
-  const size_t victim = (leader_of(nodes) + 1) % 3;
+  const size_t victim = leader_of(nodes) == 1 ? 2 : 1;  // the founder has no ticket to join with
   TestNode& node = nodes[victim];
   NodeOptions options = node.options;
   options.listen = node.facts.address;
