@@ -135,7 +135,7 @@ TEST_F(ClusterTest, AMemberFarBehindGetsASnapshotWhileTheOthersGoOn) {
     if (line.find("receiving a snapshot") != line.npos) ++snapshots;
   };
   set_log_sink(count, nullptr, LogLevel::info);
-  auto nodes = cluster(3, 64);
+  auto nodes = cluster(3, 16);  // a newly elected leader keeps up to 16 times as many entries
   nodes[2].close();
   snapshots = 0;
   for (int i = 0; i < 400; ++i) ASSERT_TRUE(nodes[0].put(fmt::format("k{}", i), Bytes(100, 'v')));
@@ -281,8 +281,11 @@ TEST_F(ClusterTest, WithoutAMajorityEveryOperationEndsAtItsDeadlineAndRecovers) 
   ASSERT_TRUE(client.put("a", "1"));
   nodes[1].close();
   nodes[2].close();
+  std::vector<Bytes> refused;
   for (TestNode* node : {&nodes[0], &client}) {
-    for (int i = 0; i < 2; ++i) {
+    // A write is in doubt until the leader has stepped down, and if its deadline passes before the refusal.
+    for (int i = 0;; ++i) {
+      ASSERT_LT(i, 20) << "no write was known not to be applied";
       Bytes key = fmt::format("{} {}", node->facts.id, i);
       auto before = std::chrono::steady_clock::now();
       auto put = node->put(key, "v", 400 * kMillisecond);
@@ -293,14 +296,15 @@ TEST_F(ClusterTest, WithoutAMajorityEveryOperationEndsAtItsDeadlineAndRecovers) 
       ASSERT_FALSE(get);
       EXPECT_EQ(get.error().code, Code::DEADLINE_EXCEEDED);
       EXPECT_EQ(get.error().applied, Applied::NO);
-      // By the second round the leader has stepped down: nobody took the write.
-      if (i == 1) EXPECT_EQ(put.error().applied, Applied::NO) << put.error().to_string();
+      if (put.error().applied != Applied::NO) continue;
+      refused.push_back(key);
+      break;
     }
   }
   EXPECT_EQ(nodes[0].value("a", kAnyAge), "1");
   reopen(nodes[1]);
   ASSERT_TRUE(client.put("b", "2", 30 * kSecond));
-  EXPECT_EQ(nodes[0].value(nodes[0].facts.id + " 1"), "(absent)");
+  for (const Bytes& key : refused) EXPECT_EQ(nodes[0].value(key), "(absent)");
   EXPECT_EQ(nodes[0].value("b"), "2");
 }
 

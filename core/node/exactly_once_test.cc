@@ -149,10 +149,14 @@ TEST_F(ExactlyOnce, AWriteThatNobodyTookIsNotApplied) {
     FakeMember::reply(id, stream, std::unexpected(Error(Code::NOT_LEADER, Applied::NO, "not me")));
   });
   TestNode client = client_of(member);
-  auto put = client.put("a", "1", 200 * kMillisecond);
-  EXPECT_EQ(put.error().code, Code::DEADLINE_EXCEEDED);
-  EXPECT_EQ(put.error().applied, Applied::NO);
-  EXPECT_GT(member.writes().size(), 1u);
+  // The deadline can pass while an attempt is on its way, which leaves that write in doubt.
+  for (int i = 0;; ++i) {
+    ASSERT_LT(i, 20) << "no repeated write was known not to be applied";
+    const size_t before = member.writes().size();
+    auto put = client.put("a", "1", 200 * kMillisecond);
+    ASSERT_EQ(put.error().code, Code::DEADLINE_EXCEEDED);
+    if (put.error().applied == Applied::NO && member.writes().size() > before + 1) break;
+  }
   EXPECT_EQ(client.get("a", {}, 200 * kMillisecond).error().applied, Applied::NO);
 }
 

@@ -365,7 +365,10 @@ TEST_F(GroupsTest, OneFarBehindGetsASnapshotOfItsGroup) {
   }
   ASSERT_TRUE(close_group(nodes[2], kOrders));
   std::string all;
-  for (int i = 0; i < 100; ++i) {
+  // A newly elected leader keeps its log longer.
+  auto compacted = [&](size_t i) { return status(nodes[i], kOrders).value().first_index > 50; };
+  for (int i = 0; !compacted(0) || !compacted(1); ++i) {
+    ASSERT_LT(i, 2000);
     ASSERT_TRUE(propose(nodes[0], kOrders, std::to_string(i)));
     all += std::to_string(i) + " ";
   }
