@@ -629,6 +629,10 @@ rt::Task<Result<NodeId>> Engine::leader_of(rt::Cx& cx, raft::GroupId group) {
       if (list.leader) co_return list.leader->node;
     } else {
       ASPEN_CO_TRY(Groups * groups, need_groups());
+      // A linearizable read, because this node may not have heard of the latest leader.
+      Groups::Query nothing = [](raft::StateMachine&) -> Result<Bytes> { return Bytes(); };
+      auto read = groups->query(cx, group, std::move(nothing));
+      ASPEN_CO_CHECK(co_await std::move(read));
       ASPEN_CO_TRY(raft::Status status, groups->status(group));
       if (const raft::Member* leader = status.config.find(status.leader)) co_return leader->node;
     }
