@@ -73,7 +73,8 @@ def test_cordon_drain_and_close_keep_volatile_state(member, host):
     assert (progress[0].daemons, progress[-1].state, loads(member, a, b)) == (4, "drained", [0, 4])
     member.daemons.uncordon(a.id)
     b.close()
-    assert {(info.host, info.phase) for info in member.daemons.list()} == {(a.id, "running")}
+    assert loads(member, a) == [4]  # closing waits for the cutover
+    wait_until(lambda: {info.phase for info in member.daemons.list()} == {"running"})
     assert [daemon.call("1") for daemon in daemons] == [b"2"] * 4
 
 
