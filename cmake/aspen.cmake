@@ -103,7 +103,8 @@ function(aspen_long_test name)
   set_tests_properties(${name} PROPERTIES LABELS long TIMEOUT 3600 RUN_SERIAL ON)
 endfunction()
 
-# aspen_fuzzer(X_fuzz.cc LIBRARY): a fuzz target, and the test that replays corpus/X.
+# aspen_fuzzer(X_fuzz.cc LIBRARY): a fuzz target, and the test that replays corpus/X beside that file.
+# The test fails without inputs; scripts/fuzz starts from the same ones.
 function(aspen_fuzzer source library)
   get_filename_component(fuzzer ${source} NAME_WE)
   string(REGEX REPLACE "_fuzz$" "" decoder ${fuzzer})
@@ -115,7 +116,8 @@ function(aspen_fuzzer source library)
   else()
     target_link_libraries(${fuzzer} PRIVATE aspen_fuzz_replay)
   endif()
-  add_test(NAME ${fuzzer} COMMAND ${fuzzer} -runs=0 ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${decoder})
+  get_filename_component(corpus ${source}/../corpus/${decoder} ABSOLUTE)
+  add_test(NAME ${fuzzer} COMMAND ${fuzzer} -runs=0 ${corpus})
 endfunction()
 
 # aspen_module(NAME LINKS...): the folder's *.cc as library aspen_NAME, its *_test.cc as NAME_test, each
