@@ -92,6 +92,14 @@ std::optional<NodeId> Arguments::node(const char* name, const char* id) {
   return std::nullopt;
 }
 
+NodeId Arguments::required_node(const char* name, const char* id) {
+  if (id == nullptr || *id == '\0') {
+    refuse(Code::INVALID_ARGUMENT,
+           fmt::format("`{}` is empty; expected a node id of {} characters", name, NodeId::kTextSize));
+  }
+  return node(name, id).value_or(NodeId());
+}
+
 Bytes Arguments::bytes(const char* name, const void* data, size_t size, size_t size_max) {
   if (!check_bytes(name, data, size, size_max) || size == 0) return {};
   return {static_cast<const char*>(data), size};

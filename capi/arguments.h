@@ -32,6 +32,7 @@ class Arguments {
   static std::string error_text(const char* name, const char* text);
   // NULL or empty: none.
   std::optional<NodeId> node(const char* name, const char* id);
+  NodeId required_node(const char* name, const char* id);
   Bytes bytes(const char* name, const void* data, size_t size, size_t size_max = kArgumentBytesMax);
   std::vector<Bytes> bytes_as_list(const char* name, const void* data, size_t size,
                                    size_t size_max = kArgumentBytesMax);

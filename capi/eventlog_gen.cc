@@ -25,6 +25,7 @@ void export_log_record(capi::RecordStore& store, const aspen::eventlog::Record& 
   store.set(from.offset, to.offset);
   store.set(from.time, to.time_ns);
   store.set(from.data, to.data, to.data_size);
+  store.set(from.log_id, to.log_id);
 }
 
 void export_log_appended(capi::RecordStore& store, const aspen::eventlog::Appended& from,
@@ -48,6 +49,7 @@ void export_log_info(capi::RecordStore& store, const aspen::eventlog::Info& from
   store.set(from.bytes_max, to.bytes_max);
   store.set(from.leader, to.leader);
   store.set(from.nodes, to.nodes, to.nodes_count);
+  store.set(from.id, to.id);
 }
 
 void export_log_cursor(capi::RecordStore& store, const aspen::eventlog::Cursor& from,
@@ -133,7 +135,8 @@ int32_t aspen_event_log_append(aspen_node_t* node, const char* name, const aspen
                  aspen::eventlog::AppendOptions{.conditional = given.conditional != 0,
                                                 .expected_offset = given.expected_offset,
                                                 .producer = in.optional_text("producer", given.producer),
-                                                .sequence = given.sequence}},
+                                                .sequence = given.sequence,
+                                                .log_id = given.log_id}},
       &export_log_appended);
 }
 
@@ -151,7 +154,8 @@ int32_t aspen_event_log_read(aspen_node_t* node, const char* name,
                                   .time = in.duration("time_ns", given.time_ns),
                                   .cursor = in.optional_text("cursor", given.cursor),
                                   .follow = given.follow != 0,
-                                  .count_max = given.count_max}},
+                                  .count_max = given.count_max,
+                                  .log_id = given.log_id}},
                    &kLogReaderKind);
 }
 
@@ -200,8 +204,8 @@ int32_t aspen_event_log_trim(aspen_node_t* node, const char* name, uint64_t befo
                              const aspen_event_log_options_t* options, aspen_cq_t* queue, uint64_t tag,
                              aspen_op_t** op) {
   capi::ModuleCall in({.name = "event_log_trim"}, node, queue, tag, op);
-  in.options(options);
-  return in.submit(&aspen::eventlog::EventLogs::trim, std::tuple{in.text("name", name), before},
+  const auto given = in.options(options);
+  return in.submit(&aspen::eventlog::EventLogs::trim, std::tuple{in.text("name", name), before, given.log_id},
                    &export_log_info);
 }
 
@@ -225,9 +229,10 @@ int32_t aspen_event_log_cursor_save(aspen_node_t* node, const char* name, const 
                                     const aspen_event_log_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op) {
   capi::ModuleCall in({.name = "event_log_cursor_save"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(&aspen::eventlog::EventLogs::save_cursor,
-                   std::tuple{in.text("name", name), in.text("cursor", cursor), offset}, capi::Plain{});
+                   std::tuple{in.text("name", name), in.text("cursor", cursor), offset, given.log_id},
+                   capi::Plain{});
 }
 
 int32_t aspen_event_log_cursors(aspen_node_t* node, const char* name,

@@ -37,6 +37,7 @@ void export_fold_work(capi::RecordStore& store, const aspen::projection::Work& f
   store.set(from.offset, to.offset);
   store.set(from.time, to.time_ns);
   store.set(from.data, to.data, to.data_size);
+  store.set(from.log_id, to.log_id);
 }
 
 void export_fold_state(capi::RecordStore& store, const aspen::projection::State& from,
@@ -177,7 +178,8 @@ int32_t aspen_fold_open(aspen_node_t* node, const char* name, const aspen_fold_o
                                   .checkpoint_interval =
                                       in.duration("checkpoint_interval_ns", given.checkpoint_interval_ns),
                                   .start = given.start,
-                                  .skip_errors = given.skip_errors != 0}},
+                                  .skip_errors = given.skip_errors != 0,
+                                  .log_id = given.log_id}},
                    &kFoldKind);
 }
 
@@ -205,7 +207,8 @@ int32_t aspen_fold_wait(aspen_fold_t* fold, const aspen_fold_wait_options_t* opt
   capi::ModuleCall in({.name = "fold_wait", .read_only = true}, fold, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::projection::Folds::wait,
-                   std::tuple{in.handle_id(), given.position, given.local != 0}, &export_fold_info);
+                   std::tuple{in.handle_id(), given.position, given.local != 0, given.log_id},
+                   &export_fold_info);
 }
 
 int32_t aspen_fold_get(aspen_fold_t* fold, const aspen_fold_options_t* options, aspen_cq_t* queue,
@@ -236,7 +239,8 @@ int32_t aspen_fold_watch_open(aspen_fold_t* fold, const aspen_fold_wait_options_
   capi::ModuleCall in({.name = "fold_watch_open", .read_only = true}, fold, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::projection::Folds::watch_state,
-                   std::tuple{in.handle_id(), given.position, given.local != 0}, &kFoldWatchKind);
+                   std::tuple{in.handle_id(), given.position, given.local != 0, given.log_id},
+                   &kFoldWatchKind);
 }
 
 int32_t aspen_fold_watch_next(aspen_fold_watch_t* fold_watch, const aspen_fold_options_t* options,

@@ -17,7 +17,8 @@ int32_t aspen_member_remove(aspen_node_t* node, const char* node_id, const aspen
   Result<NodeId> member = NodeId::parse(node_id != nullptr ? node_id : "");
   if (!member) return aspen::capi::refuse(*state, member.error());
   auto id = node->handle->node->remove_member(
-      aspen::node::kStoreGroup, *member, aspen::capi::timeout_or_default(call.timeout_ns),
+      aspen::node::kStoreGroup, *member,
+      call.timeout_ns > 0 ? call.timeout_ns : aspen::capi::kRemovalTimeoutDefault,
       [state](Result<bool> removed) {
         if (!removed) return aspen::capi::complete_with_error(*state, removed.error());
         OpResult result;

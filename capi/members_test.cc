@@ -81,6 +81,19 @@ TEST_F(Members, WhatCannotBeSaysWhy) {
   EXPECT_EQ(aspen_op_status(transfer(node.get(), "x").get()), ASPEN_INVALID_ARGUMENT);
   const std::string zeros(52, 'a');
   EXPECT_EQ(aspen_op_status(transfer(node.get(), zeros.c_str()).get()), ASPEN_INVALID_ARGUMENT);
+  aspen_member_decommission_options_t forced;
+  aspen_member_decommission_options_init(&forced, sizeof forced);
+  forced.force = 1;
+  for (const char* wrong : {"", id.c_str()}) {
+    aspen_op_t* removal = nullptr;
+    ASSERT_EQ(aspen_member_decommission(node.get(), wrong, &forced, nullptr, 0, &removal), ASPEN_OK);
+    EXPECT_EQ(aspen_op_status(finished(removal).get()), ASPEN_INVALID_ARGUMENT);
+  }
+  aspen_op_t* lost = nullptr;
+  ASSERT_EQ(aspen_event_log_recover(node.get(), "none", nullptr, nullptr, 0, &lost), ASPEN_OK);
+  EXPECT_EQ(aspen_op_status(finished(lost).get()), ASPEN_NOT_FOUND);
+  ASSERT_EQ(aspen_group_forget(node.get(), 7, nullptr, nullptr, 0, &lost), ASPEN_OK);
+  EXPECT_EQ(aspen_op_status(finished(lost).get()), ASPEN_NOT_FOUND);
   Op already = transfer(node.get(), id.c_str());
   EXPECT_EQ(aspen_op_status(already.get()), ASPEN_OK) << aspen_op_message(already.get());
   EXPECT_EQ(aspen_op_text(already.get()), id);

@@ -118,6 +118,7 @@ class ModuleCall : public ModuleTarget {
     bool read_only = false;  // its errors say "not applied"
     bool blocks = false;     // until a condition holds: no default timeout
     bool uncounted = false;  // against the limit of operations in flight
+    int64_t default_timeout = kCallTimeoutDefault;
   };
 
   template <typename Target>
@@ -131,7 +132,7 @@ class ModuleCall : public ModuleTarget {
     if (!read_options(given, &all, offsetof(Options, timeout_ns) + sizeof all.timeout_ns))
       set_malformed("options");
     timeout_ns_ = duration("timeout_ns", all.timeout_ns);
-    if (!traits_.waits && !traits_.blocks) timeout_ns_ = timeout_or_default(timeout_ns_);
+    if (!traits_.waits && !traits_.blocks && timeout_ns_ <= 0) timeout_ns_ = traits_.default_timeout;
     return all;
   }
 

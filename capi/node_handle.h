@@ -12,6 +12,7 @@ struct aspen_node {
 namespace aspen::capi {
 
 inline constexpr int64_t kCallTimeoutDefault = 10 * kSecond;
+inline constexpr int64_t kRemovalTimeoutDefault = 600 * kSecond;  // a member's copies move first
 
 inline int64_t timeout_or_default(int64_t timeout_ns) {
   return timeout_ns > 0 ? timeout_ns : kCallTimeoutDefault;

@@ -1,4 +1,4 @@
-// aspen log: append, read, list, info, create, trim, cursor, delete.
+// aspen log: append, read, list, info, create, trim, cursor, recover, delete.
 #include <chrono>
 #include <ctime>
 
@@ -19,7 +19,7 @@ Examples:
 
 constexpr const char* kLogReadHelp =
     R"(Prints each record's data and a line end. With -o json each line is {"offset","time","time_ns","data",
-"data_base64"}. With --cursor it saves its position after each batch that it has printed.
+"data_base64","log_id"}. With --cursor it saves its position after each batch that it has printed.
 
 Examples:
   aspen log read orders --from 100 --count 10 --offsets
@@ -38,12 +38,21 @@ constexpr const char* kLogCursorHelp = R"(Examples:
   aspen log cursor orders billing 100
   aspen log cursor orders billing --delete)";
 
+constexpr const char* kLogRecoverHelp =
+    R"(Restarts a log from its newest surviving replica. The members that held the others must have been removed
+(`aspen member remove --force`) or wiped. Records that only they had are missing, and their offsets are used
+again. It needs the admin permission.
+
+Examples:
+  aspen log recover orders)";
+
 constexpr std::array kDurabilityNames = {"", "synced", "interval", "memory"};
 
 struct EventLogArguments {
   std::string name;
   std::optional<std::string> data;
   std::optional<uint64_t> offset;
+  uint64_t log_id = 0;
   std::string producer;
   uint64_t sequence = 0;
   std::optional<std::string> from, since, cursor;
@@ -62,6 +71,16 @@ Result<Op> event_log_call(MeshClient& client, Kind kind, Function function, cons
                           Arguments... arguments) {
   client.restart_deadline();
   return client.run(kind, function, client.options(aspen_event_log_options_init), name.c_str(), arguments...);
+}
+
+// For the calls that take an offset, which is one of the log `log_id` unless that is 0.
+template <typename Function, typename... Arguments>
+Result<Op> event_log_change(MeshClient& client, Function function, const std::string& name, uint64_t log_id,
+                            Arguments... arguments) {
+  client.restart_deadline();
+  aspen_event_log_options_t options = client.options(aspen_event_log_options_init);
+  options.log_id = log_id;
+  return client.run(Kind::WRITE, function, options, name.c_str(), arguments...);
 }
 
 // Splits `records` into batches, and advances the offset and the sequence in `options`.
@@ -100,6 +119,7 @@ Result<int> event_log_append(const Common& common, const EventLogArguments& argu
   options.expected_offset = arguments.offset.value_or(0);
   options.producer = arguments.producer.c_str();
   options.sequence = arguments.sequence;
+  options.log_id = arguments.log_id;
   const auto append = [&](const std::vector<aspen_bytes_t>& records) -> Result<> {
     if (!records.empty()) return append_records(client, common.format, arguments.name, options, records);
     // Only to check the name and the connection. The ticket may allow appends but no reads.
@@ -156,6 +176,7 @@ std::string log_record_line(const aspen_log_record_t& record, Format format, boo
                      {"time", utc_time(static_cast<uint64_t>(record.time_ns) / 1'000'000)},
                      {"time_ns", record.time_ns}};
     add_bytes(document, "data", data_of(record));
+    document["log_id"] = record.log_id;
     return json_text(document) + "\n";
   }
   if (offsets) return fmt::format("{}  {}\n", record.offset, display(data_of(record), 0));
@@ -166,6 +187,7 @@ Result<int> event_log_read(const Common& common, const EventLogArguments& argume
   MeshClient client(common);
   aspen_event_log_read_options_t options = client.options(aspen_event_log_read_options_init);
   options.follow = arguments.follow ? 1 : 0;
+  options.log_id = arguments.log_id;
   TOOLS_CHECK(set_read_start(arguments, options));
   // A mistyped name must not look like an empty log.
   if (!arguments.follow) TOOLS_CHECK(event_log_call(client, Kind::READ, aspen_event_log_get, arguments.name));
@@ -192,8 +214,8 @@ Result<int> event_log_read(const Common& common, const EventLogArguments& argume
     }
     TOOLS_CHECK(flush_answer());
     if (!arguments.cursor) continue;
-    TOOLS_CHECK(event_log_call(client, Kind::WRITE, aspen_event_log_cursor_save, arguments.name,
-                               arguments.cursor->c_str(), batch.back()->offset + 1));
+    TOOLS_CHECK(event_log_change(client, aspen_event_log_cursor_save, arguments.name, batch.back()->log_id,
+                                 arguments.cursor->c_str(), batch.back()->offset + 1));
   }
   if (client.interrupted() && !arguments.follow) return fail(ASPEN_CANCELLED, "the read was interrupted");
   return kExitOk;
@@ -204,6 +226,7 @@ Json log_info_json(const aspen_log_info_t& info) {
   const bool reachable = *info.leader != '\0';
   const auto known = [&](auto value) { return reachable ? Json(value) : Json(); };
   return {{"name", info.name},
+          {"id", info.id},
           {"first", known(info.first)},
           {"end", known(info.end)},
           {"records", known(info.end - info.first)},
@@ -282,8 +305,8 @@ Result<int> event_log_create(const Common& common, const EventLogArguments& argu
 
 Result<int> event_log_trim(const Common& common, const EventLogArguments& arguments) {
   MeshClient client(common);
-  return print_log_info(common.format, event_log_call(client, Kind::WRITE, aspen_event_log_trim,
-                                                      arguments.name, *arguments.offset));
+  return print_log_info(common.format, event_log_change(client, aspen_event_log_trim, arguments.name,
+                                                        arguments.log_id, *arguments.offset));
 }
 
 Result<int> event_log_cursor(const Common& common, const EventLogArguments& arguments) {
@@ -292,8 +315,8 @@ Result<int> event_log_cursor(const Common& common, const EventLogArguments& argu
     TOOLS_CHECK(event_log_call(client, Kind::WRITE, aspen_event_log_cursor_delete, arguments.name,
                                arguments.cursor->c_str()));
   } else if (arguments.offset) {
-    TOOLS_CHECK(event_log_call(client, Kind::WRITE, aspen_event_log_cursor_save, arguments.name,
-                               arguments.cursor->c_str(), *arguments.offset));
+    TOOLS_CHECK(event_log_change(client, aspen_event_log_cursor_save, arguments.name, arguments.log_id,
+                                 arguments.cursor->c_str(), *arguments.offset));
   }
   TOOLS_TRY(const Op cursors, event_log_call(client, Kind::READ, aspen_event_log_cursors, arguments.name));
   TOOLS_TRY(const Op info, event_log_call(client, Kind::READ, aspen_event_log_get, arguments.name));
@@ -306,6 +329,31 @@ Result<int> event_log_cursor(const Common& common, const EventLogArguments& argu
   }
   print_rows(common.format, "cursors", rows, {"cursor", "offset", "lag"});
   return arguments.cursor && rows.empty() && !arguments.remove ? kExitNo : kExitOk;
+}
+
+Result<int> event_log_recover(const Common& common, const EventLogArguments& arguments) {
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_event_log_recover,
+                                    client.options(aspen_copies_options_init), arguments.name.c_str()));
+  const aspen_log_recovery_t& found = *aspen_op_log_recovery(op.get());
+  const std::string time = utc_time(static_cast<uint64_t>(found.time_ns) / 1'000'000);
+  if (common.format == Format::JSON) {
+    print_json({{"recovered", arguments.name},
+                {"source", found.source},
+                {"end", found.end},
+                {"time", found.time_ns != 0 ? Json(time) : Json()},
+                {"survivors", found.survivors},
+                {"voters", found.voters},
+                {"warning", found.warning}});
+    return kExitOk;
+  }
+  print_fields({{"recovered", display(arguments.name, 0)},
+                {"from member", found.source},
+                {"replicas left", fmt::format("{} of {}", found.survivors, found.voters)},
+                {"next offset", std::to_string(found.end)},
+                {"last record", found.time_ns != 0 ? time : "none"}});
+  if (*found.warning != '\0') fmt::print("{}\n", display(found.warning, 0));
+  return kExitOk;
 }
 
 Result<int> event_log_delete(const Common& common, const EventLogArguments& arguments) {
@@ -368,7 +416,7 @@ void add_event_log(Program& program) {
   read->add_flag("--offsets", arguments->offsets, "begin each line with the offset, and escape the data");
 
   add("list", "list the logs", event_log_list, "Examples:\n  aspen log list");
-  add("info", "show a log's extent, settings and replicas", event_log_info,
+  add("info", "show a log's id, extent, settings and replicas", event_log_info,
       "Examples:\n  aspen log info orders");
 
   CLI::App* create = add("create", "create a log, or change its settings", event_log_create, kLogCreateHelp);
@@ -393,6 +441,14 @@ void add_event_log(Program& program) {
   CLI::Option* offset = number(cursor, "OFFSET", arguments->offset, "set it to this next record to read");
   cursor->add_flag("--delete", arguments->remove, "delete it")->needs(named)->excludes(offset);
 
+  for (CLI::App* command : {append, read, trim, cursor}) {
+    CLI::Option* id = number(command, "--log-id", arguments->log_id,
+                             "fail unless the log has this id (see `aspen log info`)")
+                          ->check(CLI::Range(uint64_t{1}, UINT64_MAX));
+    if (command == cursor) id->needs(offset);
+  }
+
+  add("recover", "restart a log that has lost its majority", event_log_recover, kLogRecoverHelp);
   add("delete", "delete a log with its records and cursors", event_log_delete,
       "Examples:\n  aspen log delete orders");
 }

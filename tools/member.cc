@@ -1,7 +1,9 @@
 // aspen member: who the members are no more, and who leads them.
+#include "tools/bytes_text.h"
 #include "tools/node_ids.h"
 #include "tools/output.h"
 #include "tools/program.h"
+#include "tools/progress.h"
 #include "tools/revoke.h"
 
 namespace aspen::tools {
@@ -12,14 +14,19 @@ constexpr const char* kFooter =
 ticket.)";
 
 constexpr const char* kRemoveExamples =
-    R"(A dead member counts toward the quorum until it is removed. A running member stops when it is removed,
-and does not rejoin. Removal is refused if the remaining members would have no quorum. It is safe to
-retry with the full id.
+    R"(First moves the member's logs and blobs to the others, and takes it out of every Raft group. Without
+--timeout, that may take as long as it makes progress. It is safe to interrupt, and to retry with the full id.
 
-To replace a machine, remove the old member first, then join the new one.
+Removal is refused if the store would have no quorum. Without --force it is also refused, naming them, if
+logs, blobs or groups would lose their only copy or their quorum. A dead member counts toward the quorum
+until it is removed. A running member stops when it is removed, and does not rejoin.
+
+To replace a dead machine, remove it first, then join the new one. To replace a running one, join the new
+one first.
 
 Examples:
   aspen member remove wv5jlkpq
+  aspen member remove wv5jlkpq --force     then see `aspen health` and `aspen log recover`
   aspen status -o json | jq -r '.members[] | select(.reachable | not) | .node_id' |
     xargs -n 1 aspen member remove)";
 
@@ -31,20 +38,88 @@ Examples:
   aspen member lead                        any other member
   aspen member lead wv5jlkpq)";
 
-Result<int> remove(const Common& common, const std::string& given, bool revoke) {
-  const Deadline deadline(common.timeout_ns);
-  TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
-  TOOLS_TRY(const std::string id, member_id(node, given, deadline));
-  const aspen_call_options_t options = call_options(deadline);
-  TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
-              return aspen_member_remove(node.get(), id.c_str(), &options, nullptr, 0, out);
+constexpr int64_t kMovePollNs = 200'000'000;
+constexpr int64_t kMoveStallNs = 600'000'000'000;  // the engine usually gives up sooner, and says why
+constexpr int64_t kMoveUnlimitedNs = INT64_MAX / 4;
+
+struct RemoveArguments {
+  std::string node;
+  bool revoke = false;
+  bool force = false;
+};
+
+struct MoveState {
+  uint64_t left = 0;  // copies
+  uint64_t moved_bytes = 0;
+};
+
+Result<MoveState> move_state(const Node& node) {
+  TOOLS_TRY(const Op op, call(Kind::READ, [&](aspen_op_t** out) {
+              return aspen_metrics_samples(node.get(), nullptr, nullptr, 0, out);
             }));
-  const bool was_member = aspen_op_succeeded(op.get()) != 0;
-  if (revoke) return revoke_removed(common, node, deadline, id, was_member);
+  MoveState state;
+  for (const aspen_metric_sample_t* sample : records(aspen_op_metric_sample_list, op)) {
+    const std::string_view name = sample->name;
+    if (name == "copies_removal_left") state.left = sample->value;
+    if (name == "copies_removal_moved_bytes") state.moved_bytes = sample->value;
+  }
+  return state;
+}
+
+// Waits for the removal and shows its progress. Cancels it and returns false if there is none for too long.
+bool follow_move(const Node& node, const Op& removal, bool shown) {
+  Progress progress(shown, std::nullopt);
+  MoveState last;
+  uint64_t total = 0;
+  for (Deadline stall(kMoveStallNs); aspen_op_wait(removal.get(), kMovePollNs) != ASPEN_OK;) {
+    const MoveState now = move_state(node).value_or(last);
+    if (now.left < last.left || now.moved_bytes > last.moved_bytes) stall = Deadline(kMoveStallNs);
+    if (stall.passed()) {
+      aspen_op_cancel(removal.get());
+      aspen_op_wait(removal.get(), -1);
+      return false;
+    }
+    total = std::max(total, now.left);
+    progress.set_count(total - now.left, total, "copies");
+    if (total > 0) progress.add(now.moved_bytes - std::min(now.moved_bytes, last.moved_bytes));
+    last = now;
+  }
+  if (aspen_op_status(removal.get()) == ASPEN_OK) progress.set_count(total, total, "copies");
+  return true;
+}
+
+Result<int> remove(const Common& common, const RemoveArguments& arguments, bool limited) {
+  Deadline deadline(common.timeout_ns);
+  TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
+  TOOLS_TRY(const std::string id, member_id(node, arguments.node, deadline));
+  aspen_member_decommission_options_t options;
+  aspen_member_decommission_options_init(&options, sizeof options);
+  options.timeout_ns = limited ? deadline.left_ns() : kMoveUnlimitedNs;
+  options.force = arguments.force ? 1 : 0;
+  aspen_op_t* started = nullptr;
+  const int32_t status = aspen_member_decommission(node.get(), id.c_str(), &options, nullptr, 0, &started);
+  if (status != ASPEN_OK) return std::unexpected(refused(status));
+  const Op op(started);
+  const bool moving = follow_move(node, op, is_terminal(stderr));
+  if (aspen_op_status(op.get()) != ASPEN_OK) {
+    Failure failure = failure_of(op.get(), Kind::WRITE);
+    if (!moving)
+      failure.hint = "no copy has moved for 10 minutes; see `aspen health`, and repeat the command";
+    return std::unexpected(std::move(failure));
+  }
+  const aspen_member_removal_t& removal = *aspen_op_member_removal(op.get());
+  const std::vector<std::string> losses = texts(removal.losses, removal.losses_count);
+  Json document = {{"node_id", id}, {"was_member", removal.was_member != 0}};
+  if (arguments.force) document["losses"] = losses;
+  if (common.format != Format::JSON) {
+    for (const std::string& loss : losses) fmt::print("given up: {}\n", display(loss, 0));
+  }
+  if (!limited) deadline = Deadline(common.timeout_ns);
+  if (arguments.revoke) return revoke_removed(common, node, deadline, id, std::move(document));
   if (common.format == Format::JSON) {
-    print_json({{"node_id", id}, {"was_member", was_member}});
+    print_json(document);
   } else {
-    fmt::print("{} {}\n", id, was_member ? "is removed" : "was removed before");
+    fmt::print("{} {}\n", id, removal.was_member != 0 ? "is removed" : "was removed before");
   }
   return kExitOk;
 }
@@ -72,18 +147,23 @@ void add_member(Program& program) {
   CLI::App* group = program.group("member", "list and remove members, and transfer leadership", kFooter);
   add_member_list(program, group);
 
-  auto removed = std::make_shared<std::string>();
-  auto revoke = std::make_shared<bool>();
-  CLI::App* remove_command =
-      program.command(group, "remove", "remove a member", kRemoveExamples,
-                      [&program, removed, revoke] { return remove(program.common(), *removed, *revoke); });
-  remove_command->add_option("NODE_ID", *removed, "the member's id, or a unique prefix")
+  auto removal = std::make_shared<RemoveArguments>();
+  CLI::App* remove_command = program.command(
+      group, "remove", "move a member's copies to the others, and remove it", kRemoveExamples,
+      [&program, group, removal] {
+        return remove(program.common(), *removal, group->get_subcommand("remove")->count("--timeout") > 0);
+      });
+  remove_command->add_option("NODE_ID", removal->node, "the member's id, or a unique prefix")
       ->option_text(" ")
       ->required();
+  remove_command->add_flag("--force", removal->force,
+                           "accept the loss of an only copy or of a quorum; this is audited");
   remove_command->add_flag(
-      "--revoke", *revoke,
+      "--revoke", removal->revoke,
       "also revoke the node, and its ticket unless another member or this command uses it");
   program.add_network(remove_command);
+  remove_command->get_option("--timeout")
+      ->description("time limit for the whole command (default: see below)");
 
   auto leader = std::make_shared<std::string>();
   CLI::App* lead_command = program.command(group, "lead", "transfer leadership", kLeadExamples,

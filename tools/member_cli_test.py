@@ -91,6 +91,25 @@ class Member(Case):
         self.assertEqual(self.run_aspen("kv", "put", "k", "2").returncode, 0)
         self.assertEqual(self.run_aspen("kv", "get", "k").stdout, b"2")
 
+    def test_a_removal_moves_the_only_replica_of_a_log(self):
+        [holder] = self.run_json("log", "create", "only", "--replicas", "1")["nodes"]
+        self.run_aspen("log", "append", "only", "kept")
+        self.assertEqual(self.run_json("member", "remove", holder), {"node_id": holder, "was_member": True})
+        self.assertEqual(self.run_aspen("log", "read", "only").stdout, b"kept\n")
+
+    def test_a_forced_removal_names_the_loss_and_the_log_is_recovered(self):
+        gone, survivor = self.run_json("log", "create", "pair", "--replicas", "2")["nodes"]
+        self.run_aspen("log", "append", "pair", "kept")
+        self.assert_fails(self.run_aspen("log", "recover", "pair"), 1, "INVALID_ARGUMENT")
+        self.kill(next(name for name in self.nodes if self.id(name) == gone))
+        self.assert_fails(self.run_aspen("member", "remove", gone), 1, "INVALID_ARGUMENT", "pair")
+        [loss] = self.run_json("member", "remove", gone, "--force")["losses"]
+        self.assertIn("pair", loss)
+        found = self.run_json("log", "recover", "pair")
+        self.assertEqual([found[name] for name in ("source", "end", "survivors", "voters")], [survivor, 1, 1, 2])
+        self.assertEqual(self.run_aspen("log", "read", "pair").stdout, b"kept\n")
+        self.assert_fails(self.run_aspen("group", "forget", "7"), 3, "NOT_FOUND")
+
     def test_who_is_removed_says_so(self):
         self.run_aspen("member", "lead", self.id("a"))
         self.assertEqual(self.run_json("member", "remove", self.id("b")), {"node_id": self.id("b"), "was_member": True})

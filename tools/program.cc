@@ -96,6 +96,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_health(*this);
   add_top(*this);
   add_member(*this);
+  add_group(*this);
   add_peers(*this);
   add_find(*this);
   add_subnet(*this);

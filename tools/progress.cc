@@ -30,13 +30,22 @@ void Progress::add(uint64_t bytes) {
   if (shown_ && monotonic_ns() - drawn_ns_ >= kPeriodNs) draw();
 }
 
+void Progress::set_count(uint64_t done, uint64_t total, std::string noun) {
+  counted_ = done;
+  total_ = total;
+  noun_ = std::move(noun);
+}
+
 void Progress::draw() {
   constexpr uint64_t kWidth = 24;
   drawn_ns_ = monotonic_ns();
   std::string line = human_bytes(done_);
-  if (total_ && *total_ >= done_ && *total_ > 0) {
-    line = fmt::format("[{:<{}}] {:3}%  {} of {}", std::string(done_ * kWidth / *total_, '#'), kWidth,
-                       done_ * 100 / *total_, line, human_bytes(*total_));
+  const uint64_t part = noun_.empty() ? done_ : counted_;
+  if (total_ && *total_ >= part && *total_ > 0) {
+    line = noun_.empty() ? fmt::format("{} of {}", line, human_bytes(*total_))
+                         : fmt::format("{} of {} {}, {}", part, *total_, noun_, line);
+    line = fmt::format("[{:<{}}] {:3}%  {}", std::string(part * kWidth / *total_, '#'), kWidth,
+                       part * 100 / *total_, line);
   }
   const double rate = static_cast<double>(done_) * 1e9 / static_cast<double>(drawn_ns_ - started_ns_ + 1);
   fmt::print(stderr, "\r{}  {:<14}", line, human_bytes(static_cast<uint64_t>(rate)) + "/s");

@@ -12,13 +12,15 @@ std::string human_bytes(uint64_t bytes);
 
 class Progress {
  public:
-  // Without `total` it shows only the bytes and the rate.
+  // Counts bytes. Without `total` it shows only the bytes and the rate.
   Progress(bool shown, std::optional<uint64_t> total);
   ~Progress();
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
 
   void add(uint64_t bytes);
+  // Makes the bar measure `done` of `total` things, named by the plural `noun`, instead of the bytes.
+  void set_count(uint64_t done, uint64_t total, std::string noun);
 
  private:
   void draw();
@@ -26,6 +28,8 @@ class Progress {
   bool shown_;
   std::optional<uint64_t> total_;
   uint64_t done_ = 0;
+  uint64_t counted_ = 0;
+  std::string noun_;  // empty while the bar measures bytes
   int64_t started_ns_;
   int64_t drawn_ns_ = 0;
 };

@@ -57,7 +57,7 @@ Result<int> list_revoked(const Common& common) {
 }  // namespace
 
 Result<int> revoke_removed(const Common& common, const Node& node, const Deadline& deadline,
-                           const std::string& id, bool was_member) {
+                           const std::string& id, Json removal) {
   aspen_revocation_options_t options;
   aspen_revocation_options_init(&options, sizeof options);
   options.timeout_ns = deadline.left_ns();
@@ -67,8 +67,8 @@ Result<int> revoke_removed(const Common& common, const Node& node, const Deadlin
   const aspen_revoked_member_t& member = *aspen_op_revoked_member(op.get());
   const std::vector<std::string> revoked = texts(member.revoked, member.revoked_count);
   if (common.format == Format::JSON) {
-    print_json(
-        {{"node_id", id}, {"was_member", was_member}, {"revoked", revoked}, {"warning", member.warning}});
+    removal.update({{"revoked", revoked}, {"warning", member.warning}});
+    print_json(removal);
   } else {
     fmt::print("{} is removed\n", id);
     for (const std::string& one : revoked) fmt::print("{} is revoked\n", one);

@@ -393,14 +393,6 @@ aspen_go_started_t aspen_go_quota_list(aspen_node_t* node, int64_t timeout_ns, a
   return started;
 }
 
-aspen_go_started_t aspen_go_member_remove(aspen_node_t* node, const char* node_id, int64_t timeout_ns,
-                                          aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_member_remove(node, node_id, &options, queue, tag, &started.op);
-  return started;
-}
-
 aspen_go_started_t aspen_go_leader_transfer(aspen_node_t* node, const char* node_id, int64_t timeout_ns,
                                             aspen_cq_t* queue, uint64_t tag) {
   aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);

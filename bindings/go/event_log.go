@@ -25,20 +25,26 @@ type EventRecord struct {
 	Offset uint64
 	Data   []byte
 	Time   time.Time // of the append; it never decreases
+	LogID  uint64    // of the log that it is from
 }
 
 // An AppendOption makes an append conditional or idempotent.
 type AppendOption func(*appendOptions)
 
 type appendOptions struct {
-	conditional        bool
-	expected, sequence uint64
-	producer           string
+	conditional               bool
+	expected, sequence, logID uint64
+	producer                  string
 }
 
 // ExpectOffset makes an append fail with ErrFenced unless its first record would get this offset.
 func ExpectOffset(offset uint64) AppendOption {
 	return func(o *appendOptions) { o.conditional, o.expected = true, offset }
+}
+
+// ExpectLog makes an append fail with ErrNotFound unless the log has this id.
+func ExpectLog(logID uint64) AppendOption {
+	return func(o *appendOptions) { o.logID = logID }
 }
 
 // AsProducer numbers the records from sequence, which is at least 1. Those at or below the producer's highest stored
@@ -71,7 +77,7 @@ func (l *EventLog) AppendMany(ctx context.Context, records [][]byte, options ...
 	for _, option := range options {
 		option(&o)
 	}
-	a, err := apiEventLogAppend(ctx, l.node, l.name, records, o.conditional, o.expected, o.producer, o.sequence)
+	a, err := apiEventLogAppend(ctx, l.node, l.name, records, o.conditional, o.expected, o.producer, o.sequence, o.logID)
 	return Appended{a.offset, a.records, a.duplicates, a.end}, err
 }
 
@@ -81,6 +87,13 @@ type LogStart struct {
 	offset uint64
 	time   time.Duration
 	cursor string
+	logID  uint64
+}
+
+// In makes the read fail with ErrNotFound unless the log has this id.
+func (s LogStart) In(logID uint64) LogStart {
+	s.logID = logID
+	return s
 }
 
 // FromOffset starts at an offset. If retention has removed it, the read fails with ErrCompacted.
@@ -116,14 +129,14 @@ func (l *EventLog) Follow(ctx context.Context, start LogStart) (*Stream[EventRec
 }
 
 func (l *EventLog) open(ctx context.Context, s LogStart, follow bool) (*Stream[EventRecord], error) {
-	reader, err := apiEventLogRead(ctx, l.node, l.name, s.from, s.offset, s.time, s.cursor, follow, 0)
+	reader, err := apiEventLogRead(ctx, l.node, l.name, s.from, s.offset, s.time, s.cursor, follow, 0, s.logID)
 	if err != nil {
 		return nil, err
 	}
 	stream := newStream(func(ctx context.Context) ([]EventRecord, error) {
 		records, err := apiLogReaderNext(ctx, reader)
 		return convertAll(records, func(r apiLogRecord) EventRecord {
-			return EventRecord{r.offset, r.data, time.Unix(0, int64(r.time))}
+			return EventRecord{r.offset, r.data, time.Unix(0, int64(r.time)), r.logId}
 		}), err
 	}, reader.close)
 	stream.isCall = !follow // a closed node must not look like the end of the log
@@ -154,7 +167,7 @@ type EventLogSettings struct {
 	BytesMax     uint64
 }
 
-// EventLogInfo holds a log's extent, settings and replicas.
+// EventLogInfo holds a log's id, extent, settings and replicas.
 type EventLogInfo struct {
 	EventLogSettings
 	Name   string
@@ -163,11 +176,12 @@ type EventLogInfo struct {
 	Bytes  uint64
 	Leader string   // empty if the log is unreachable; then First, End and Bytes are 0
 	Nodes  []string // that hold a replica
+	ID     uint64   // a later log of the same name has another
 }
 
 func toEventLogInfo(i apiLogInfo) EventLogInfo {
 	settings := EventLogSettings{i.replicas, Durability(i.durability), i.syncInterval, i.ageMax, i.recordsMax, i.bytesMax}
-	return EventLogInfo{settings, i.name, i.first, i.end, i.bytes, i.leader, i.nodes}
+	return EventLogInfo{settings, i.name, i.first, i.end, i.bytes, i.leader, i.nodes, i.id}
 }
 
 // Configure creates the log, or changes the given settings.
@@ -185,8 +199,38 @@ func (l *EventLog) Info(ctx context.Context) (EventLogInfo, error) {
 
 // Trim removes the records below the offset before. Error: ErrNotFound.
 func (l *EventLog) Trim(ctx context.Context, before uint64) (EventLogInfo, error) {
-	info, err := apiEventLogTrim(ctx, l.node, l.name, before)
+	return l.TrimIn(ctx, 0, before)
+}
+
+// TrimIn is like Trim, but fails with ErrNotFound unless the log has this id.
+func (l *EventLog) TrimIn(ctx context.Context, logID, before uint64) (EventLogInfo, error) {
+	info, err := apiEventLogTrim(ctx, l.node, l.name, before, logID)
 	return toEventLogInfo(info), err
+}
+
+// A LogRecovery says what survived of a log.
+type LogRecovery struct {
+	Source    string    // the member whose replica was used
+	End       uint64    // the offset after the last record that survived
+	Time      time.Time // of that record; zero if there is none
+	Survivors uint32    // of the log's voters
+	Voters    uint32
+	Warning   string // what may be missing, for people
+}
+
+// Recover restarts a log that has lost its majority for good, from its newest surviving replica. Records that only the
+// lost replicas had are missing, and their offsets are used again. It needs the admin permission. Errors: ErrNotFound,
+// ErrInvalidArgument (the majority is not lost), ErrCorrupt (no replica is left).
+func (l *EventLog) Recover(ctx context.Context) (LogRecovery, error) {
+	if err := refuseInDaemon(ctx); err != nil {
+		return LogRecovery{}, err
+	}
+	r, err := apiEventLogRecover(ctx, l.node, l.name)
+	recovery := LogRecovery{Source: r.source, End: r.end, Survivors: r.survivors, Voters: r.voters, Warning: r.warning}
+	if r.time != 0 {
+		recovery.Time = time.Unix(0, int64(r.time))
+	}
+	return recovery, err
 }
 
 // Delete deletes the log with its records, cursors, producers and checkpoints. Error: ErrNotFound.
@@ -198,9 +242,15 @@ func (l *EventLog) LastSequence(ctx context.Context, producer string) (uint64, e
 	return known.sequence, err
 }
 
-// SaveCursor saves the offset of the next record that a consumer will read.
+// SaveCursor saves the offset of the next record that a consumer will read. It fails with ErrNotFound if the log was
+// deleted since this node last began to read at the cursor.
 func (l *EventLog) SaveCursor(ctx context.Context, cursor string, offset uint64) error {
-	return apiEventLogCursorSave(ctx, l.node, l.name, cursor, offset)
+	return l.SaveCursorIn(ctx, 0, cursor, offset)
+}
+
+// SaveCursorIn is like SaveCursor, but fails with ErrNotFound unless the log has this id.
+func (l *EventLog) SaveCursorIn(ctx context.Context, logID uint64, cursor string, offset uint64) error {
+	return apiEventLogCursorSave(ctx, l.node, l.name, cursor, offset, logID)
 }
 
 // Cursors returns the saved offsets, by name.

@@ -49,6 +49,34 @@ func TestEventLogAppendsAndReads(t *testing.T) {
 	})
 }
 
+func TestAnOffsetOfADeletedLogIsRefused(t *testing.T) {
+	ctx := background(t)
+	log := embedded(t).EventLog("again")
+	must(log.Append(ctx, []byte("old")))
+	records := must(log.Read(ctx, FromCursor("c")))
+	defer records.Close()
+	old := must(records.Next(ctx)).LogID
+	wantEqual(t, log.Delete(ctx), nil)
+	must(log.AppendMany(ctx, [][]byte{[]byte("a"), []byte("b")}))
+	id := must(log.Info(ctx)).ID
+	lastID := func(_ uint64, record EventRecord) (uint64, error) { return record.LogID, nil }
+	wantCode(t, errorOf(NewFold(ctx, log, lastID, 0, FoldOptions[uint64]{LogID: old})), ErrNotFound)
+	fold := must(NewFold(ctx, log, lastID, 0, FoldOptions[uint64]{LogID: id}))
+	defer fold.Close()
+	wantEqual(t, must(fold.State(ctx)), id)
+	wantCode(t, log.SaveCursor(ctx, "c", 1), ErrNotFound)
+	for _, call := range []func(uint64) error{
+		func(id uint64) error { return errorOf(logTexts(t, log, FromOffset(1).In(id))) },
+		func(id uint64) error { return log.SaveCursorIn(ctx, id, "d", 1) },
+		func(id uint64) error { return errorOf(log.Append(ctx, nil, ExpectLog(id))) },
+		func(id uint64) error { return fold.WaitIn(ctx, id, 0) },
+		func(id uint64) error { return errorOf(log.TrimIn(ctx, id, 1)) },
+	} {
+		wantCode(t, call(old), ErrNotFound)
+		wantEqual(t, call(id), nil)
+	}
+}
+
 func TestFoldResumesAndContainsPanics(t *testing.T) {
 	ctx := background(t)
 	log := embedded(t).EventLog("numbers")

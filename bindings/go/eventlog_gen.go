@@ -34,6 +34,7 @@ type apiLogRecord struct {
 	offset uint64
 	time   time.Duration
 	data   []byte
+	logId  uint64
 }
 
 func apiCopyLogRecord(from *C.aspen_log_record_t) apiLogRecord {
@@ -41,6 +42,7 @@ func apiCopyLogRecord(from *C.aspen_log_record_t) apiLogRecord {
 		uint64(from.offset),
 		time.Duration(from.time_ns),
 		apiBytes(from.data, from.data_size),
+		uint64(from.log_id),
 	}
 }
 
@@ -75,6 +77,7 @@ type apiLogInfo struct {
 	bytesMax     uint64
 	leader       string
 	nodes        []string
+	id           uint64
 }
 
 func apiCopyLogInfo(from *C.aspen_log_info_t) apiLogInfo {
@@ -91,6 +94,7 @@ func apiCopyLogInfo(from *C.aspen_log_info_t) apiLogInfo {
 		uint64(from.bytes_max),
 		C.GoString(from.leader),
 		apiStrings(from.nodes, from.nodes_count),
+		uint64(from.id),
 	}
 }
 
@@ -135,7 +139,7 @@ func (h *apiLogReader) free() { C.aspen_log_reader_free(h.pointer) }
 
 // apiEventLogAppend appends records at consecutive offsets, all or none. A node's appends to one log keep
 // their order.
-func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][]byte, conditional bool, expectedOffset uint64, producer string, sequence uint64) (result apiLogAppended, err error) {
+func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][]byte, conditional bool, expectedOffset uint64, producer string, sequence uint64, logId uint64) (result apiLogAppended, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -144,11 +148,13 @@ func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][
 	cExpectedOffset := C.uint64_t(expectedOffset)
 	cProducer := in.optionalText("producer", producer)
 	cSequence := C.uint64_t(sequence)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_event_log_append_options_t{struct_size: C.sizeof_aspen_event_log_append_options_t, timeout_ns: timeout(ctx)}
 	options.conditional = cConditional
 	options.expected_offset = cExpectedOffset
 	options.producer = cProducer
 	options.sequence = cSequence
+	options.log_id = cLogId
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_append(node.pointer, cName, cRecords, C.size_t(len(records)), &options, queue, tag, op)
 	})
@@ -160,7 +166,7 @@ func apiEventLogAppend(ctx context.Context, node *Node, name string, records [][
 }
 
 // apiEventLogRead opens a reader. Unless it follows the log, it ends where the log ends now.
-func apiEventLogRead(ctx context.Context, node *Node, name string, from int32, offset uint64, time time.Duration, cursor string, follow bool, countMax uint32) (result *apiLogReader, err error) {
+func apiEventLogRead(ctx context.Context, node *Node, name string, from int32, offset uint64, time time.Duration, cursor string, follow bool, countMax uint32, logId uint64) (result *apiLogReader, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -170,6 +176,7 @@ func apiEventLogRead(ctx context.Context, node *Node, name string, from int32, o
 	cCursor := in.optionalText("cursor", cursor)
 	cFollow := apiFlag(follow)
 	cCountMax := C.uint32_t(countMax)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_event_log_read_options_t{struct_size: C.sizeof_aspen_event_log_read_options_t, timeout_ns: timeout(ctx)}
 	options.from = cFrom
 	options.offset = cOffset
@@ -177,6 +184,7 @@ func apiEventLogRead(ctx context.Context, node *Node, name string, from int32, o
 	options.cursor = cCursor
 	options.follow = cFollow
 	options.count_max = cCountMax
+	options.log_id = cLogId
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_read(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -271,12 +279,14 @@ func apiEventLogList(ctx context.Context, node *Node, after string) (result []ap
 }
 
 // apiEventLogTrim removes the records below the offset `before`.
-func apiEventLogTrim(ctx context.Context, node *Node, name string, before uint64) (result apiLogInfo, err error) {
+func apiEventLogTrim(ctx context.Context, node *Node, name string, before uint64, logId uint64) (result apiLogInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cBefore := C.uint64_t(before)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_event_log_options_t{struct_size: C.sizeof_aspen_event_log_options_t, timeout_ns: timeout(ctx)}
+	options.log_id = cLogId
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_trim(node.pointer, cName, cBefore, &options, queue, tag, op)
 	})
@@ -320,14 +330,17 @@ func apiEventLogProducer(ctx context.Context, node *Node, name string, producer 
 	return apiCopyLogProducer(C.aspen_op_log_producer(op.result.op)), nil
 }
 
-// apiEventLogCursorSave saves a consumer's position: the offset of the next record to read.
-func apiEventLogCursorSave(ctx context.Context, node *Node, name string, cursor string, offset uint64) error {
+// apiEventLogCursorSave saves a consumer's position: the offset of the next record to read. Without a
+// `log_id`, an offset above 0 is for the log in which this node last began to read at the cursor.
+func apiEventLogCursorSave(ctx context.Context, node *Node, name string, cursor string, offset uint64, logId uint64) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cCursor := in.text("cursor", cursor)
 	cOffset := C.uint64_t(offset)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_event_log_options_t{struct_size: C.sizeof_aspen_event_log_options_t, timeout_ns: timeout(ctx)}
+	options.log_id = cLogId
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_event_log_cursor_save(node.pointer, cName, cCursor, cOffset, &options, queue, tag, op)
 	})

@@ -20,6 +20,8 @@ type FoldOptions[S any] struct {
 	// The form of the state in copies, checkpoints and watches. The default is JSON, which omits unexported fields.
 	Encode func(S) ([]byte, error)
 	Decode func([]byte) (S, error)
+
+	LogID uint64 // if not 0, fail with ErrNotFound unless the log has this id
 }
 
 // FoldInfo holds the progress of a fold or a model.
@@ -43,7 +45,7 @@ func positionAfter(offset uint64) uint64 {
 }
 
 func (p FoldProgress) await(ctx context.Context, position uint64, local bool) error {
-	_, err := apiFoldWait(ctx, p.handle, position, local)
+	_, err := apiFoldWait(ctx, p.handle, position, local, 0)
 	return err
 }
 
@@ -51,6 +53,12 @@ func (p FoldProgress) await(ctx context.Context, position uint64, local bool) er
 // before that, ErrCompacted, ErrNotFound if the log was deleted.
 func (p FoldProgress) Wait(ctx context.Context, offset uint64) error {
 	return p.await(ctx, positionAfter(offset), true)
+}
+
+// WaitIn is like Wait, but fails with ErrNotFound unless the fold's log has this id.
+func (p FoldProgress) WaitIn(ctx context.Context, logID, offset uint64) error {
+	_, err := apiFoldWait(ctx, p.handle, positionAfter(offset), true, logID)
+	return err
 }
 
 // Checkpoint saves a checkpoint that includes every record appended before the call, and returns its position.
@@ -99,7 +107,8 @@ func NewFold[S any](ctx context.Context, log *EventLog, step func(S, EventRecord
 	if f.state, err = f.clone(initial); err != nil {
 		return nil, localError(ErrInvalidArgument, "the initial state cannot be encoded and decoded: "+err.Error())
 	}
-	f.handle, err = apiFoldOpen(ctx, log.node, log.name, o.Checkpoint, o.CheckpointInterval, o.Start, o.SkipErrors)
+	f.handle, err = apiFoldOpen(ctx, log.node, log.name, o.Checkpoint, o.CheckpointInterval, o.Start, o.SkipErrors,
+		o.LogID)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +145,7 @@ func (f *Fold[S]) run(batch []apiFoldWork) {
 			state := f.state
 			switch work.kind {
 			case apiFoldStepApply:
-				state, err = f.step(state, EventRecord{work.offset, work.data, time.Unix(0, int64(work.time))})
+				state, err = f.step(state, EventRecord{work.offset, work.data, time.Unix(0, int64(work.time)), work.logId})
 			case apiFoldStepRestore:
 				state, err = f.options.Decode(work.data)
 			default:
@@ -185,7 +194,7 @@ type FoldUpdate[S any] struct {
 // Watch delivers the current state, and then each later one that differs. A slow reader skips to the latest. The
 // context applies only to opening the watch.
 func (f *Fold[S]) Watch(ctx context.Context, level ...Consistency) (*Stream[FoldUpdate[S]], error) {
-	watch, err := apiFoldWatchOpen(ctx, f.handle, 0, readsLocally(level))
+	watch, err := apiFoldWatchOpen(ctx, f.handle, 0, readsLocally(level), 0)
 	if err != nil {
 		return nil, err
 	}

@@ -47,6 +47,7 @@ type apiFoldWork struct {
 	offset uint64
 	time   time.Duration
 	data   []byte
+	logId  uint64
 }
 
 func apiCopyFoldWork(from *C.aspen_fold_work_t) apiFoldWork {
@@ -56,6 +57,7 @@ func apiCopyFoldWork(from *C.aspen_fold_work_t) apiFoldWork {
 		uint64(from.offset),
 		time.Duration(from.time_ns),
 		apiBytes(from.data, from.data_size),
+		uint64(from.log_id),
 	}
 }
 
@@ -170,7 +172,7 @@ func (h *apiModelWatch) close() {
 func (h *apiModelWatch) free() { C.aspen_model_watch_free(h.pointer) }
 
 // apiFoldOpen starts a fold of the log `name`, whose state the program holds.
-func apiFoldOpen(ctx context.Context, node *Node, name string, checkpoint string, checkpointInterval time.Duration, start uint64, skipErrors bool) (result *apiFold, err error) {
+func apiFoldOpen(ctx context.Context, node *Node, name string, checkpoint string, checkpointInterval time.Duration, start uint64, skipErrors bool, logId uint64) (result *apiFold, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -178,11 +180,13 @@ func apiFoldOpen(ctx context.Context, node *Node, name string, checkpoint string
 	cCheckpointIntervalNs := C.int64_t(checkpointInterval)
 	cStart := C.uint64_t(start)
 	cSkipErrors := apiFlag(skipErrors)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_fold_open_options_t{struct_size: C.sizeof_aspen_fold_open_options_t, timeout_ns: timeout(ctx)}
 	options.checkpoint = cCheckpoint
 	options.checkpoint_interval_ns = cCheckpointIntervalNs
 	options.start = cStart
 	options.skip_errors = cSkipErrors
+	options.log_id = cLogId
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_fold_open(node.pointer, cName, &options, queue, tag, op)
 	})
@@ -239,14 +243,16 @@ func apiFoldFail(handle *apiFold, work uint64, message string) error {
 
 // apiFoldWait waits until the fold reaches a position. If it stops before that, this fails with the
 // reason.
-func apiFoldWait(ctx context.Context, handle *apiFold, position uint64, local bool) (result apiFoldInfo, err error) {
+func apiFoldWait(ctx context.Context, handle *apiFold, position uint64, local bool, logId uint64) (result apiFoldInfo, err error) {
 	var in apiInputs
 	defer in.release(handle)
 	cPosition := C.uint64_t(position)
 	cLocal := apiFlag(local)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_fold_wait_options_t{struct_size: C.sizeof_aspen_fold_wait_options_t, timeout_ns: timeout(ctx)}
 	options.position = cPosition
 	options.local = cLocal
+	options.log_id = cLogId
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_fold_wait(handle.pointer, &options, queue, tag, op)
 	})
@@ -305,14 +311,16 @@ func apiFoldCheckpointDelete(ctx context.Context, node *Node, name string, check
 }
 
 // apiFoldWatchOpen waits like aspen_fold_wait, and starts a watch.
-func apiFoldWatchOpen(ctx context.Context, handle *apiFold, position uint64, local bool) (result *apiFoldWatch, err error) {
+func apiFoldWatchOpen(ctx context.Context, handle *apiFold, position uint64, local bool, logId uint64) (result *apiFoldWatch, err error) {
 	var in apiInputs
 	defer in.release(handle)
 	cPosition := C.uint64_t(position)
 	cLocal := apiFlag(local)
+	cLogId := C.uint64_t(logId)
 	options := C.aspen_fold_wait_options_t{struct_size: C.sizeof_aspen_fold_wait_options_t, timeout_ns: timeout(ctx)}
 	options.position = cPosition
 	options.local = cLocal
+	options.log_id = cLogId
 	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_fold_watch_open(handle.pointer, &options, queue, tag, op)
 	})

@@ -76,30 +76,40 @@ func (kv *KV) Quotas(ctx context.Context) ([]Quota, error) {
 	return quotas, nil
 }
 
-// RemoveMember takes a node out of the members: one that is gone for good, or that is not to be a member any more. It
+// RemoveMember moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it. It
 // tells whether it was one, false when it had been removed before. It stops, serves what it is asked through the
 // others, and does not come back by itself; with an empty directory and a ticket the machine can join anew. A leader
-// hands over first. Errors: ErrInvalidArgument (not a node id, or the only voter), ErrNotFound (no member, nor removed
-// lately), ErrPermissionDenied (this node was not opened with a ticket that lets nodes be members, with all keys),
-// ErrDeadlineExceeded (another change of members is under way, or of the voters that would stay no majority answers;
-// the message says which).
+// hands over first. A context without a deadline allows 10 minutes; a call that was cut short can be repeated.
+// Errors: ErrInvalidArgument (not a node id, the only voter, or objects would lose their only copy or their quorum;
+// it names them), ErrUnavailable (copies stopped moving), ErrNotFound (no member, nor removed lately),
+// ErrPermissionDenied (this node was not opened with a ticket that lets nodes be members, with all keys),
+// ErrDeadlineExceeded (for 10 s another change of members was under way, or of the voters that would stay no majority
+// answered; the message says which).
 func (n *Node) RemoveMember(ctx context.Context, nodeID string) (bool, error) {
+	return n.RemoveMemberWith(ctx, nodeID, RemovalOptions{})
+}
+
+// RemovalOptions are the options of RemoveMemberWith.
+type RemovalOptions struct {
+	Force bool // accept the loss of an only copy or of a quorum; this is audited
+}
+
+// RemoveMemberWith is RemoveMember with options.
+func (n *Node) RemoveMemberWith(ctx context.Context, nodeID string, o RemovalOptions) (bool, error) {
 	if err := refuseInDaemon(ctx); err != nil {
 		return false, err
 	}
-	if strings.IndexByte(nodeID, 0) >= 0 {
-		return false, localError(ErrInvalidArgument, "text with a NUL in it")
+	removal, err := apiMemberDecommission(ctx, n, nodeID, o.Force)
+	return removal.wasMember, err
+}
+
+// ForgetGroup stops reporting a program's Raft group as lost. It needs the admin permission. Errors: ErrNotFound,
+// ErrInvalidArgument (a member still has a part in it).
+func (n *Node) ForgetGroup(ctx context.Context, number uint64) error {
+	if err := refuseInDaemon(ctx); err != nil {
+		return err
 	}
-	text := C.CString(nodeID)
-	defer C.free(unsafe.Pointer(text))
-	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_member_remove(n.pointer, text, timeout(ctx), queue, tag)
-	})
-	if err != nil {
-		return false, err
-	}
-	defer op.free()
-	return op.result.succeeded != 0, nil
+	return apiGroupForget(ctx, n, number)
 }
 
 // TransferLeadership has the voter with the node id to lead; of "", any other than who leads now. It gives the node id

@@ -138,3 +138,23 @@ func TestTheOnlyMember(t *testing.T) {
 	wantCode(t, err, ErrNotFound)
 	put(t, node.KV(), "k", "v")
 }
+
+func TestAForcedRemovalAndTheRecoveryOfALog(t *testing.T) {
+	ctx := background(t)
+	_, nodes, ticket := network(t, 3)
+	client := connect(t, ticket)
+	log := client.EventLog("pair")
+	holders := must(log.Configure(ctx, EventLogSettings{Replicas: 2})).Nodes
+	must(log.Append(ctx, []byte("kept")))
+	for _, node := range nodes {
+		if node.ID() == holders[0] {
+			wantEqual(t, node.Close(ctx), nil)
+		}
+	}
+	wantCode(t, errorOf(client.RemoveMember(ctx, holders[0])), ErrInvalidArgument)
+	wantEqual(t, must(client.RemoveMemberWith(ctx, holders[0], RemovalOptions{Force: true})), true)
+	found := must(log.Recover(ctx))
+	wantEqual(t, found, LogRecovery{holders[1], 1, found.Time, 1, 2, found.Warning})
+	wantEqual(t, must(logTexts(t, log, FromOldest())), "kept")
+	wantCode(t, client.ForgetGroup(ctx, 7), ErrNotFound)
+}

@@ -1013,14 +1013,16 @@ ASPEN_API int32_t aspen_directory_remove(aspen_node_t* node, const void* path, s
 /* ---- members ----------------------------------------------------------------------------------------
  * Who opened `node` needs a ticket that lets nodes be members, with all keys (PERMISSION_DENIED). */
 
-/* Takes a node, by its id, out of the members, and soon out of all groups (below): one that is gone for good,
- * whose vote would count for ever, or one that is not to be a member any more. It stops, serves what it is
- * asked through the others, and does not come back by itself; with an empty data directory and a ticket the
- * machine can join anew. A leader hands over first. aspen_op_succeeded: it was a member; else it had been
- * removed before, maybe by a call whose answer was lost. Errors: INVALID_ARGUMENT for an id that is none, and
- * for the only voter; NOT_FOUND for a node that is no member, and none of the last 64 that were removed;
- * DEADLINE_EXCEEDED while another change of members is under way, or when no majority of the voters that
- * would stay answers, which the message says. */
+/* Moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it. It stops,
+ * serves what it is asked through the others, and does not come back by itself; with an empty data directory
+ * and a ticket the machine can join anew. A leader hands over first. The default timeout is 10 minutes, and a
+ * call that was cut short can be repeated. aspen_op_succeeded: it was a member; else it had been removed
+ * before, maybe by a call whose answer was lost. Errors: INVALID_ARGUMENT for an id that is none, for the
+ * only voter, and, naming them, if objects would lose their only copy or their quorum
+ * (aspen_member_decommission can force that); UNAVAILABLE if copies stop moving; NOT_FOUND for a node that is
+ * no member, and none of the last 64 that were removed; DEADLINE_EXCEEDED, after at most 10 s, while another
+ * change of members is under way or no majority of the voters that would stay answers, which the message
+ * says. */
 ASPEN_API int32_t aspen_member_remove(aspen_node_t* node, const char* node_id,
                                       const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
@@ -2194,6 +2196,65 @@ ASPEN_API int32_t aspen_collection_feed_next(aspen_collection_feed_t* collection
                                              const aspen_collection_options_t* options, aspen_cq_t* queue,
                                              uint64_t tag, aspen_op_t** op);
 
+/* ---- Copies ----------------------------------------------------------------------------------------- */
+
+/* The copies of logs, blobs and programs' Raft groups: moving them off a member, and what to do when some
+ * are lost. */
+
+/* The result of a member's removal. */
+typedef struct aspen_member_removal {
+  uint8_t was_member;        /* otherwise it had been removed before */
+  const char* const* losses; /* what a forced removal gave up, for people */
+  size_t losses_count;
+} aspen_member_removal_t;
+ASPEN_API const aspen_member_removal_t* aspen_op_member_removal(const aspen_op_t* op);
+
+/* What survived of a log. */
+typedef struct aspen_log_recovery {
+  const char* source; /* a node id; the member whose replica was used */
+  uint64_t end;       /* the offset after the last record that survived */
+  int64_t time_ns;    /* of that record, since 1970; 0: there is none */
+  uint32_t survivors; /* of the log's voters */
+  uint32_t voters;
+  const char* warning; /* what may be missing, for people */
+} aspen_log_recovery_t;
+ASPEN_API const aspen_log_recovery_t* aspen_op_log_recovery(const aspen_op_t* op);
+
+typedef struct aspen_member_decommission_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t force;      /* accept the loss of an only copy or of a quorum; this is audited */
+} aspen_member_decommission_options_t;
+ASPEN_API void aspen_member_decommission_options_init(aspen_member_decommission_options_t* options,
+                                                      size_t struct_size);
+
+/* Does what aspen_member_remove does, with options and a full result. The default timeout is 10 minutes.
+ * Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move. Result:
+ * aspen_op_member_removal. Errors: INVALID_ARGUMENT, NOT_FOUND, UNAVAILABLE, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_member_decommission(aspen_node_t* node, const char* node_id,
+                                            const aspen_member_decommission_options_t* options,
+                                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_copies_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_copies_options_t;
+ASPEN_API void aspen_copies_options_init(aspen_copies_options_t* options, size_t struct_size);
+
+/* Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
+ * only the lost replicas had are missing, and their offsets are used again. It needs the admin
+ * permission. Result: aspen_op_log_recovery. Errors: INVALID_ARGUMENT, NOT_FOUND, CORRUPT, UNAVAILABLE,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_event_log_recover(aspen_node_t* node, const char* name,
+                                          const aspen_copies_options_t* options, aspen_cq_t* queue,
+                                          uint64_t tag, aspen_op_t** op);
+
+/* Stops reporting a program's Raft group as lost, once no member has a part in it. It needs the admin
+ * permission. Errors: INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_group_forget(aspen_node_t* node, uint64_t number,
+                                     const aspen_copies_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
+
 /* ---- Daemons ---------------------------------------------------------------------------------------- */
 
 /* Named, stateful event processors that survive their host and migrate while they run. Events are
@@ -2528,7 +2589,7 @@ ASPEN_API int32_t aspen_daemon_verify(aspen_node_t* node, const aspen_bytes_t* c
 /* ---- Event logs ------------------------------------------------------------------------------------- */
 
 /* Named, append-only logs of records, with offsets from 0. The first append creates a log with the
- * default settings. */
+ * default settings. A log that is deleted and created again has a new id. */
 
 /* For aspen_limit_get. */
 enum {
@@ -2560,6 +2621,7 @@ typedef struct aspen_log_record {
   int64_t time_ns; /* of the append, since 1970; never decreases */
   const void* data;
   size_t data_size;
+  uint64_t log_id; /* the log that it is from */
 } aspen_log_record_t;
 ASPEN_API const aspen_log_record_t* const* aspen_op_log_record_list(const aspen_op_t* op, size_t* count);
 
@@ -2587,6 +2649,7 @@ typedef struct aspen_log_info {
   const char* leader;       /* a node id; empty if the log is unreachable; then first, end and bytes are 0 */
   const char* const* nodes; /* node ids; that hold a replica */
   size_t nodes_count;
+  uint64_t id; /* 1 to 2^53 - 1; a later log of the same name has another */
 } aspen_log_info_t;
 ASPEN_API const aspen_log_info_t* aspen_op_log_info(const aspen_op_t* op);
 ASPEN_API const aspen_log_info_t* const* aspen_op_log_info_list(const aspen_op_t* op, size_t* count);
@@ -2618,13 +2681,14 @@ typedef struct aspen_event_log_append_options {
   uint64_t expected_offset;
   const char* producer; /* records that this producer has stored already are skipped */
   uint64_t sequence;    /* the producer's number for the first record; at least 1 */
+  uint64_t log_id;      /* if not 0, NOT_FOUND unless the log has this id */
 } aspen_event_log_append_options_t;
 ASPEN_API void aspen_event_log_append_options_init(aspen_event_log_append_options_t* options,
                                                    size_t struct_size);
 
 /* Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
  * `records`: at most ASPEN_LIMIT_EVENT_LOG_RECORD_BYTES each. Result: aspen_op_log_appended. Errors:
- * FENCED, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED. */
+ * FENCED, NOT_FOUND, LIMIT_EXCEEDED, OVERLOADED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_event_log_append(aspen_node_t* node, const char* name, const aspen_bytes_t* records,
                                          size_t records_count,
                                          const aspen_event_log_append_options_t* options, aspen_cq_t* queue,
@@ -2639,11 +2703,12 @@ typedef struct aspen_event_log_read_options {
   const char* cursor;
   uint8_t follow;     /* wait for new records at the end */
   uint32_t count_max; /* records per batch; 0: the limit */
+  uint64_t log_id;    /* if not 0, NOT_FOUND unless the log has this id */
 } aspen_event_log_read_options_t;
 ASPEN_API void aspen_event_log_read_options_init(aspen_event_log_read_options_t* options, size_t struct_size);
 
 /* Opens a reader. Unless it follows the log, it ends where the log ends now. Result:
- * aspen_op_take_log_reader. Errors: COMPACTED, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * aspen_op_take_log_reader. Errors: COMPACTED, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_event_log_read(aspen_node_t* node, const char* name,
                                        const aspen_event_log_read_options_t* options, aspen_cq_t* queue,
                                        uint64_t tag, aspen_op_t** op);
@@ -2651,6 +2716,7 @@ ASPEN_API int32_t aspen_event_log_read(aspen_node_t* node, const char* name,
 typedef struct aspen_event_log_options {
   uint32_t struct_size;
   int64_t timeout_ns; /* 0: the default */
+  uint64_t log_id;    /* for trim and cursor_save: if not 0, NOT_FOUND unless the log has this id */
 } aspen_event_log_options_t;
 ASPEN_API void aspen_event_log_options_init(aspen_event_log_options_t* options, size_t struct_size);
 
@@ -2710,8 +2776,9 @@ ASPEN_API int32_t aspen_event_log_producer(aspen_node_t* node, const char* name,
                                            const aspen_event_log_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
 
-/* Saves a consumer's position: the offset of the next record to read. Errors: NOT_FOUND, LIMIT_EXCEEDED,
- * PERMISSION_DENIED. */
+/* Saves a consumer's position: the offset of the next record to read. Without a `log_id`, an offset above
+ * 0 is for the log in which this node last began to read at the cursor. Errors: NOT_FOUND,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_event_log_cursor_save(aspen_node_t* node, const char* name, const char* cursor,
                                               uint64_t offset, const aspen_event_log_options_t* options,
                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -3041,6 +3108,7 @@ typedef struct aspen_fold_work {
   int64_t time_ns; /* of the record's append, since 1970 */
   const void* data;
   size_t data_size;
+  uint64_t log_id; /* of the record */
 } aspen_fold_work_t;
 ASPEN_API const aspen_fold_work_t* const* aspen_op_fold_work_list(const aspen_op_t* op, size_t* count);
 
@@ -3109,11 +3177,12 @@ typedef struct aspen_fold_open_options {
   int64_t checkpoint_interval_ns; /* 0: 10 s, and 10 s more for each MiB of state */
   uint64_t start;                 /* the first offset, unless there is a checkpoint */
   uint8_t skip_errors;            /* count a failed record and continue, instead of stopping */
+  uint64_t log_id;                /* if not 0, NOT_FOUND unless the log has this id */
 } aspen_fold_open_options_t;
 ASPEN_API void aspen_fold_open_options_init(aspen_fold_open_options_t* options, size_t struct_size);
 
 /* Starts a fold of the log `name`, whose state the program holds. Result: aspen_op_take_fold. Errors:
- * COMPACTED, LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ * COMPACTED, NOT_FOUND, LIMIT_EXCEEDED, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_fold_open(aspen_node_t* node, const char* name,
                                   const aspen_fold_open_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op);
@@ -3142,6 +3211,7 @@ typedef struct aspen_fold_wait_options {
   int64_t timeout_ns; /* 0: the default */
   uint64_t position;  /* to wait for: an append's offset plus 1; 0: the end of the log */
   uint8_t local;      /* with a `position` of 0, do not ask for the end of the log */
+  uint64_t log_id;    /* if not 0, NOT_FOUND unless the fold's log has this id */
 } aspen_fold_wait_options_t;
 ASPEN_API void aspen_fold_wait_options_init(aspen_fold_wait_options_t* options, size_t struct_size);
 

@@ -49,8 +49,9 @@ class LogBackend final : public Backend {
       co_return fail(Code::UNAVAILABLE, "the event log {} has no reachable leader", info.name);
     Page page{info.id + 1, std::max(offset, info.first), info.end};
     if (count == 0 || page.start >= page.end) co_return page;
-    auto records = co_await logs_.read(cx, log_name(shard),
-                                       {.offset = page.start, .count_max = static_cast<uint32_t>(count)});
+    auto records = co_await logs_.read(
+        cx, log_name(shard),
+        {.offset = page.start, .count_max = static_cast<uint32_t>(count), .log_id = info.id});
     if (!records && records.error().code != Code::COMPACTED) co_return forward_error(std::move(records));
     if (!records) page.start = records.error().revision;
     for (eventlog::Record& record : std::move(records).value_or(std::vector<eventlog::Record>()))

@@ -71,6 +71,7 @@ class Logs final : public EventLogs {
 
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kEventLog,
+             .version_max = kGuardedWriteVersion,
              .required_roles = crypto::kRoleClient,
              .on_stream = [this](net::Stream& stream) { links_->accept(stream); }}};
   }
@@ -101,8 +102,10 @@ class Logs final : public EventLogs {
     return counters;
   }
 
-  rt::Task<Result<>> back_up(rt::Cx& cx, bool stale, const module::BackupSink& sink) override {
-    return back_up_logs(cx, *router_, stale, sink);
+  module::Custodian* custodian() override { return host_ ? &host_->custody : nullptr; }
+
+  rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
+    return back_up_logs(cx, *router_, backup);
   }
 
   rt::Task<Result<>> restore(rt::Cx& cx, const module::BackupSource& source) override {
@@ -115,8 +118,8 @@ class Logs final : public EventLogs {
     co_return co_await change(cx, std::move(name), Configure{settings});
   }
 
-  rt::Task<Result<Info>> trim(rt::Cx& cx, std::string name, uint64_t before) override {
-    return change(cx, std::move(name), Trim{before});
+  rt::Task<Result<Info>> trim(rt::Cx& cx, std::string name, uint64_t before, uint64_t log_id) override {
+    return change(cx, std::move(name), Trim{before}, log_id);
   }
 
   rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
@@ -166,9 +169,10 @@ class Logs final : public EventLogs {
 
   module::Ordered<Appended> append(const std::string& name, std::vector<Bytes> records,
                                    AppendOptions options) override {
+    const uint64_t log_id = options.log_id;
     Result<Append> item = checked(records, std::move(options));
     if (!item) return module::ready<Appended>(forward_error(std::move(item)));
-    return submit(name, *std::move(item));
+    return submit(name, *std::move(item), log_id);
   }
 
   rt::Task<Result<Producer>> producer(rt::Cx& cx, std::string name, std::string producer) override {
@@ -178,12 +182,12 @@ class Logs final : public EventLogs {
   }
 
   rt::Task<Result<std::vector<Record>>> read(rt::Cx& cx, std::string name, ReadOptions options) override {
-    ASPEN_CO_TRY(Reader reader, Reader::make(*router_, std::move(name), options));
+    ASPEN_CO_TRY(Reader reader, Reader::make(*router_, origins_, std::move(name), options));
     co_return counted(co_await reader.next(cx));
   }
 
   rt::Task<Result<uint64_t>> open_reader(rt::Cx& cx, std::string name, ReadOptions options) override {
-    ASPEN_CO_TRY(Reader reader, Reader::make(*router_, std::move(name), options));
+    ASPEN_CO_TRY(Reader reader, Reader::make(*router_, origins_, std::move(name), options));
     ASPEN_CO_CHECK(co_await reader.open(cx));
     if (readers_.size() >= kReadersMax) {
       co_return fail(Code::LIMIT_EXCEEDED, "this node has {} readers of logs open, its limit; close some",
@@ -214,10 +218,16 @@ class Logs final : public EventLogs {
       open.mapped()->waiting->cancel({rt::CancelKind::user, "the reader was closed"});
   }
 
-  rt::Task<Result<>> save_cursor(rt::Cx& cx, std::string name, std::string cursor, uint64_t offset) override {
-    module::Ordered<Appended> saved = submit(name, SetCursor{std::move(cursor), offset});
-    ASPEN_CO_CHECK(co_await saved(cx));
-    co_return Result<>();
+  rt::Task<Result<>> save_cursor(rt::Cx& cx, std::string name, std::string cursor, uint64_t offset,
+                                 uint64_t log_id) override {
+    if (log_id == 0 && offset > 0) log_id = origins_.find(name, cursor);
+    module::Ordered<Appended> saving = submit(name, SetCursor{cursor, offset}, log_id);
+    const Result<Appended> saved = co_await saving(cx);
+    if (saved) co_return Result<>();
+    // An older member has saved it in the successor. Without the cursor, the consumer skips nothing there.
+    if (saved.error().code == Code::NOT_FOUND && saved.error().revision != 0)
+      (void)co_await erase_cursor(cx, std::move(name), std::move(cursor));
+    co_return std::unexpected(saved.error());
   }
 
   rt::Task<Result<std::vector<Cursor>>> cursors(rt::Cx& cx, std::string name) override {
@@ -238,7 +248,7 @@ class Logs final : public EventLogs {
     rt::Region* waiting = nullptr;
   };
 
-  module::Ordered<Appended> submit(const std::string& name, Item item) {
+  module::Ordered<Appended> submit(const std::string& name, Item item, uint64_t log_id = 0) {
     Result<> allowed = authorize(context_.identity.membership, name, item);
     if (region_->state() != rt::Region::State::open) {
       allowed = std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing"));
@@ -254,11 +264,11 @@ class Logs final : public EventLogs {
       }
       found = writers_.emplace(name, std::make_shared<Writer>(*region_, *router_, name, appended_)).first;
     }
-    return found->second->submit(std::move(item));
+    return found->second->submit(std::move(item), log_id);
   }
 
-  rt::Task<Result<Info>> change(rt::Cx& cx, std::string name, Item item) {
-    module::Ordered<Appended> changed = submit(name, std::move(item));
+  rt::Task<Result<Info>> change(rt::Cx& cx, std::string name, Item item, uint64_t log_id = 0) {
+    module::Ordered<Appended> changed = submit(name, std::move(item), log_id);
     ASPEN_CO_CHECK(co_await changed(cx));
     Result<Info> after = co_await info(cx, std::move(name));
     if (!after) after.error().applied = Applied::MAYBE;
@@ -289,6 +299,7 @@ class Logs final : public EventLogs {
 
   std::map<std::string, std::shared_ptr<Writer>> writers_;
   std::map<uint64_t, std::shared_ptr<OpenReader>> readers_;
+  CursorOrigins origins_;
   uint64_t last_reader_ = 0;
   uint64_t appended_ = 0;
   uint64_t read_ = 0;

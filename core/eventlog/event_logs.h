@@ -5,6 +5,9 @@
 // once. All calls may fail with INVALID_ARGUMENT, PERMISSION_DENIED, and UNSUPPORTED while a member is too
 // old.
 //
+// A log that is deleted and created again has another id. A call with a `log_id` other than 0 fails with
+// NOT_FOUND unless the name still belongs to that log.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -26,7 +29,7 @@ class EventLogs : public module::Module {
   // Deletes the log with its records, cursors and producers. Errors: NOT_FOUND.
   virtual rt::Task<Result<>> erase(rt::Cx& cx, std::string name) = 0;
   // Removes the records below `before`, as retention would. Errors: NOT_FOUND.
-  virtual rt::Task<Result<Info>> trim(rt::Cx& cx, std::string name, uint64_t before) = 0;
+  virtual rt::Task<Result<Info>> trim(rt::Cx& cx, std::string name, uint64_t before, uint64_t log_id = 0) = 0;
 
   // Appends all records or none, at consecutive offsets. A node's appends to one log keep their order.
   // Errors: FENCED if the log does not end at the expected offset (Error::revision is its end);
@@ -47,9 +50,10 @@ class EventLogs : public module::Module {
   virtual void close_reader(uint64_t reader) = 0;
 
   // Saves a consumer's position, as durably as the log's records. Needs only the permission to read.
-  // Errors: NOT_FOUND; INVALID_ARGUMENT beyond the end of the log; LIMIT_EXCEEDED.
-  virtual rt::Task<Result<>> save_cursor(rt::Cx& cx, std::string name, std::string cursor,
-                                         uint64_t offset) = 0;
+  // Without a `log_id`, an offset above 0 belongs to the log in which this node last began to read at the
+  // cursor. Errors: NOT_FOUND; INVALID_ARGUMENT beyond the end of the log; LIMIT_EXCEEDED.
+  virtual rt::Task<Result<>> save_cursor(rt::Cx& cx, std::string name, std::string cursor, uint64_t offset,
+                                         uint64_t log_id = 0) = 0;
   // All cursors of the log, by name.
   virtual rt::Task<Result<std::vector<Cursor>>> cursors(rt::Cx& cx, std::string name) = 0;
   // Succeeds also if there is none.

@@ -90,8 +90,8 @@ TEST_F(EventLogsTest, AnEmbeddedLogKeepsRecordsCursorsAndProducers) {
   EXPECT_EQ(code_of(late), code::FENCED);
   EXPECT_EQ(late.error().revision, 2u);
   EXPECT_EQ(append(node, "orders", {"c"}, {.conditional = true, .expected_offset = 2}).value().end, 3u);
-  ASSERT_TRUE(call(node, &EventLogs::save_cursor, "orders", "billing", 2));
-  EXPECT_EQ(code_of(call(node, &EventLogs::save_cursor, "orders", "billing", 4)), Code::INVALID_ARGUMENT);
+  ASSERT_TRUE(call(node, &EventLogs::save_cursor, "orders", "billing", 2, 0));
+  EXPECT_EQ(code_of(call(node, &EventLogs::save_cursor, "orders", "billing", 4, 0)), Code::INVALID_ARGUMENT);
   EXPECT_EQ(code_of(append(node, "a b", {"x"})), Code::INVALID_ARGUMENT);
   EXPECT_EQ(code_of(append(node, "orders", {Bytes(kRecordBytesMax + 1, 'x')})), Code::LIMIT_EXCEEDED);
   EXPECT_EQ(
@@ -120,7 +120,7 @@ TEST_F(EventLogsTest, RetentionRemovesRecordsAndFilesAndSaysSo) {
   const Result<Texts> removed = read_all(node, "log", {.offset = 99});
   EXPECT_EQ(code_of(removed), Code::COMPACTED);
   EXPECT_EQ(removed.error().revision, 100u);
-  EXPECT_EQ(call(node, &EventLogs::trim, "log", 150).value().first, 150u);
+  EXPECT_EQ(call(node, &EventLogs::trim, "log", 150, 0).value().first, 150u);
   EXPECT_EQ(call(node, &EventLogs::configure, "log", LogOptions{.bytes_max = 2100}).value().first, 390u);
   EXPECT_TRUE(eventually([&] { return files("a", ".pages").size() == 2; }));
   EXPECT_EQ(read_all(node, "log").value().size(), 10u);
@@ -154,6 +154,48 @@ TEST_F(EventLogsTest, WithoutAnotherReplicaDamageIsReportedAndPassedOver) {
   EXPECT_EQ(code_of(damaged), Code::CORRUPT);
   EXPECT_TRUE(damaged.error().message.ends_with("read on from offset 5")) << damaged.error().message;
   EXPECT_EQ(read_all(node, "log", {.offset = 5}).value().size(), 95u);
+}
+
+TEST_F(EventLogsTest, AnOffsetOfADeletedLogIsNotTakenForOneOfItsSuccessor) {
+  std::vector<TestNode> nodes = cluster(1);
+  TestNode client = open(options(Mode::client, "", ticket_));
+  const ReadOptions at_cursor{.from = From::cursor, .cursor = "c"};
+  ASSERT_TRUE(append(nodes[0], "log", numbered(3)));
+  const uint64_t old = call(client, &EventLogs::read, "log", at_cursor).value().at(0).log_id;
+  ASSERT_TRUE(call(nodes[0], &EventLogs::erase, "log"));
+  EXPECT_EQ(code_of(append(client, "log", {"x"}, {.log_id = old})), Code::NOT_FOUND);
+  EXPECT_EQ(code_of(call(client, &EventLogs::info, "log")), Code::NOT_FOUND);  // it has not created one
+  EXPECT_EQ(code_of(read_all(client, "log", {.log_id = old})), Code::NOT_FOUND);
+
+  ASSERT_TRUE(append(nodes[0], "log", numbered(5)));
+  const uint64_t id = call(nodes[0], &EventLogs::trim, "log", 1, 0).value().id;
+  for (TestNode* node : {&nodes[0], &client}) {
+    EXPECT_EQ(code_of(call(*node, &EventLogs::save_cursor, "log", "c", 2, old)), Code::NOT_FOUND);
+    EXPECT_EQ(code_of(call(*node, &EventLogs::trim, "log", 2, old)), Code::NOT_FOUND);
+    EXPECT_EQ(code_of(read_all(*node, "log", {.offset = 2, .log_id = old})), Code::NOT_FOUND);
+    EXPECT_EQ(code_of(read_all(*node, "log", {.offset = 0, .log_id = old})), Code::NOT_FOUND);
+    EXPECT_EQ(code_of(read_all(*node, "log", {.offset = 0, .log_id = id})), Code::COMPACTED);
+  }
+  const Result<> stale = call(client, &EventLogs::save_cursor, "log", "c", 2, 0);
+  ASSERT_EQ(code_of(stale), Code::NOT_FOUND);
+  EXPECT_EQ(stale.error().applied, Applied::NO);
+  EXPECT_EQ(read_all(client, "log", at_cursor).value().size(), 4u);
+  EXPECT_TRUE(call(client, &EventLogs::save_cursor, "log", "c", 2, 0));
+
+  // Appends that share a batch with a refused one are stored all the same, in order.
+  const auto together = [&](EventLogs& logs, rt::Cx& cx) -> rt::Task<Result<Texts>> {
+    std::vector<module::Ordered<Appended>> sent;
+    for (const uint64_t log_id : std::vector<uint64_t>{0, 0, old, 0, id, old, 0})
+      sent.push_back(logs.append("log", {"x"}, {.log_id = log_id}));
+    Texts outcomes;
+    for (module::Ordered<Appended>& one : sent) {
+      const Result<Appended> done = co_await one(cx);
+      outcomes.push_back(done ? std::to_string(done->offset) : "refused");
+    }
+    co_return outcomes;
+  };
+  EXPECT_EQ((client.with<EventLogs, Texts>(together).value()),
+            (Texts{"5", "6", "refused", "7", "8", "refused", "9"}));
 }
 
 TEST_F(EventLogsTest, AClientFollowsThroughTheLossOfTheLeader) {
@@ -204,7 +246,7 @@ TEST_F(EventLogsTest, ABackupIsRestoredAndItsLogsSpreadAndShrink) {
   TestNode source = open(options(Mode::found, "source"));
   TestNode client = open(options(Mode::client, "", source.ticket().value()));
   ASSERT_TRUE(append(client, "log", numbered(300), {.producer = "p", .sequence = 1}));
-  ASSERT_TRUE(call(client, &EventLogs::trim, "log", 100));
+  ASSERT_TRUE(call(client, &EventLogs::trim, "log", 100, 0));
   ASSERT_TRUE(node::wait_for<node::BackupManifest>([&](auto done) {
     client.node->backup({.dir = root_.path("backup")}, node::kCallTimeout, std::move(done));
   }));
@@ -247,11 +289,11 @@ TEST_F(EventLogsTest, TicketsLimitWhatIsReadAndWritten) {
   };
   TestNode reader = holder("log-read:app/");
   EXPECT_EQ(read_all(reader, "app/in").value(), Texts{"x"});
-  EXPECT_TRUE(call(reader, &EventLogs::save_cursor, "app/in", "mine", 1));
+  EXPECT_TRUE(call(reader, &EventLogs::save_cursor, "app/in", "mine", 1, 0));
   EXPECT_EQ(call(reader, &EventLogs::list, "").value().size(), 1u);
   EXPECT_EQ(code_of(read_all(reader, "other")), Code::PERMISSION_DENIED);
   EXPECT_EQ(code_of(append(reader, "app/in", {"y"})), Code::PERMISSION_DENIED);
-  EXPECT_EQ(code_of(call(reader, &EventLogs::trim, "app/in", 1)), Code::PERMISSION_DENIED);
+  EXPECT_EQ(code_of(call(reader, &EventLogs::trim, "app/in", 1, 0)), Code::PERMISSION_DENIED);
   EXPECT_EQ(code_of(call(reader, &EventLogs::erase, "app/in")), Code::PERMISSION_DENIED);
   TestNode writer = holder("log-write:app/");
   EXPECT_TRUE(append(writer, "app/new", {"y"}));

@@ -89,6 +89,10 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
   const Result<std::shared_ptr<Outgoing>> opened = co_await stream_to(cx, node);
   if (!opened) co_return not_sent(node, opened.error());
   Outgoing& link = **opened;
+  if (const auto* guarded = std::get_if<GuardedWrite>(&request);
+      guarded != nullptr && link.stream->version() < kGuardedWriteVersion) {
+    co_return co_await check_and_write(cx, node, name, *guarded, patience);
+  }
   const uint64_t number = ++last_call_;
   const Result<> sent = link.stream->send(codec::encode(CallView{number, name, request}));
   if (!sent) co_return not_sent(node, sent.error());
@@ -105,6 +109,20 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
   }
   ASPEN_CO_CHECK(received);
   co_return *std::move(received);
+}
+
+// For a member that does not know GuardedWrite. If the log is replaced between the two calls, Written::id
+// shows it.
+rt::Task<Result<Reply>> Links::check_and_write(rt::Cx& cx, NodeId node, const std::string& name,
+                                               const GuardedWrite& guarded, DurationNs patience) {
+  const Request describe = Describe{};
+  Result<Reply> reply = co_await ask(cx, node, name, describe, patience);
+  if (!reply) reply.error().applied = Applied::NO;
+  const auto* found = reply ? std::get_if<Description>(&*reply) : nullptr;
+  if (found == nullptr) co_return reply;
+  if (found->id != guarded.id) co_return deleted_log(name, guarded.id);
+  const Request write = guarded.write;
+  co_return co_await ask(cx, node, name, write, patience);
 }
 
 void Links::accept(net::Stream& stream) {

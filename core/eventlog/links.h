@@ -33,6 +33,8 @@ class Links {
   struct Incoming;
 
   rt::Task<Result<std::shared_ptr<Outgoing>>> stream_to(rt::Cx& cx, NodeId node);
+  rt::Task<Result<Reply>> check_and_write(rt::Cx& cx, NodeId node, const std::string& name,
+                                          const GuardedWrite& guarded, DurationNs patience);
   void receive(const std::shared_ptr<Incoming>& incoming, BytesView frame);
 
   const module::Context context_;

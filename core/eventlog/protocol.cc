@@ -17,6 +17,11 @@ Result<> require(const crypto::Membership& who, Permission permission, const std
 
 }  // namespace
 
+const Write* write_in(const Request& request) {
+  const auto* guarded = std::get_if<GuardedWrite>(&request);
+  return guarded != nullptr ? &guarded->write : std::get_if<Write>(&request);
+}
+
 Result<> authorize(const crypto::Membership& who, const std::string& name, const Item& item) {
   const auto* cursor = std::get_if<SetCursor>(&item);
   if (cursor == nullptr) return require(who, Permission::log_write, name);
@@ -28,7 +33,7 @@ Result<> authorize(const crypto::Membership& who, const std::string& name, const
   // A writer may ask where the log and its producer stand.
   const Permission either =
       who.allows(Permission::log_write, name) ? Permission::log_write : Permission::log_read;
-  if (const auto* write = std::get_if<Write>(&request)) {
+  if (const Write* write = write_in(request)) {
     if (write->items.empty()) return fail(Code::INVALID_ARGUMENT, "a write to a log has no items");
     for (const Item& item : write->items) ASPEN_CHECK(authorize(who, name, item));
     return {};
@@ -54,6 +59,14 @@ std::string title(const std::string& name) {
 
 std::unexpected<Error> no_such_log(const std::string& name) {
   return fail(Code::NOT_FOUND, "{} does not exist; the first append creates it", title(name));
+}
+
+std::unexpected<Error> deleted_log(const std::string& name, uint64_t id) {
+  return fail(
+      Code::NOT_FOUND,
+      "{} with id {} was deleted, and its offsets do not apply to a new log of that name; start again "
+      "from the new log's own cursor or its oldest record",
+      title(name), id);
 }
 
 }  // namespace aspen::eventlog

@@ -8,6 +8,9 @@ namespace aspen::eventlog {
 // Programs choose their own group numbers, so logs take random ones from a range where none is likely.
 inline constexpr uint64_t kFirstLogGroup = uint64_t{1} << 61;
 
+// The version of the subprotocol that added GuardedWrite.
+inline constexpr uint32_t kGuardedWriteVersion = 2;
+
 inline constexpr codec::Bounds kNodesBounds{.count = 64};
 inline constexpr size_t kChunkBytesMax = kStateBytesMax;
 
@@ -158,7 +161,22 @@ struct Cancel {
   static void fields(auto& /*self*/, auto& /*field*/) {}
 };
 
-using Request = std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel>;
+// A write that only the log `id` may apply. Its group replicates the plain Write.
+struct GuardedWrite {
+  static constexpr uint64_t kKind = 11;
+  uint64_t id = 0;
+  Write write = {};
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, {.min = 1});
+    field("write", self.write);
+  }
+};
+
+using Request =
+    std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel, GuardedWrite>;
+
+// Null unless the request is a write of either kind.
+const Write* write_in(const Request& request);
 
 struct Failed {
   static constexpr uint64_t kKind = 1;
@@ -284,6 +302,8 @@ Result<> authorize(const crypto::Membership& who, const std::string& name, const
 // "log 'orders'", for messages.
 std::string title(const std::string& name);
 std::unexpected<Error> no_such_log(const std::string& name);
+// NOT_FOUND, for a call that names the log `id`.
+std::unexpected<Error> deleted_log(const std::string& name, uint64_t id);
 
 // Errors: the reply's own; PROTOCOL if it is of another kind.
 template <typename T>

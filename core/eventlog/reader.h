@@ -4,14 +4,16 @@
 // Thread safety: none; the engine thread. One call at a time.
 #pragma once
 
+#include "core/eventlog/cursor_origins.h"
 #include "core/eventlog/router.h"
 
 namespace aspen::eventlog {
 
 class Reader {
  public:
-  // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
-  static Result<Reader> make(Router& router, std::string name, const ReadOptions& options);
+  // A start at a cursor is noted in `origins`. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+  static Result<Reader> make(Router& router, CursorOrigins& origins, std::string name,
+                             const ReadOptions& options);
 
   // Fixes the start, and without `follow` the end.
   rt::Task<Result<>> open(rt::Cx& cx);
@@ -19,15 +21,23 @@ class Reader {
   rt::Task<Result<std::vector<Record>>> next(rt::Cx& cx);
 
  private:
-  Reader(Router& router, std::string name, Read read, bool follow)
-      : router_(router), name_(std::move(name)), read_(std::move(read)), follow_(follow) {}
+  Reader(Router& router, CursorOrigins& origins, std::string name, Read read, bool follow, uint64_t wanted_id)
+      : router_(router),
+        origins_(origins),
+        name_(std::move(name)),
+        read_(std::move(read)),
+        follow_(follow),
+        wanted_id_(wanted_id) {}
   // Returns whether the log exists.
   rt::Task<Result<bool>> fetch(rt::Cx& cx);
 
   Router& router_;
+  CursorOrigins& origins_;
   std::string name_;
   Read read_;  // the next request
   bool follow_;
+  // 0: any. The first request does not carry it, because only one without an id confirms the leader.
+  uint64_t wanted_id_;
   std::optional<uint64_t> end_;  // without `follow`, once it is known
   std::vector<Record> fetched_;
 };

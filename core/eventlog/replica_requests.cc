@@ -94,7 +94,7 @@ rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller
   if (wanted != nullptr && wanted->stale && open->machine().applied() > 0)
     co_return co_await serve(cx, *wanted);
   if (!leading()) co_return redirect();
-  if (const auto* write = std::get_if<Write>(&request)) co_return co_await serve(cx, *write);
+  if (const Write* write = write_in(request)) co_return co_await serve(cx, *write);
   if (const auto* read = std::get_if<Read>(&request)) co_return co_await serve(cx, *read);
   if (const auto* describe = std::get_if<Describe>(&request)) co_return co_await serve(cx, *describe);
   if (wanted != nullptr) co_return co_await serve(cx, *wanted);

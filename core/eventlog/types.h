@@ -36,6 +36,7 @@ struct AppendOptions {
   // number that the log has stored for the producer are duplicates, and are skipped. Gaps are allowed.
   std::string producer = {};
   uint64_t sequence = 0;
+  uint64_t log_id = 0;  // if not 0, append only to that log
 };
 
 inline constexpr uint64_t kUnknownOffset = UINT64_MAX;
@@ -53,6 +54,7 @@ struct Record {
   uint64_t offset = 0;  // from 0, without gaps
   WallNs time = 0;      // the leader's clock at the append; never decreases
   Bytes data;
+  uint64_t log_id = 0;  // set by a reader
 
   bool operator==(const Record&) const = default;
 };
@@ -72,6 +74,7 @@ struct ReadOptions {
   std::string cursor = {};
   bool follow = false;     // wait for new records at the end
   uint32_t count_max = 0;  // per batch; 0: kBatchRecordsMax
+  uint64_t log_id = 0;     // if not 0, read only that log
 };
 
 struct Info {

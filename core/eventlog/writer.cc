@@ -35,14 +35,14 @@ class Writer::Place {
   PendingPtr pending;
 };
 
-module::Ordered<Appended> Writer::submit(Item item) {
+module::Ordered<Appended> Writer::submit(Item item, uint64_t log_id) {
   if (bytes_ + cost_of(item) > kPendingBytesMax) {
     return module::ready<Appended>(fail(Code::OVERLOADED,
                                         "{} MiB of appends to {} are unacknowledged; wait for them",
                                         bytes_ >> 20, title(name_)));
   }
   bytes_ += cost_of(item);
-  queue_.push_back(std::make_shared<Pending>(std::move(item)));
+  queue_.push_back(std::make_shared<Pending>(std::move(item), log_id));
   if (queue_.size() == awaited_) filled_.notify_all();
   if (!std::exchange(running_, true)) {
     region_.spawn("log writer", [self = shared_from_this()](rt::Cx& cx) { return self->run(cx); });
@@ -61,8 +61,9 @@ rt::Task<Result<Appended>> Writer::wait(rt::Cx& cx, PendingPtr pending) {
   co_return std::unexpected(std::move(error));
 }
 
-Write Writer::take_batch() {
+Request Writer::take_batch() {
   Write write{session_, ++sequence_, seen_id_, seen_index_};
+  guard_ = 0;
   for (size_t bytes = 0; !queue_.empty(); queue_.pop_front()) {
     Pending& pending = *queue_.front();
     if (pending.abandoned) {
@@ -78,6 +79,10 @@ Write Writer::take_batch() {
             std::holds_alternative<Append>(batch_.front()->item)) {
       break;
     }
+    if (pending.log_id != 0) {
+      if (guard_ != 0 && guard_ != pending.log_id) break;
+      guard_ = pending.log_id;
+    }
     Append* shared = append != nullptr && !write.items.empty() ? plain(write.items.back()) : nullptr;
     if (shared != nullptr && shared->count + append->count <= kBatchRecordsMax) {
       pending.before = shared->count;
@@ -90,6 +95,7 @@ Write Writer::take_batch() {
     pending.place = write.items.size() - 1;
     batch_.push_back(queue_.front());
   }
+  if (guard_ != 0) return GuardedWrite{guard_, std::move(write)};
   return write;
 }
 
@@ -149,9 +155,18 @@ bool Writer::conclude(const Result<Written>& written) {
     seen_index_ = written->index;
     if (written->outcomes.empty() && !search_.maybe_applied) return false;
   }
+  if (!written && written.error().code == Code::NOT_FOUND && guard_ != 0 && !search_.maybe_applied) {
+    drop_guarded();
+    return true;
+  }
   for (const PendingPtr& pending : batch_) {
     if (!written) {
       finish(*pending, std::unexpected(written.error()));
+    } else if (pending->log_id != 0 && pending->log_id != written->id) {
+      auto failure = deleted_log(name_, pending->log_id);
+      failure.error().applied = Applied::MAYBE;
+      failure.error().revision = written->id;
+      finish(*pending, std::move(failure));
     } else if (pending->place < written->outcomes.size()) {
       finish(*pending, judge(*pending, written->outcomes[pending->place]));
     } else {
@@ -165,6 +180,18 @@ bool Writer::conclude(const Result<Written>& written) {
     }
   }
   return true;
+}
+
+void Writer::drop_guarded() {
+  auto place = queue_.begin();
+  for (const PendingPtr& pending : std::exchange(batch_, {})) {
+    pending->maybe_applied = false;
+    if (pending->log_id == 0) {
+      place = queue_.insert(place, pending) + 1;
+    } else {
+      finish(*pending, deleted_log(name_, guard_));
+    }
+  }
 }
 
 void Writer::finish(Pending& pending, Result<Appended> result) {

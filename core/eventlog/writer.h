@@ -26,13 +26,16 @@ class Writer : public std::enable_shared_from_this<Writer> {
         name_(std::move(name)),
         session_(region.executor().env().random_u64()) {}
 
-  // Completes when the item has been applied; a verdict other than `done` is an error.
-  module::Ordered<Appended> submit(Item item);
+  // Completes when the item has been applied; a verdict other than `done` is an error. With a `log_id` other
+  // than 0, only that log may apply it. If an older member let another log do so, the error is NOT_FOUND, and
+  // Error::revision is that log's id.
+  module::Ordered<Appended> submit(Item item, uint64_t log_id);
   bool idle() const { return !running_; }
 
  private:
   struct Pending {
     Item item;
+    uint64_t log_id = 0;
     size_t place = 0;     // of its outcome
     uint64_t before = 0;  // records of others that share that
     bool maybe_applied = false;
@@ -46,9 +49,11 @@ class Writer : public std::enable_shared_from_this<Writer> {
   rt::Task<Result<>> run(rt::Cx& cx);
   // Until `count` items are queued.
   rt::Task<Result<>> linger(rt::Cx& cx, size_t count, DurationNs longest);
-  Write take_batch();
+  Request take_batch();
   // False if the batch has to be sent again.
   bool conclude(const Result<Written>& written);
+  // Fails the items of the batch that name a log, which is gone, and queues the others again.
+  void drop_guarded();
   void finish(Pending& pending, Result<Appended> result);
   Result<Appended> judge(const Pending& pending, const Outcome& outcome) const;
 
@@ -62,7 +67,8 @@ class Writer : public std::enable_shared_from_this<Writer> {
   uint64_t seen_index_ = 0;
   std::deque<PendingPtr> queue_;
   std::vector<PendingPtr> batch_;
-  size_t bytes_ = 0;  // of both
+  size_t bytes_ = 0;    // of both
+  uint64_t guard_ = 0;  // the log that items of the batch name; those that name none share their fate
   Search search_;
   bool running_ = false;
   rt::Notify filled_;

@@ -14,17 +14,22 @@ Fold::Fold(const module::Context& context, eventlog::EventLogs& logs, std::strin
       log_(std::move(log)),
       options_(std::move(options)),
       reducer_(std::move(reducer)),
-      rows_(*context.store, log_, options_.checkpoint) {
+      rows_(*context.store, log_, options_.checkpoint),
+      log_id_(options_.log_id) {
   info_.position = options_.start;
+}
+
+Result<> Fold::see_log(uint64_t id) {
+  if (log_id_ == 0) log_id_ = id;
+  if (id == log_id_) return {};
+  return fail(Code::NOT_FOUND, "log \"{}\" was deleted; open the fold again", log_);
 }
 
 rt::Task<Result<eventlog::Info>> Fold::describe_log(rt::Cx& cx) {
   Result<eventlog::Info> found = co_await logs_.info(cx, log_);
   if (!found && found.error().code == Code::NOT_FOUND && log_id_ == 0) co_return eventlog::Info();
   ASPEN_CO_TRY(eventlog::Info info, std::move(found));
-  if (log_id_ == 0) log_id_ = info.id;
-  if (info.id != log_id_)
-    co_return fail(Code::NOT_FOUND, "log \"{}\" was deleted; open the fold again", log_);
+  ASPEN_CO_CHECK(see_log(info.id));
   if (!info.leader) co_return fail(Code::UNAVAILABLE, "log \"{}\" has no reachable leader", log_);
   co_return info;
 }
@@ -56,9 +61,9 @@ rt::Task<Result<>> Fold::open(rt::Cx& cx) {
     }
   }
   saved_position_ = info_.position;
-  const eventlog::ReadOptions from{.offset = info_.position, .follow = true, .count_max = kWorkRecordsMax};
+  const eventlog::ReadOptions from{
+      .offset = info_.position, .follow = true, .count_max = kWorkRecordsMax, .log_id = log_id_};
   ASPEN_CO_TRY(reader_, co_await logs_.open_reader(cx, log_, from));
-  if (info_.position > 0) ASPEN_CO_CHECK(co_await describe_log(cx));  // still the same log
 
   start("fold reader", &Fold::read_loop);
   start("fold", &Fold::reduce_loop);
@@ -113,9 +118,8 @@ rt::Task<Result<>> Fold::read_loop(rt::Cx& cx) {
     }
     ASPEN_CO_TRY(inbox_, std::move(batch));
     if (inbox_.empty()) co_return fail(Code::SHUTDOWN, "the reader of log \"{}\" has ended", log_);
+    ASPEN_CO_CHECK(see_log(inbox_.front().log_id));
     changed_.notify_all();
-    if (log_id_ == 0)
-      std::ignore = co_await describe_log(cx);  // it exists now; otherwise a later call sees it
   }
   co_return Result<>();
 }
@@ -192,13 +196,22 @@ rt::Task<Result<>> Fold::take_snapshot(rt::Cx& cx) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Fold::wait(rt::Cx& cx, uint64_t position, bool local) {
-  if (position == 0) ASPEN_CO_CHECK(usable());
+rt::Task<Result<>> Fold::wait(rt::Cx& cx, uint64_t position, bool local, uint64_t log_id) {
+  // Once the log is deleted, a position that the fold has reached may be one of its successor.
+  if (position == 0 || (stopped_ && stopped_->code == Code::NOT_FOUND)) ASPEN_CO_CHECK(usable());
   if (position == 0 && !local) {
     ASPEN_CO_TRY(const eventlog::Info info, co_await describe_log(cx));
     position = info.end;
   }
-  while (to_restore_ || info_.position < position) {
+  for (;;) {
+    if (log_id != 0 && log_id_ != 0 && log_id != log_id_) {
+      co_return fail(
+          Code::NOT_FOUND,
+          "the fold follows log \"{}\" with id {}, not {}, so one of the two was deleted; open the "
+          "fold again, or use an offset of its log",
+          log_, log_id_, log_id);
+    }
+    if (!to_restore_ && info_.position >= position) co_return Result<>();
     ASPEN_CO_CHECK(usable());
     Result<> woken = co_await changed_.wait(cx);
     if (!woken && woken.error().code == Code::DEADLINE_EXCEEDED) {
@@ -208,7 +221,6 @@ rt::Task<Result<>> Fold::wait(rt::Cx& cx, uint64_t position, bool local) {
     }
     ASPEN_CO_CHECK(std::move(woken));
   }
-  co_return Result<>();
 }
 
 rt::Task<Result<std::shared_ptr<const Fold::Snapshot>>> Fold::snapshot(rt::Cx& cx) {

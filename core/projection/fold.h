@@ -48,8 +48,9 @@ class Fold : public std::enable_shared_from_this<Fold> {
   void close();
 
   // Waits until position() is at least `position`. With 0, that is the log's end, or if `local` the start.
-  // Errors: those of usable(), unless a `position` other than 0 was reached first.
-  rt::Task<Result<>> wait(rt::Cx& cx, uint64_t position, bool local);
+  // Errors: those of usable(), unless a `position` other than 0 was reached first and the log still exists;
+  // NOT_FOUND if `log_id` is neither 0 nor that of the fold's log.
+  rt::Task<Result<>> wait(rt::Cx& cx, uint64_t position, bool local, uint64_t log_id = 0);
   // One that is at least as recent as the call.
   rt::Task<Result<std::shared_ptr<const Snapshot>>> snapshot(rt::Cx& cx);
   rt::Task<Result<>> checkpoint(rt::Cx& cx);
@@ -58,6 +59,8 @@ class Fold : public std::enable_shared_from_this<Fold> {
   Result<> usable() const;
   bool closed() const { return closed_; }
   const std::string& log() const { return log_; }
+  // 0 until the log has been seen.
+  uint64_t log_id() const { return log_id_; }
   uint64_t position() const { return info_.position; }
   const FoldInfo& info() const { return info_; }
   // Notified whenever any of the above changes.
@@ -66,6 +69,8 @@ class Fold : public std::enable_shared_from_this<Fold> {
  private:
   // Empty while the log has not been created. Errors: NOT_FOUND once it was deleted.
   rt::Task<Result<eventlog::Info>> describe_log(rt::Cx& cx);
+  // Binds the fold to the first log that it sees. Errors: NOT_FOUND for any other.
+  Result<> see_log(uint64_t id);
   rt::Task<Result<bool>> matches_log(rt::Cx& cx, CheckpointHeader header);
   void start(const char* name, rt::Task<Result<>> (Fold::*loop)(rt::Cx&));
   void stop(Error why);
@@ -83,7 +88,7 @@ class Fold : public std::enable_shared_from_this<Fold> {
   const std::shared_ptr<Reducer> reducer_;
   CheckpointRows rows_;
 
-  uint64_t log_id_ = 0;  // until the log has been seen
+  uint64_t log_id_;
   std::optional<uint64_t> reader_;
   std::vector<rt::Join<>> tasks_;
   std::vector<eventlog::Record> inbox_;

@@ -110,9 +110,10 @@ void Folds::close_watch(uint64_t watch) {
   entry.mapped()->fold->changed().notify_all();
 }
 
-rt::Task<Result<FoldInfo>> Folds::wait(rt::Cx& cx, uint64_t fold, uint64_t position, bool local) {
+rt::Task<Result<FoldInfo>> Folds::wait(rt::Cx& cx, uint64_t fold, uint64_t position, bool local,
+                                       uint64_t log_id) {
   ASPEN_CO_TRY(const Open open, find(fold));
-  ASPEN_CO_CHECK(co_await open.fold->wait(cx, position, local));
+  ASPEN_CO_CHECK(co_await open.fold->wait(cx, position, local, log_id));
   co_return open.fold->info();
 }
 
@@ -160,9 +161,10 @@ void Folds::fail(uint64_t fold, uint64_t work, std::string message) {
     open->program->fail(work, std::move(message));
 }
 
-rt::Task<Result<uint64_t>> Folds::watch_state(rt::Cx& cx, uint64_t fold, uint64_t position, bool local) {
+rt::Task<Result<uint64_t>> Folds::watch_state(rt::Cx& cx, uint64_t fold, uint64_t position, bool local,
+                                              uint64_t log_id) {
   ASPEN_CO_TRY(const Open open, find(fold));
-  ASPEN_CO_CHECK(co_await open.fold->wait(cx, position, local));
+  ASPEN_CO_CHECK(co_await open.fold->wait(cx, position, local, log_id));
   co_return add_watch(std::make_shared<Watch>(Watch{open.fold}));
 }
 
@@ -202,7 +204,8 @@ module::Ordered<Item> Folds::write(uint64_t fold, Action action, std::string id,
     return module::ready<Item>(forward_error(std::move(valid)));
   auto receipt = std::make_unique<Model::Receipt>(open->model, env);
   event.request = receipt->request;
-  auto append = logs_.append(open->fold->log(), {encode_event(open->model->kind(), event)}, {});
+  auto append = logs_.append(open->fold->log(), {encode_event(open->model->kind(), event)},
+                             {.log_id = open->fold->log_id()});
   return [fold = open->fold, receipt = std::move(receipt),
           append = std::move(append)](rt::Cx& cx) mutable -> rt::Task<Result<Item>> {
     ASPEN_CO_CHECK(co_await append_and_wait(cx, *fold, append));
@@ -276,7 +279,7 @@ rt::Task<Result<Count>> Folds::import_items(rt::Cx& cx, uint64_t fold, Bytes lin
       events[next].request = receipt.request;
       bytes += records.emplace_back(encode_event(open.model->kind(), events[next++])).size();
     }
-    auto append = logs_.append(open.fold->log(), std::move(records), {});
+    auto append = logs_.append(open.fold->log(), std::move(records), {.log_id = open.fold->log_id()});
     Result<> done = co_await append_and_wait(cx, *open.fold, append);
     const bool refused = done && !receipt.outcome;
     if (refused) done = std::unexpected(receipt.outcome.error());

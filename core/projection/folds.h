@@ -20,7 +20,8 @@ class Folds final : public module::Module {
   module::Counters status() const override;
 
   // Any fold.
-  rt::Task<Result<FoldInfo>> wait(rt::Cx& cx, uint64_t fold, uint64_t position, bool local);
+  rt::Task<Result<FoldInfo>> wait(rt::Cx& cx, uint64_t fold, uint64_t position, bool local,
+                                  uint64_t log_id = 0);
   rt::Task<Result<FoldInfo>> info(rt::Cx& cx, uint64_t fold);
   rt::Task<Result<FoldInfo>> checkpoint(rt::Cx& cx, uint64_t fold);
   rt::Task<Result<>> erase_checkpoint(rt::Cx& cx, std::string log, std::string name);
@@ -32,7 +33,8 @@ class Folds final : public module::Module {
   rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t fold);
   void answer(uint64_t fold, uint64_t work, Bytes data);
   void fail(uint64_t fold, uint64_t work, std::string message);
-  rt::Task<Result<uint64_t>> watch_state(rt::Cx& cx, uint64_t fold, uint64_t position, bool local);
+  rt::Task<Result<uint64_t>> watch_state(rt::Cx& cx, uint64_t fold, uint64_t position, bool local,
+                                         uint64_t log_id = 0);
   rt::Task<Result<std::vector<State>>> next_state(rt::Cx& cx, uint64_t watch);
 
   // A model.

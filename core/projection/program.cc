@@ -32,7 +32,8 @@ rt::Task<Result<Reducer::Progress>> Program::apply(rt::Cx& cx, std::span<const e
   std::vector<Work> batch;
   batch.reserve(records.size());
   for (const eventlog::Record& record : records)
-    batch.push_back({.offset = record.offset, .time = record.time, .data = record.data});
+    batch.push_back(
+        {.offset = record.offset, .time = record.time, .data = record.data, .log_id = record.log_id});
   ASPEN_CO_TRY(Answer answer, co_await ask(cx, std::move(batch)));
   co_return std::move(answer.progress);
 }

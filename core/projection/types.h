@@ -14,6 +14,7 @@ struct FoldOptions {
   DurationNs checkpoint_interval = 0;
   uint64_t start = 0;
   bool skip_errors = false;
+  uint64_t log_id = 0;
 };
 
 enum class WorkKind : uint8_t { restore = 1, apply = 2, snapshot = 3 };
@@ -24,6 +25,7 @@ struct Work {
   uint64_t offset = 0;
   WallNs time = 0;
   Bytes data = {};
+  uint64_t log_id = 0;
 };
 
 // A position is the offset of the first record that is not folded.

@@ -23,6 +23,7 @@ def eventlog() -> Row:
     append |= {"producer": "p", "sequence": 1}
     read: Row = {"message": 2, "id": 0, "from": 4, "offset": 0, "time": 0, "cursor": "billing"}
     read |= {"count_max": 100, "page": 0, "wait": False}
+    guarded: Row = {"message": 11, "id": 5, "write": {k: v for k, v in write(append).items() if k != "message"}}
     requests: dict[str, Row] = {
         "append": write(append),
         "cursor, trim and configure": write(
@@ -32,6 +33,7 @@ def eventlog() -> Row:
         "list": {"message": 4, "after": "", "stale": True},
         "fetch": {"message": 9, "id": 5, "page": 300, "term": 2},
         "cancel": {"message": 10},
+        "guarded write": guarded,
     }
     outcome: Row = {"verdict": 0, "offset": 0, "records": 2, "duplicates": 0, "end": 2}
     replies: dict[str, Row] = {
@@ -58,7 +60,8 @@ def eventlog() -> Row:
         "invalid": [
             invalid("call", "sequence 0", call(write(append, sequence=0)), "out of range"),
             invalid("call", "from 5", call(read | {"from": 5}), "out of range"),
-            invalid("call", "kind 11", call({"message": 11}), "unknown kind"),
+            invalid("call", "guard 0", call(guarded | {"id": 0}), "out of range"),
+            invalid("call", "kind 12", call({"message": 12}), "unknown kind"),
             invalid("chunk", "pages of 8 bytes", entry | {"geometry": geometry | {"page_bytes": 8}}, "out of range"),
         ],
     }

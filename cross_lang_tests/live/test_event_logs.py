@@ -57,6 +57,19 @@ def test_the_command_appends_and_reads(log_command, programs):
     assert follower.wait(60) == 0
 
 
+def test_the_command_refuses_the_offsets_of_a_deleted_log(log_command):
+    run = log_command
+    run("append", "again", "old")
+    old = str(json.loads(run("read", "again", "-o", "json"))["log_id"])
+    run("delete", "again")
+    run("append", "again", input=b"a\nb\n")
+    new = str(json.loads(run("info", "again", "-o", "json"))["id"])
+    for command, *rest in ["read", "--from", "1"], ["cursor", "c", "1"], ["trim", "1"], ["append", "x"]:
+        assert "was deleted" in run(command, "again", *rest, "--log-id", old, status=1)
+        run(command, "again", *rest, "--log-id", new)
+    run("delete", "again")
+
+
 def test_the_command_manages_logs(log_command):
     run = log_command
     info = json.loads(run("create", "managed", "--records-max", "2", "--age-max", "7d", "-o", "json"))

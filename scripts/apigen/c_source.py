@@ -38,9 +38,10 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
         yield f"capi::ModuleAnswer in({op.on});"
         yield f"return in.post({method}, std::tuple{{{commas('in.handle_id()', *inputs)}}});\n}}"
         return
-    inputs += copy_options(op.options)
+    inputs += copy_options(op.options) if op.option_fields else []
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
     traits += [".blocks = true"] * op.blocks + [".uncounted = true"] * op.uncounted
+    traits += [f".default_timeout = {op.default_timeout}"] * bool(op.default_timeout)
     result = "capi::Plain{}"
     if isinstance(op.result, Handle):
         result = f"&k{pascal(op.result.name)}Kind"
@@ -49,7 +50,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
     if op.on != "node":
         inputs.insert(0, "in.handle_id()")
     yield f"capi::ModuleCall in({{{commas(*traits)}}}, {op.on}, queue, tag, op);"
-    yield f"{'const auto given = ' if op.options.fields else ''}in.options(options);"
+    yield f"{'const auto given = ' if op.option_fields else ''}in.options(options);"
     yield f"return in.{op.submit}({method}, std::tuple{{{commas(*inputs)}}}, {result});\n}}"
 
 

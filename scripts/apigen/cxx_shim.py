@@ -11,9 +11,9 @@ def c_values(field: Field) -> list[str]:
     return [f"{name}.data()", f"{name}.size()"] if len(field.c_names()) > 1 else [name]
 
 
-def fill_options(options: Options) -> Iterator[str]:
+def fill_options(options: Options, fields: list[Field]) -> Iterator[str]:
     yield f"{options.c_name}_t options;\n{options.c_name}_init(&options, sizeof options);"
-    for field in [TIMEOUT, *options.fields]:
+    for field in [TIMEOUT, *fields]:
         yield from (f"options.{name} = {value};" for name, value in zip(field.c_names(), c_values(field), strict=True))
 
 

@@ -134,6 +134,7 @@ def parse_operation(module: model.Module, name: str, table: Table, errors: list[
         blocks=table.get("blocks", bool, False),
         uncounted=table.get("uncounted", bool, False),
         submit=table.get("submit", str, "submit"),
+        default_timeout=table.get("default_timeout", str, ""),
     )
     check_shape(op, table)
     for field in op.inputs:
@@ -171,10 +172,11 @@ def parse_module(path: Path, errors: list[str]) -> model.Module:
     for name, table in top.sections("records", "doc engine fields"):
         fields = parse_fields(module, table, "fields", model.OUTPUT_TYPES)
         module.records.append(model.Record(name, table.doc(), table.get("engine", str), fields))
-    for name, table in top.sections("options", "fields engine"):
+    for name, table in top.sections("options", "fields engine only"):
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
-        module.options.append(model.Options(name, fields, table.get("engine", str, "")))
-    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted submit"
+        only = tuple(table.get("only", list, []))
+        module.options.append(model.Options(name, fields, table.get("engine", str, ""), only))
+    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted submit default_timeout"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors))
     for options in module.options:

@@ -79,7 +79,7 @@ def operation(op: Operation) -> Iterator[str]:
         return
     struct = f"{op.options.c_name}_t"
     yield f"\toptions := C.{struct}{{struct_size: C.sizeof_{struct}, timeout_ns: timeout(ctx)}}"
-    yield from (f"\t{commas(*each.c_names('options.'))} = {commas(*c_values(each))}" for each in op.options.fields)
+    yield from (f"\t{commas(*each.c_names('options.'))} = {commas(*c_values(each))}" for each in op.option_fields)
     yield f"\top, err := in.run(ctx, {node}, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {{"
     yield f"\t\treturn C.aspen_{op.name}({arguments}, &options, queue, tag, op)\n\t}})"
     yield f"\tif err != nil {{\n\t\treturn {'result, ' if op.result else ''}err\n\t}}\n\tdefer op.free()"

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 FORMS = {
     "text": "text",
     "node": "text",  # a node id; empty: none
+    "required_node": "text",
     "error_text": "error_text",  # repaired instead of refused, so that a failure is always reported
     "bytes": "bytes",
     "bytes_as_list": "bytes",  # the engine takes a list of one
@@ -20,7 +21,7 @@ FORMS = {
     "duration": "duration",
 }
 INPUT_TYPES = FORMS.keys() - {"node_list"}
-OUTPUT_TYPES = FORMS.keys() - {"error_text", "bytes_as_list", "bytes_list"}
+OUTPUT_TYPES = FORMS.keys() - {"required_node", "error_text", "bytes_as_list", "bytes_list"}
 
 # The shapes of operations, and what each adds to an operation's documentation.
 SHAPES = {
@@ -119,6 +120,7 @@ class Options:
     name: str
     fields: list[Field]
     engine: str  # the C++ struct in which the engine takes them; empty: one parameter each
+    only: tuple[str, ...] = ()  # the operations that use the fields; empty: all
 
     @property
     def c_name(self) -> str:
@@ -140,15 +142,21 @@ class Operation:
     blocks: bool  # it waits for a condition, so it has no default timeout
     uncounted: bool  # its module bounds it, so the limit of operations in flight does not apply
     submit: str  # the method of capi::ModuleCall that starts it
+    default_timeout: str  # a C++ constant; empty: that of all calls
 
     @property
     def waits(self) -> bool:
         return self.shape in ("stream", "inbound")
 
     @property
+    def option_fields(self) -> list[Field]:
+        """The fields of its options that it uses."""
+        return self.options.fields if self.options and self.name in (self.options.only or [self.name]) else []
+
+    @property
     def inputs(self) -> list[Field]:
         """The arguments and then the options, in the order in which the engine's method takes them."""
-        return self.args + (self.options.fields if self.options else [])
+        return self.args + self.option_fields
 
 
 @dataclass(frozen=True)

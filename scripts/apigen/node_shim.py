@@ -51,7 +51,7 @@ def operation(op: Operation) -> Iterator[str]:
     if not op.options:
         yield f"return Napi::Number::New(info.Env(), {c_call(op, 'handle')});\n}}"
         return
-    yield from fill_options(op.options)
+    yield from fill_options(op.options, op.option_fields)
     parameters = "aspen_cq_t* queue, uint64_t tag, aspen_op_t** op"
     target, promise = "handle", "promise("
     if op.on == "node":

@@ -43,7 +43,7 @@ def operation(op: Operation) -> Iterator[str]:
         hidden = conversion.partition("(")[0] in variables  # c_text, by the variable of a field `text`
         yield f"const auto c_{each.name} = {'python::' * hidden}{conversion};"
     if op.options:
-        yield from fill_options(op.options)
+        yield from fill_options(op.options, op.option_fields)
         yield "aspen_op_t* op = nullptr;"
         yield f"const int32_t status = {c_call(op, target, '&options', 'queue_of({queue, tag})', 'tag', '&op')};"
         yield f'return made(status, op, "aspen_{op.name}");\n}}'

@@ -19,7 +19,7 @@ def table(headings: list[str], rows: Iterable[list[str]]) -> Iterator[str]:
 def type_name(field: Field) -> str:
     if field.enum:
         return f"`ASPEN_{field.type.upper()}_*`"
-    names = {"node": "node id", "node_list": "node id list", "error_text": "text"}
+    names = {"node": "node id", "required_node": "node id", "node_list": "node id list", "error_text": "text"}
     return names.get(field.type, FORMS[field.type].replace("_", " "))
 
 

@@ -661,6 +661,48 @@ export function collectionFeedNext(
   collectionFeed: CollectionFeedHandle, tag: number, timeoutNs: number,
 ): Promise<CollectionItem[]>;
 
+/** The result of a member's removal. */
+export interface MemberRemoval {
+  /** otherwise it had been removed before */
+  wasMember: boolean;
+  /** what a forced removal gave up, for people */
+  losses: string[];
+}
+
+/** What survived of a log. */
+export interface LogRecovery {
+  /** the member whose replica was used */
+  source: string;
+  /** the offset after the last record that survived */
+  end: bigint;
+  /** of that record, since 1970; 0: there is none */
+  timeNs: number;
+  /** of the log's voters */
+  survivors: number;
+  voters: number;
+  /** what may be missing, for people */
+  warning: string;
+}
+
+/** Does what aspen_member_remove does, with options and a full result. The default timeout is 10 minutes.
+ * Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move. */
+export function memberDecommission(
+  node: NodeHandle, tag: number, timeoutNs: number, nodeId: string, force: boolean,
+): Promise<MemberRemoval>;
+
+/** Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
+ * only the lost replicas had are missing, and their offsets are used again. It needs the admin
+ * permission. */
+export function eventLogRecover(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<LogRecovery>;
+
+/** Stops reporting a program's Raft group as lost, once no member has a part in it. It needs the admin
+ * permission. */
+export function groupForget(
+  node: NodeHandle, tag: number, timeoutNs: number, number: bigint,
+): Promise<void>;
+
 /** make a new object for `instance`; the answer is empty */
 export const WORK_KIND_CREATE: 1;
 
@@ -1002,6 +1044,8 @@ export interface LogRecord {
   /** of the append, since 1970; never decreases */
   timeNs: number;
   data: Buffer;
+  /** the log that it is from */
+  logId: bigint;
 }
 
 /** The result of an append. */
@@ -1038,6 +1082,8 @@ export interface LogInfo {
   leader: string;
   /** that hold a replica */
   nodes: string[];
+  /** 1 to 2^53 - 1; a later log of the same name has another */
+  id: bigint;
 }
 
 /** A consumer's saved position. */
@@ -1056,12 +1102,12 @@ export interface LogProducer {
 
 /** Appends records at consecutive offsets, all or none. A node's appends to one log keep their order. */
 export function eventLogAppend(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, records: readonly Uint8Array[], conditional: boolean, expectedOffset: bigint, producer: string, sequence: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, records: readonly Uint8Array[], conditional: boolean, expectedOffset: bigint, producer: string, sequence: bigint, logId: bigint,
 ): Promise<LogAppended>;
 
 /** Opens a reader. Unless it follows the log, it ends where the log ends now. */
 export function eventLogRead(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, from: number, offset: bigint, timeNs: number, cursor: string, follow: boolean, countMax: number,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, from: number, offset: bigint, timeNs: number, cursor: string, follow: boolean, countMax: number, logId: bigint,
 ): Promise<LogReaderHandle>;
 
 /** Waits for the next records. After COMPACTED, aspen_op_revision is the oldest offset that is kept. An
@@ -1088,7 +1134,7 @@ export function eventLogList(
 
 /** Removes the records below the offset `before`. */
 export function eventLogTrim(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, before: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, before: bigint, logId: bigint,
 ): Promise<LogInfo>;
 
 /** Deletes a log with its records, cursors, producers and checkpoints. */
@@ -1101,9 +1147,10 @@ export function eventLogProducer(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, producer: string,
 ): Promise<LogProducer>;
 
-/** Saves a consumer's position: the offset of the next record to read. */
+/** Saves a consumer's position: the offset of the next record to read. Without a `log_id`, an offset above
+ * 0 is for the log in which this node last began to read at the cursor. */
 export function eventLogCursorSave(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, cursor: string, offset: bigint,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, cursor: string, offset: bigint, logId: bigint,
 ): Promise<void>;
 
 /** Lists a log's cursors by name. */
@@ -1363,6 +1410,8 @@ export interface FoldWork {
   /** of the record's append, since 1970 */
   timeNs: number;
   data: Buffer;
+  /** of the record */
+  logId: bigint;
 }
 
 /** A fold's encoded state. */
@@ -1408,7 +1457,7 @@ export interface ModelCount {
 
 /** Starts a fold of the log `name`, whose state the program holds. */
 export function foldOpen(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, checkpoint: string, checkpointIntervalNs: number, start: bigint, skipErrors: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, checkpoint: string, checkpointIntervalNs: number, start: bigint, skipErrors: boolean, logId: bigint,
 ): Promise<FoldHandle>;
 
 /** Waits for work. Run the items in order, and answer the last one. The next batch comes after that. An
@@ -1430,7 +1479,7 @@ export function foldFail(
 
 /** Waits until the fold reaches a position. If it stops before that, this fails with the reason. */
 export function foldWait(
-  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean,
+  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean, logId: bigint,
 ): Promise<FoldInfo>;
 
 /** Reports a fold's progress, also after it has failed. */
@@ -1450,7 +1499,7 @@ export function foldCheckpointDelete(
 
 /** Waits like aspen_fold_wait, and starts a watch. */
 export function foldWatchOpen(
-  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean,
+  fold: FoldHandle, tag: number, timeoutNs: number, position: bigint, local: boolean, logId: bigint,
 ): Promise<FoldWatchHandle>;
 
 /** Returns the current state first, and then waits for one that differs from the last. An empty batch is

@@ -441,6 +441,40 @@ exports.collectionFeedOpen = native.collectionFeedOpen;
 exports.collectionFeedNext = (...args) => native.collectionFeedNext(...args).then(readCollectionItemList);
 
 /** @param {unknown[]} flat */
+function readMemberRemoval(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      wasMember: flat[at + 0],
+      losses: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readLogRecovery(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 6) {
+    records.push({
+      source: flat[at + 0],
+      end: flat[at + 1],
+      timeNs: flat[at + 2],
+      survivors: flat[at + 3],
+      voters: flat[at + 4],
+      warning: flat[at + 5],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} args */
+exports.memberDecommission = (...args) => native.memberDecommission(...args).then(readMemberRemoval);
+/** @param {unknown[]} args */
+exports.eventLogRecover = (...args) => native.eventLogRecover(...args).then(readLogRecovery);
+exports.groupForget = native.groupForget;
+
+/** @param {unknown[]} flat */
 function readDaemonWorkList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 13) {
@@ -663,11 +697,12 @@ function readLogAppended(flat) {
 /** @param {unknown[]} flat */
 function readLogRecordList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 3) {
+  for (let at = 0; at < flat.length; at += 4) {
     records.push({
       offset: flat[at + 0],
       timeNs: flat[at + 1],
       data: flat[at + 2],
+      logId: flat[at + 3],
     });
   }
   return records;
@@ -676,7 +711,7 @@ function readLogRecordList(flat) {
 /** @param {unknown[]} flat */
 function readLogInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 12) {
+  for (let at = 0; at < flat.length; at += 13) {
     records.push({
       name: flat[at + 0],
       first: flat[at + 1],
@@ -690,6 +725,7 @@ function readLogInfo(flat) {
       bytesMax: flat[at + 9],
       leader: flat[at + 10],
       nodes: flat[at + 11],
+      id: flat[at + 12],
     });
   }
   return records[0];
@@ -698,7 +734,7 @@ function readLogInfo(flat) {
 /** @param {unknown[]} flat */
 function readLogInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 12) {
+  for (let at = 0; at < flat.length; at += 13) {
     records.push({
       name: flat[at + 0],
       first: flat[at + 1],
@@ -712,6 +748,7 @@ function readLogInfoList(flat) {
       bytesMax: flat[at + 9],
       leader: flat[at + 10],
       nodes: flat[at + 11],
+      id: flat[at + 12],
     });
   }
   return records;
@@ -901,13 +938,14 @@ exports.hostDrainWait = (...args) => native.hostDrainWait(...args).then(readHost
 /** @param {unknown[]} flat */
 function readFoldWorkList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 5) {
+  for (let at = 0; at < flat.length; at += 6) {
     records.push({
       id: flat[at + 0],
       kind: flat[at + 1],
       offset: flat[at + 2],
       timeNs: flat[at + 3],
       data: flat[at + 4],
+      logId: flat[at + 5],
     });
   }
   return records;

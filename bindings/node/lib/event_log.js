@@ -3,8 +3,9 @@
 
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text } = require('./call.js');
+const { refuseInDaemon } = require('./daemon_event.js');
 const { openFold } = require('./fold.js');
-const { count32, milliseconds, offset64, toRecord } = require('./log_values.js');
+const { count32, logId64, milliseconds, offset64, toRecord } = require('./log_values.js');
 const { invoke, knownOptions } = require('./operation.js');
 const { Reader } = require('./reader.js');
 
@@ -20,6 +21,7 @@ const UNKNOWN_OFFSET = 2n ** 64n - 1n;
 /** @type {(info: api.LogInfo) => aspen.EventLogInfo} */
 const toInfo = (info) => ({
   name: info.name,
+  id: info.id,
   first: info.first,
   end: info.end,
   bytes: Number(info.bytes),
@@ -70,13 +72,13 @@ class EventLog {
     if (typeof records === 'string' || ArrayBuffer.isView(records) || !records?.[Symbol.iterator]) {
       throw new TypeError('records must be an array or another iterable; append() takes a single record');
     }
-    const { expectedOffset, producer = '', sequence, ...call } =
-      knownOptions(options, 'expectedOffset', 'producer', 'sequence');
+    const { expectedOffset, producer = '', sequence, logId, ...call } =
+      knownOptions(options, 'expectedOffset', 'producer', 'sequence', 'logId');
     if ((producer === '') !== (sequence === undefined)) throw new TypeError('give producer and sequence together');
     const done = await invoke(api.eventLogAppend, this.#owner.handle, call, this.name,
       Array.from(records, (data) => bytes(data, 'a record')), expectedOffset !== undefined,
       offset64(expectedOffset ?? 0n, 'expectedOffset'), text(producer, 'producer'),
-      offset64(sequence ?? 0n, 'sequence'));
+      offset64(sequence ?? 0n, 'sequence'), logId64(logId));
     const offset = done.offset === UNKNOWN_OFFSET ? null : done.offset;
     return { ...done, offset, records: Number(done.records), duplicates: Number(done.duplicates) };
   }
@@ -89,9 +91,11 @@ class EventLog {
 
   /** @type {(options?: aspen.LogReadOptions) => Promise<aspen.Reader<aspen.EventRecord>>} */
   async #open(options) {
-    const { follow = false, timeoutMs, signal, ...from } = knownOptions(options, 'start', 'since', 'cursor', 'follow');
+    const { follow = false, logId, timeoutMs, signal, ...from } =
+      knownOptions(options, 'start', 'since', 'cursor', 'follow', 'logId');
     const { handle } = this.#owner;
-    const reader = await invoke(api.eventLogRead, handle, { timeoutMs, signal }, this.name, ...origin(from), follow, 0);
+    const reader = await invoke(api.eventLogRead, handle, { timeoutMs, signal }, this.name, ...origin(from), follow, 0,
+      logId64(logId));
     const batchMs = follow ? undefined : timeoutMs ?? BATCH_TIMEOUT_MS;
     return new Reader(
       follow ? this.#owner : { handle, closed: false },  // a closed node must not look like the end of the log
@@ -124,7 +128,16 @@ class EventLog {
 
   /** @type {aspen.EventLog['trim']} */
   async trim(before, options) {
-    return toInfo(await invoke(api.eventLogTrim, this.#owner.handle, options, this.name, offset64(before, 'before')));
+    const { logId, ...call } = knownOptions(options, 'logId');
+    return toInfo(await invoke(api.eventLogTrim, this.#owner.handle, call, this.name, offset64(before, 'before'),
+      logId64(logId)));
+  }
+
+  /** @type {aspen.EventLog['recover']} */
+  async recover(options) {
+    refuseInDaemon();
+    const { timeNs, ...found } = await invoke(api.eventLogRecover, this.#owner.handle, options, this.name);
+    return { ...found, time: timeNs ? new Date(timeNs / 1e6) : null };
   }
 
   /** @type {aspen.EventLog['delete']} */
@@ -140,8 +153,9 @@ class EventLog {
 
   /** @type {aspen.EventLog['saveCursor']} */
   async saveCursor(cursor, offset, options) {
-    await invoke(api.eventLogCursorSave, this.#owner.handle, options, this.name, text(cursor, 'cursor'),
-      offset64(offset, 'offset'));
+    const { logId, ...call } = knownOptions(options, 'logId');
+    await invoke(api.eventLogCursorSave, this.#owner.handle, call, this.name, text(cursor, 'cursor'),
+      offset64(offset, 'offset'), logId64(logId));
   }
 
   /** @type {aspen.EventLog['cursors']} */

@@ -6,7 +6,7 @@ const { isDeepStrictEqual } = require('node:util');
 const api = require('./api_gen.js');
 const { bytes, nanoseconds, text } = require('./call.js');
 const { describe, receive } = require('./inbound.js');
-const { offset64, toRecord } = require('./log_values.js');
+const { logId64, offset64, toRecord } = require('./log_values.js');
 const { invoke, knownOptions } = require('./operation.js');
 const { Reader } = require('./reader.js');
 
@@ -45,7 +45,8 @@ class Progress {
 
   /** @type {aspen.FoldProgress['wait']} */
   async wait(offset, options) {
-    await invoke(api.foldWait, this.#handle, options, positionAfter(offset), false);
+    const { logId, ...call } = knownOptions(options, 'logId');
+    await invoke(api.foldWait, this.#handle, call, positionAfter(offset), false, logId64(logId));
   }
 
   /** @type {aspen.FoldProgress['checkpoint']} */
@@ -140,8 +141,8 @@ class Fold extends Progress {
   /** @type {aspen.Fold<S>['query']} */
   async query(read, options) {
     const { offset, local = false, ...call } = knownOptions(options, 'offset', 'local');
-    await invoke(api.foldWait, this.#handle, call, positionAfter(offset), local);
-    if (this.#damaged) await invoke(api.foldWait, this.#handle, call, POSITION_MAX, true);  // throws the reason
+    await invoke(api.foldWait, this.#handle, call, positionAfter(offset), local, 0n);
+    if (this.#damaged) await invoke(api.foldWait, this.#handle, call, POSITION_MAX, true, 0n);  // throws the reason
     return read(this.#state);
   }
 
@@ -153,7 +154,7 @@ class Fold extends Progress {
   /** @type {aspen.Fold<S>['watch']} */
   async watch(options) {
     const { offset, local = false, ...call } = knownOptions(options, 'offset', 'local');
-    const watch = await invoke(api.foldWatchOpen, this.#handle, call, positionAfter(offset), local);
+    const watch = await invoke(api.foldWatchOpen, this.#handle, call, positionAfter(offset), local, 0n);
     return new Reader(
       this.#owner,
       async (read) => (await invoke(api.foldWatchNext, watch, read))
@@ -174,8 +175,8 @@ class Fold extends Progress {
  */
 async function openFold(owner, name, step, initial, options) {
   if (typeof step !== 'function') throw new TypeError('a fold needs a function of the state and a record');
-  const { checkpoint = '', checkpointIntervalMs, start = 0n, skipErrors = false, encode, decode, ...call } =
-    knownOptions(options, 'checkpoint', 'checkpointIntervalMs', 'start', 'skipErrors', 'encode', 'decode');
+  const { checkpoint = '', checkpointIntervalMs, start = 0n, logId, skipErrors = false, encode, decode, ...call } =
+    knownOptions(options, 'checkpoint', 'checkpointIntervalMs', 'start', 'logId', 'skipErrors', 'encode', 'decode');
   if (!encode !== !decode) throw new TypeError('give encode and decode together');
   /** @type {(state: S) => S} */
   const copy = (state) =>
@@ -184,7 +185,7 @@ async function openFold(owner, name, step, initial, options) {
   if (checkpoint) reducer.encode(initial);  // fail now, not at the first checkpoint
   const state = copy(initial);
   const handle = await invoke(api.foldOpen, owner.handle, call, name, text(checkpoint, 'checkpoint'),
-    nanoseconds(checkpointIntervalMs, 'checkpointIntervalMs'), offset64(start, 'start'), skipErrors);
+    nanoseconds(checkpointIntervalMs, 'checkpointIntervalMs'), offset64(start, 'start'), skipErrors, logId64(logId));
   return new Fold(owner, name, handle, reducer, state);
 }
 

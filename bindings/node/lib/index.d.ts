@@ -407,15 +407,22 @@ export class Node {
    */
   openGroup(id: bigint, machine: StateMachine, options?: GroupOptions): Promise<Group>;
   /**
-   * Takes a node out of the members: one that is gone for good, or that is not to be a member any more. Resolves with
+   * Moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it. Resolves with
    * whether it was one, and with false when it had been removed before. It stops, serves what it is asked through the
    * others, and does not come back by itself; with an empty directory and a ticket the machine can join anew. A leader
-   * hands over first. Fails with INVALID_ARGUMENT (not a node id, or the only voter), NOT_FOUND (no member, nor removed
-   * lately), PERMISSION_DENIED (this node was not opened with a ticket that lets nodes be members, with all keys),
-   * DEADLINE_EXCEEDED (another change of members is under way, or of the voters that would stay no majority answers;
-   * the message says which).
+   * hands over first. `force` accepts the loss of an only copy or of a quorum, and is audited. The default timeout is
+   * 10 minutes; a call that was cut short can be repeated. Fails with INVALID_ARGUMENT (not a node id, the only voter,
+   * or such a loss, which it names), UNAVAILABLE (copies stopped moving), NOT_FOUND (no member, nor removed lately),
+   * PERMISSION_DENIED (this node was not opened with a ticket that lets nodes be members, with all keys),
+   * DEADLINE_EXCEEDED (for 10 s another change of members was under way, or of the voters that would stay no majority
+   * answered; the message says which).
    */
-  removeMember(nodeId: string, options?: CallOptions): Promise<boolean>;
+  removeMember(nodeId: string, options?: CallOptions & { force?: boolean }): Promise<boolean>;
+  /**
+   * Stops reporting a program's Raft group as lost. It needs the admin permission. Fails with NOT_FOUND, and with
+   * INVALID_ARGUMENT while a member has a part in the group.
+   */
+  forgetGroup(id: bigint, options?: CallOptions): Promise<void>;
   /**
    * Has the voter with this node id lead; without one, any other than who leads now. Resolves with the node id of who
    * leads then; writes wait meanwhile. Fails with INVALID_ARGUMENT (not a node id), NOT_FOUND (not a voter, or without

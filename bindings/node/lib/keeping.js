@@ -1,10 +1,12 @@
 // What keeps a store in order: its history, quotas, members, backups and their verification. See keeping.d.ts.
 'use strict';
 
+const api = require('./api_gen.js');
 const native = require('./native.js');
 const { bytes, checkOptions, count, runOn, uint64 } = require('./call.js');
 const { run, text } = require('./call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
+const { invoke } = require('./operation.js');
 const { warnUnknown } = require('./options.js');
 
 const QUOTA_SIZE = 6;
@@ -35,11 +37,18 @@ async function quotas(handle, options) {
   });
 }
 
-function removeMember(handle, nodeId, options) {
+async function removeMember(handle, nodeId, options) {
   refuseInDaemon();
   const id = text(nodeId, 'nodeId');
-  const { timeoutMs, signal } = checkOptions(options);
-  return runOn(handle, { timeoutMs, signal }, (...call) => native.memberRemove(...call, id));
+  const { timeoutMs, signal, force = false } = checkOptions(options);
+  if (typeof force !== 'boolean') throw new TypeError('force must be true or false');
+  return (await invoke(api.memberDecommission, handle, { timeoutMs, signal }, id, force)).wasMember;
+}
+
+async function forgetGroup(handle, id, options) {
+  refuseInDaemon();
+  if (id === undefined) throw new TypeError('id must be a bigint');
+  await invoke(api.groupForget, handle, options, uint64(id, 'id'));
 }
 
 function transferLeadership(handle, nodeId, options) {
@@ -74,4 +83,4 @@ async function verify(dir, options) {
 
 Object.assign(exports, { backup, verify });
 Object.assign(exports, { compact, quotas, setQuota });
-Object.assign(exports, { removeMember, transferLeadership });
+Object.assign(exports, { forgetGroup, removeMember, transferLeadership });

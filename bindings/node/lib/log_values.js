@@ -17,6 +17,12 @@ function offset64(value, what) {
   return uint64(BigInt(value), what) ?? 0n;
 }
 
+/** @type {(logId: bigint | number | undefined) => bigint} */
+function logId64(logId) {
+  if (logId === 0 || logId === 0n) throw new RangeError('logId must be above 0');
+  return logId === undefined ? 0n : offset64(logId, 'logId');
+}
+
 /** @type {(time: Date | number, what: string) => number} */
 function milliseconds(time, what) {
   const ms = time instanceof Date ? time.getTime() : time;
@@ -26,8 +32,9 @@ function milliseconds(time, what) {
 
 /**
  * The time is rounded down by more than a double's error, so that a read `since` it includes the record.
- * @type {(record: { offset: bigint, data: Buffer, timeNs: number }) => aspen.EventRecord}
+ * @type {(record: { offset: bigint, data: Buffer, timeNs: number, logId: bigint }) => aspen.EventRecord}
  */
-const toRecord = ({ offset, data, timeNs }) => ({ offset, data, time: new Date(Math.floor(timeNs / 1e6 - 0.001)) });
+const toRecord = ({ offset, data, timeNs, logId }) =>
+  ({ offset, data, time: new Date(Math.floor(timeNs / 1e6 - 0.001)), logId });
 
-module.exports = { count32, milliseconds, offset64, toRecord };
+module.exports = { count32, logId64, milliseconds, offset64, toRecord };

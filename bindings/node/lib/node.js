@@ -11,7 +11,7 @@ const { handOver } = require('./supervision.js');
 const { EventLog, listEventLogs } = require('./event_log.js');
 const { Memories, Tasks } = require('./model.js');
 const { openGroup } = require('./group.js');
-const { backup, removeMember, transferLeadership } = require('./keeping.js');
+const { backup, forgetGroup, removeMember, transferLeadership } = require('./keeping.js');
 const { KV } = require('./kv.js');
 const { collections } = require('./collections.js');
 const { Blobs } = require('./blob.js');
@@ -150,8 +150,12 @@ class Node {
   }
 
   async removeMember(nodeId, options) {
-    warnUnknown('node.removeMember', options);
+    warnUnknown('node.removeMember', options, 'removeMember');
     return removeMember(this.#handle, nodeId, options);
+  }
+
+  async forgetGroup(id, options) {
+    return forgetGroup(this.#handle, id, options);
   }
 
   async health(options) {

@@ -28,6 +28,7 @@ const KNOWN = {
   batchRange: [...KEYS, ...PAGE],
   transactionPut: ['lease'],
   transactionRange: [...CALL, ...KEYS, ...PAGE, 'pageEntries'],
+  removeMember: [...CALL, 'force'],
   openGroup: [...CALL, 'found'],
   groupQuery: [...CALL, 'local'],
   backup: [...CALL, 'stale'],

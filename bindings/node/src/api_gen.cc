@@ -1235,6 +1235,72 @@ Napi::Value collection_feed_next(Info info) {
       .promise(c_tag, convert_records<aspen_op_collection_item_list, flatten_collection_item>, start);
 }
 
+void flatten_member_removal(FlatArray& to, const aspen_member_removal_t& from) {
+  to.add(from.was_member);
+  to.add(from.losses, from.losses_count);
+}
+
+void flatten_log_recovery(FlatArray& to, const aspen_log_recovery_t& from) {
+  to.add(from.source);
+  to.add(from.end);
+  to.add(from.time_ns);
+  to.add(from.survivors);
+  to.add(from.voters);
+  to.add(from.warning);
+}
+
+Napi::Value member_decommission(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_node_id = in.text("nodeId");
+  const auto c_force = in.flag("force");
+  if (!in.valid()) return in.throw_error();
+  aspen_member_decommission_options_t options;
+  aspen_member_decommission_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.force = c_force;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_member_decommission(node, c_node_id, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_member_removal, flatten_member_removal>, start);
+}
+
+Napi::Value event_log_recover(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_event_log_recover(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_log_recovery, flatten_log_recovery>, start);
+}
+
+Napi::Value group_forget(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_number = in.bigint("number");
+  if (!in.valid()) return in.throw_error();
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_group_forget(node, c_number, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
   to.add(from.id);
   to.add(from.kind);
@@ -1694,6 +1760,7 @@ void flatten_log_record(FlatArray& to, const aspen_log_record_t& from) {
   to.add(from.offset);
   to.add(from.time_ns);
   to.add(from.data, from.data_size);
+  to.add(from.log_id);
 }
 
 void flatten_log_appended(FlatArray& to, const aspen_log_appended_t& from) {
@@ -1716,6 +1783,7 @@ void flatten_log_info(FlatArray& to, const aspen_log_info_t& from) {
   to.add(from.bytes_max);
   to.add(from.leader);
   to.add(from.nodes, from.nodes_count);
+  to.add(from.id);
 }
 
 void flatten_log_cursor(FlatArray& to, const aspen_log_cursor_t& from) {
@@ -1739,6 +1807,7 @@ Napi::Value event_log_append(Info info) {
   const auto c_expected_offset = in.bigint("expectedOffset");
   const auto c_producer = in.text("producer");
   const auto c_sequence = in.bigint("sequence");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_append_options_t options;
   aspen_event_log_append_options_init(&options, sizeof options);
@@ -1747,6 +1816,7 @@ Napi::Value event_log_append(Info info) {
   options.expected_offset = c_expected_offset;
   options.producer = c_producer;
   options.sequence = c_sequence;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_append(node, c_name, c_records.data(), c_records.size(), &options, queue, tag, op);
   };
@@ -1766,6 +1836,7 @@ Napi::Value event_log_read(Info info) {
   const auto c_cursor = in.text("cursor");
   const auto c_follow = in.flag("follow");
   const auto c_count_max = in.number<uint32_t>("countMax");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_read_options_t options;
   aspen_event_log_read_options_init(&options, sizeof options);
@@ -1776,6 +1847,7 @@ Napi::Value event_log_read(Info info) {
   options.cursor = c_cursor;
   options.follow = c_follow;
   options.count_max = c_count_max;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_read(node, c_name, &options, queue, tag, op);
   };
@@ -1869,10 +1941,12 @@ Napi::Value event_log_trim(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_before = in.bigint("before");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_options_t options;
   aspen_event_log_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_trim(node, c_name, c_before, &options, queue, tag, op);
   };
@@ -1922,10 +1996,12 @@ Napi::Value event_log_cursor_save(Info info) {
   const auto c_name = in.text("name");
   const auto c_cursor = in.text("cursor");
   const auto c_offset = in.bigint("offset");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_event_log_options_t options;
   aspen_event_log_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_event_log_cursor_save(node, c_name, c_cursor, c_offset, &options, queue, tag, op);
   };
@@ -2504,6 +2580,7 @@ void flatten_fold_work(FlatArray& to, const aspen_fold_work_t& from) {
   to.add(from.offset);
   to.add(from.time_ns);
   to.add(from.data, from.data_size);
+  to.add(from.log_id);
 }
 
 void flatten_fold_state(FlatArray& to, const aspen_fold_state_t& from) {
@@ -2545,6 +2622,7 @@ Napi::Value fold_open(Info info) {
   const auto c_checkpoint_interval_ns = in.number<int64_t>("checkpointIntervalNs");
   const auto c_start = in.bigint("start");
   const auto c_skip_errors = in.flag("skipErrors");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_fold_open_options_t options;
   aspen_fold_open_options_init(&options, sizeof options);
@@ -2553,6 +2631,7 @@ Napi::Value fold_open(Info info) {
   options.checkpoint_interval_ns = c_checkpoint_interval_ns;
   options.start = c_start;
   options.skip_errors = c_skip_errors;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_fold_open(node, c_name, &options, queue, tag, op);
   };
@@ -2601,12 +2680,14 @@ Napi::Value fold_wait(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_position = in.bigint("position");
   const auto c_local = in.flag("local");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_fold_wait_options_t options;
   aspen_fold_wait_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.position = c_position;
   options.local = c_local;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_fold_wait(handle, &options, queue, tag, op);
   };
@@ -2670,12 +2751,14 @@ Napi::Value fold_watch_open(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_position = in.bigint("position");
   const auto c_local = in.flag("local");
+  const auto c_log_id = in.bigint("logId");
   if (!in.valid()) return in.throw_error();
   aspen_fold_wait_options_t options;
   aspen_fold_wait_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.position = c_position;
   options.local = c_local;
+  options.log_id = c_log_id;
   const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_fold_watch_open(handle, &options, queue, tag, op);
   };
@@ -5345,6 +5428,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "collectionFeedNext", collection_feed_next);
   add_function(exports, "collectionFeedClose",
                close_handle<aspen_collection_feed_t, aspen_collection_feed_close>);
+  add_function(exports, "memberDecommission", member_decommission);
+  add_function(exports, "eventLogRecover", event_log_recover);
+  add_function(exports, "groupForget", group_forget);
   add_function(exports, "daemonRegister", daemon_register);
   add_function(exports, "daemonHostNext", daemon_host_next);
   add_function(exports, "daemonHostAnswer", daemon_host_answer);

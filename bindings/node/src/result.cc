@@ -92,10 +92,6 @@ Napi::Value convert_reply(Napi::Env env, aspen_op_t* op) {
   return bytes(env, reply, size);
 }
 
-Napi::Value convert_succeeded(Napi::Env env, aspen_op_t* op) {
-  return Napi::Boolean::New(env, aspen_op_succeeded(op) != 0);
-}
-
 Napi::Value convert_node(Napi::Env env, aspen_op_t* op) {
   return Instance::of(env).adopt(aspen_op_take_node(op));
 }

@@ -19,7 +19,6 @@ Napi::Value convert_nothing(Napi::Env env, aspen_op_t* op);
 Napi::Value convert_text(Napi::Env env, aspen_op_t* op);
 // What a state machine answered.
 Napi::Value convert_reply(Napi::Env env, aspen_op_t* op);
-Napi::Value convert_succeeded(Napi::Env env, aspen_op_t* op);
 // The External of a node.
 Napi::Value convert_node(Napi::Env env, aspen_op_t* op);
 // The External of a transaction or branch.

@@ -35,6 +35,30 @@ everywhere('appends keep their order and are read back', async (writer, reader) 
   await rejects(output.info(), { code: 'NOT_FOUND' });
 });
 
+everywhere('an offset of a deleted log is refused', async (writer, reader) => {
+  const [input, log] = [writer.eventLog('again'), reader.eventLog('again')];
+  await input.append('old');
+  const [{ logId }] = await collect(log.read({ cursor: 'c' }));
+  await input.delete();
+  await input.appendMany(['a', 'b']);
+  const fold = await log.fold(() => {}, {});
+  await rejects(log.saveCursor('c', 1), { code: 'NOT_FOUND' });
+  const calls = [
+    (options) => collect(log.read({ start: 1, ...options })),
+    (options) => log.saveCursor('d', 1, options),
+    (options) => log.append('c', options),
+    async (options) => (await log.fold(() => {}, {}, options)).close(),
+    (options) => fold.wait(0, options),
+    (options) => log.trim(1, options),
+  ];
+  for (const call of calls) {
+    await rejects(call({ logId }), { code: 'NOT_FOUND' });
+    await call({ logId: (await log.info()).id });
+  }
+  fold.close();
+  await input.delete();
+});
+
 test('a fold is read, watched and checkpointed, and reports its failure', async (t) => {
   const log = (await embedded(t)).eventLog('numbers');
   const add = (state, { data }) => { state.total += JSON.parse(data); };

@@ -58,3 +58,18 @@ test('the only member', { timeout: 60_000 }, async (t) => {
   await rejects(node.transferLeadership(), { code: 'NOT_FOUND' });
   await node.kv.put('k', 'v');
 });
+
+test('a forced removal, and the recovery of a log', { timeout: 120_000 }, async (t) => {
+  const { nodes, ticket } = await network(t, 3);
+  const client = closing(t, await aspen.connect(ticket));
+  const log = client.eventLog('pair');
+  const [gone, survivor] = (await log.configure({ replicas: 2 })).nodes;
+  await log.append('kept');
+  await nodes.find(({ id }) => id === gone).close();
+  await rejects(client.removeMember(gone), { code: 'INVALID_ARGUMENT', message: /pair/ });
+  assert.equal(await client.removeMember(gone, { force: true }), true);
+  const { source, end, survivors, voters } = await log.recover();
+  assert.deepEqual([source, end, survivors, voters], [survivor, 1n, 1, 2]);
+  assert.equal(await log.append('more'), 1n);
+  await rejects(client.forgetGroup(7n), { code: 'NOT_FOUND' });
+});

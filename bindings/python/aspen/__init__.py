@@ -55,7 +55,7 @@ from ._daemon_host import Daemon
 from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
 from ._directory import Directory
 from ._event_log import EventLog, LogReader
-from ._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord
+from ._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
 from ._fence import Fence
 from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
 from ._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
@@ -276,6 +276,7 @@ _MESSAGING: Collection[type] = (
     Fold,
     FoldWatch,
     LogReader,
+    LogRecovery,
     Memories,
     ModelWatch,
     Tasks,
@@ -434,6 +435,7 @@ __all__ = [
     "FoldUpdate",
     "FoldWatch",
     "LogReader",
+    "LogRecovery",
     "EventRecord",
     "Memories",
     "Memory",

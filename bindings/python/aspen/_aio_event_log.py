@@ -9,7 +9,16 @@ from typing import TypeVar, Unpack, overload
 from . import _event_log_calls, _fold_calls
 from ._aio_fold import Fold, Memories, Tasks
 from ._aio_run import Items, run
-from ._event_log_calls import Appended, EventLogBase, EventLogInfo, EventLogSettings, EventRecord, Start, Time
+from ._event_log_calls import (
+    Appended,
+    EventLogBase,
+    EventLogInfo,
+    EventLogSettings,
+    EventRecord,
+    LogRecovery,
+    Start,
+    Time,
+)
 from ._fold_calls import FoldOptions
 from ._handles import AsyncHandle, opening
 from ._lifetime import NodeBase
@@ -27,7 +36,9 @@ class EventLog(EventLogBase, AsyncHandle):
     """As `aspen.EventLog`, for asyncio."""
 
     @overload
-    async def append(self, data: Bytes, *, expected_offset: int | None = None, timeout: float | None = None) -> int: ...
+    async def append(
+        self, data: Bytes, *, expected_offset: int | None = None, log_id: int | None = None, timeout: float | None = None
+    ) -> int: ...
 
     @overload
     async def append(
@@ -37,6 +48,7 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None,
         sequence: int | None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None: ...
 
@@ -47,10 +59,11 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None:
         """As `aspen.EventLog.append`."""
-        return (await run(self._append([data], expected_offset, producer, sequence, timeout))).offset
+        return (await run(self._append([data], expected_offset, producer, sequence, log_id, timeout))).offset
 
     async def append_many(
         self,
@@ -59,10 +72,11 @@ class EventLog(EventLogBase, AsyncHandle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> Appended:
         """As `aspen.EventLog.append_many`."""
-        return await run(self._append(records, expected_offset, producer, sequence, timeout))
+        return await run(self._append(records, expected_offset, producer, sequence, log_id, timeout))
 
     @opening
     async def read(
@@ -72,10 +86,11 @@ class EventLog(EventLogBase, AsyncHandle):
         *,
         since: Time | None = None,
         cursor: str | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> LogReader:
         """As `aspen.EventLog.read`."""
-        return LogReader(await run(self._read(start, follow, since, cursor, timeout)))
+        return LogReader(await run(self._read(start, follow, since, cursor, log_id, timeout)))
 
     @opening
     async def fold(
@@ -97,9 +112,13 @@ class EventLog(EventLogBase, AsyncHandle):
         """As `aspen.EventLog.info`."""
         return await run(self._info(timeout))
 
-    async def trim(self, before: int, *, timeout: float | None = None) -> EventLogInfo:
+    async def trim(self, before: int, *, log_id: int | None = None, timeout: float | None = None) -> EventLogInfo:
         """As `aspen.EventLog.trim`."""
-        return await run(self._trim(before, timeout))
+        return await run(self._trim(before, log_id, timeout))
+
+    async def recover(self, *, timeout: float | None = None) -> LogRecovery:
+        """As `aspen.EventLog.recover`."""
+        return await run(self._recover(timeout))
 
     async def delete(self, *, timeout: float | None = None) -> None:
         """As `aspen.EventLog.delete`."""
@@ -109,9 +128,11 @@ class EventLog(EventLogBase, AsyncHandle):
         """As `aspen.EventLog.last_sequence`."""
         return await run(self._last_sequence(producer, timeout))
 
-    async def save_cursor(self, cursor: str, offset: int, *, timeout: float | None = None) -> None:
+    async def save_cursor(
+        self, cursor: str, offset: int, *, log_id: int | None = None, timeout: float | None = None
+    ) -> None:
         """As `aspen.EventLog.save_cursor`."""
-        await run(self._save_cursor(cursor, offset, timeout))
+        await run(self._save_cursor(cursor, offset, log_id, timeout))
 
     async def cursors(self, *, timeout: float | None = None) -> dict[str, int]:
         """As `aspen.EventLog.cursors`."""

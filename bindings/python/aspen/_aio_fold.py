@@ -32,9 +32,11 @@ class ModelWatch(AsyncReader[ModelChange[ItemT]]):
 
 
 class Following(Progress):
-    async def wait(self, offset: int | None = None, *, timeout: float | None = None) -> None:
+    async def wait(
+        self, offset: int | None = None, *, log_id: int | None = None, timeout: float | None = None
+    ) -> None:
         """As `aspen.Fold.wait`."""
-        await run(self._wait(offset, False, timeout))
+        await run(self._wait(offset, False, timeout, log_id))
 
     async def checkpoint(self, *, timeout: float | None = None) -> int:
         """As `aspen.Fold.checkpoint`."""

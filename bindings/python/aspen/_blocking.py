@@ -397,17 +397,26 @@ class Node(Collections, Coordination, Messaging):
         """
         return run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
-    def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
-        """Takes a node out of the members: one that is gone for good, or that is not to be a member any more.
+    def remove_member(self, node_id: str, *, force: bool = False, timeout: float | None = None) -> bool:
+        """Moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it.
 
         True when it was one, False when it had been removed before. It stops, serves what it is asked through the
         others, and does not come back by itself; with an empty directory and a ticket the machine can join anew. A
-        leader hands over first. `timeout` is in seconds (10 when None). Errors: InvalidArgument (not a node id, or the
-        only voter), NotFound (no member, nor removed lately), PermissionDenied (this node was not opened with a ticket
-        that lets nodes be members, with all keys), DeadlineExceeded (another change of members is under way, or of the
-        voters that would stay no majority answers; the message says which).
+        leader hands over first. `force` accepts the loss of an only copy or of a quorum, and is audited. `timeout` is
+        in seconds (600 when None); a call that was cut short can be repeated. Errors: InvalidArgument (not a node id,
+        the only voter, or such a loss, which it names), Unavailable (copies stopped moving), NotFound (no member, nor
+        removed lately), PermissionDenied (this node was not opened with a ticket that lets nodes be members, with all
+        keys), DeadlineExceeded (for 10 s another change of members was under way, or of the voters that would stay no
+        majority answered; the message says which).
         """
-        return run(_keeping.remove_member(self, node_id, timeout))
+        return run(_keeping.remove_member(self, node_id, force, timeout))
+
+    def forget_group(self, number: int, *, timeout: float | None = None) -> None:
+        """Stops reporting a program's Raft group as lost. It needs the admin permission.
+
+        Errors: NotFound, InvalidArgument (a member still has a part in it).
+        """
+        run(_keeping.forget_group(self, number, timeout))
 
     def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
         """Has the voter with this node id lead, or with None any other than who leads now.

@@ -6,7 +6,16 @@ from collections.abc import Callable, Iterable
 from typing import TypeVar, Unpack, overload
 
 from . import _event_log_calls, _fold_calls
-from ._event_log_calls import Appended, EventLogBase, EventLogInfo, EventLogSettings, EventRecord, Start, Time
+from ._event_log_calls import (
+    Appended,
+    EventLogBase,
+    EventLogInfo,
+    EventLogSettings,
+    EventRecord,
+    LogRecovery,
+    Start,
+    Time,
+)
 from ._fold import Fold, Memories, Tasks
 from ._fold_calls import FoldOptions
 from ._handles import Handle
@@ -23,10 +32,15 @@ class LogReader(Reader[EventRecord]):
 
 
 class EventLog(EventLogBase, Handle):
-    """A named, append-only log of records, with offsets from 0."""
+    """A named, append-only log of records, with offsets from 0.
+
+    A log that is deleted and created again has a new id. A call with a `log_id` raises NotFound unless the log has it.
+    """
 
     @overload
-    def append(self, data: Bytes, *, expected_offset: int | None = None, timeout: float | None = None) -> int: ...
+    def append(
+        self, data: Bytes, *, expected_offset: int | None = None, log_id: int | None = None, timeout: float | None = None
+    ) -> int: ...
 
     @overload
     def append(
@@ -36,6 +50,7 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None,
         sequence: int | None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None: ...
 
@@ -46,6 +61,7 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> int | None:
         """Appends a record of up to 4 MiB, and returns its offset once it is durable.
@@ -54,7 +70,7 @@ class EventLog(EventLogBase, Handle):
         log has that producer's `sequence` or a higher one, so that a retry after a restart is stored once. The result
         is then the original's offset, or None if the log has not kept it.
         """
-        return run(self._append([data], expected_offset, producer, sequence, timeout)).offset
+        return run(self._append([data], expected_offset, producer, sequence, log_id, timeout)).offset
 
     def append_many(
         self,
@@ -63,10 +79,11 @@ class EventLog(EventLogBase, Handle):
         expected_offset: int | None = None,
         producer: str | None = None,
         sequence: int | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> Appended:
         """Appends up to 16,384 records of 4 MiB in total: all of them, or none. `sequence` numbers the first."""
-        return run(self._append(records, expected_offset, producer, sequence, timeout))
+        return run(self._append(records, expected_offset, producer, sequence, log_id, timeout))
 
     def read(
         self,
@@ -75,6 +92,7 @@ class EventLog(EventLogBase, Handle):
         *,
         since: Time | None = None,
         cursor: str | None = None,
+        log_id: int | None = None,
         timeout: float | None = None,
     ) -> LogReader:
         """Reads from an offset or "end", from a time, from a saved cursor, or by default from the oldest record.
@@ -82,7 +100,7 @@ class EventLog(EventLogBase, Handle):
         Unless it follows the log, it ends where the log ends now, and `timeout` also applies to each batch.
         Errors: Compacted, whose `first` is the oldest offset that retention has kept.
         """
-        return LogReader(run(self._read(start, follow, since, cursor, timeout)))
+        return LogReader(run(self._read(start, follow, since, cursor, log_id, timeout)))
 
     def fold(
         self,
@@ -103,12 +121,20 @@ class EventLog(EventLogBase, Handle):
         return run(self._configure(settings, timeout))
 
     def info(self, *, timeout: float | None = None) -> EventLogInfo:
-        """The log's extent, settings and replicas. Errors: NotFound."""
+        """The log's id, extent, settings and replicas. Errors: NotFound."""
         return run(self._info(timeout))
 
-    def trim(self, before: int, *, timeout: float | None = None) -> EventLogInfo:
+    def trim(self, before: int, *, log_id: int | None = None, timeout: float | None = None) -> EventLogInfo:
         """Removes the records below the offset `before`. Errors: NotFound."""
-        return run(self._trim(before, timeout))
+        return run(self._trim(before, log_id, timeout))
+
+    def recover(self, *, timeout: float | None = None) -> LogRecovery:
+        """Restarts a log that has lost its majority for good, from its newest surviving replica.
+
+        Records that only the lost replicas had are missing, and their offsets are used again. It needs the admin
+        permission. Errors: NotFound, InvalidArgument (the majority is not lost), Corrupt (no replica is left).
+        """
+        return run(self._recover(timeout))
 
     def delete(self, *, timeout: float | None = None) -> None:
         """Deletes the log with its records, cursors, producers and checkpoints. Errors: NotFound."""
@@ -118,9 +144,12 @@ class EventLog(EventLogBase, Handle):
         """The highest sequence number that the producer has stored, or 0."""
         return run(self._last_sequence(producer, timeout))
 
-    def save_cursor(self, cursor: str, offset: int, *, timeout: float | None = None) -> None:
-        """Saves the offset of the next record that a consumer will read."""
-        run(self._save_cursor(cursor, offset, timeout))
+    def save_cursor(self, cursor: str, offset: int, *, log_id: int | None = None, timeout: float | None = None) -> None:
+        """Saves the offset of the next record that a consumer will read.
+
+        Raises NotFound if the log was deleted since this node last began to read at the cursor.
+        """
+        run(self._save_cursor(cursor, offset, log_id, timeout))
 
     def cursors(self, *, timeout: float | None = None) -> dict[str, int]:
         """The saved offsets, by name."""

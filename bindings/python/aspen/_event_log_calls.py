@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple, TypedDict, TypeVar
 from . import _native
 from ._arguments import require_list, to_name
 from ._calls import Call, Pages, _nothing, to_nanoseconds, to_number
+from ._daemon_event import refuse_in_daemon
 from ._keys import to_bytes
 from ._lifetime import NodeBase
 from ._queue_calls import _positive
@@ -33,13 +34,18 @@ _UNKNOWN_OFFSET = 2**64 - 1
 _SECONDS_MAX = 9e9  # as nanoseconds within 63 bits
 
 
-class EventRecord(NamedTuple):
-    """A record of an event log."""
-
+class _RecordTuple(NamedTuple):
     offset: int
     data: bytes
     time: float
     """Of the append, in seconds since 1970. It never decreases."""
+
+
+class EventRecord(_RecordTuple):
+    """A record of an event log. It unpacks as `offset, data, time`."""
+
+    log_id: int = 0
+    """Of the log that it is from."""
 
 
 class Appended(NamedTuple):
@@ -55,9 +61,7 @@ class Appended(NamedTuple):
     """A reader that reaches this offset has seen all of them."""
 
 
-class EventLogInfo(NamedTuple):
-    """A log's extent, settings and replicas. A retention limit of None is no limit."""
-
+class _InfoTuple(NamedTuple):
     name: str
     first: int
     """The oldest offset that is kept."""
@@ -73,6 +77,29 @@ class EventLogInfo(NamedTuple):
     leader: str | None
     """None if the log is unreachable; then `first`, `end` and `bytes` are 0."""
     nodes: list[str]
+
+
+class EventLogInfo(_InfoTuple):
+    """A log's id, extent, settings and replicas. A retention limit of None is no limit."""
+
+    id: int = 0
+    """A later log of the same name has another. It is not an item of the tuple."""
+
+
+class LogRecovery(NamedTuple):
+    """What survived of a log."""
+
+    source: str
+    """The member whose replica was used."""
+    end: int
+    """The offset after the last record that survived."""
+    time: float | None
+    """Of that record, in seconds since 1970."""
+    survivors: int
+    """Of the log's voters."""
+    voters: int
+    warning: str
+    """What may be missing, for people."""
 
 
 class EventLogSettings(TypedDict, total=False):
@@ -99,18 +126,31 @@ def to_microseconds(time: Time, what: str) -> int:
     return round(seconds * 1e6)
 
 
-def to_record(offset: int, time_ns: int, data: bytes) -> EventRecord:
-    return EventRecord(offset, data, time_ns // 1000 / 1e6)
+def to_log_id(log_id: int | None) -> int:
+    return _positive(log_id, "log_id", 64)
+
+
+def to_record(offset: int, time_ns: int, data: bytes, log_id: int) -> EventRecord:
+    record = EventRecord(offset, data, time_ns // 1000 / 1e6)
+    record.log_id = log_id
+    return record
 
 
 def _records(op: _native.Op) -> list[EventRecord]:
     return [to_record(*row) for row in _native.read_log_record_list(op)]
 
 
-def _info(row: tuple[str, int, int, int, int, int, int, int, int, int, str, list[str]]) -> EventLogInfo:
-    durability, sync_ns, age_ns, records_max, bytes_max, leader, nodes = row[5:]
+def _info(row: tuple[str, int, int, int, int, int, int, int, int, int, str, list[str], int]) -> EventLogInfo:
+    durability, sync_ns, age_ns, records_max, bytes_max, leader, nodes, log_id = row[5:]
     retention = age_ns / 1e9 or None, records_max or None, bytes_max or None
-    return EventLogInfo(*row[:5], _DURABILITIES[durability], sync_ns / 1e9, *retention, leader or None, nodes)
+    info = EventLogInfo(*row[:5], _DURABILITIES[durability], sync_ns / 1e9, *retention, leader or None, nodes)
+    info.id = log_id
+    return info
+
+
+def _recovery(op: _native.Op) -> LogRecovery:
+    source, end, time_ns, survivors, voters, warning = _native.read_log_recovery(op)
+    return LogRecovery(source, end, time_ns // 1000 / 1e6 or None, survivors, voters, warning)
 
 
 def _one_info(op: _native.Op) -> EventLogInfo:
@@ -151,6 +191,7 @@ class EventLogBase:
         expected_offset: int | None,
         producer: str | None,
         sequence: int | None,
+        log_id: int | None,
         timeout: float | None,
     ) -> Call[Appended]:
         require_list(records, "records")
@@ -164,10 +205,16 @@ class EventLogBase:
             offset, *counts = _native.read_log_appended(op)
             return Appended(None if offset == _UNKNOWN_OFFSET else offset, *counts)
 
-        return self._call(_native.event_log_append, appended, timeout, payloads, *condition, *origin)
+        return self._call(_native.event_log_append, appended, timeout, payloads, *condition, *origin, to_log_id(log_id))
 
     def _read(
-        self, start: Start, follow: bool, since: Time | None, cursor: str | None, timeout: float | None
+        self,
+        start: Start,
+        follow: bool,
+        since: Time | None,
+        cursor: str | None,
+        log_id: int | None,
+        timeout: float | None,
     ) -> Call[Source[EventRecord]]:
         batch_ns = 0 if follow else to_nanoseconds(timeout or 10)
 
@@ -179,7 +226,8 @@ class EventLogBase:
 
             return Source(self._node, f"the reader of log {self.name!r}", reader, fetch, _records, finite=not follow)
 
-        return self._call(_native.event_log_read, opened, timeout, *_origin(start, since, cursor), bool(follow), 0)
+        options = *_origin(start, since, cursor), bool(follow), 0, to_log_id(log_id)
+        return self._call(_native.event_log_read, opened, timeout, *options)
 
     def _configure(self, settings: EventLogSettings, timeout: float | None) -> Call[EventLogInfo]:
         require_known(settings, EventLogSettings.__annotations__)
@@ -200,8 +248,12 @@ class EventLogBase:
     def _info(self, timeout: float | None) -> Call[EventLogInfo]:
         return self._call(_native.event_log_get, _one_info, timeout)
 
-    def _trim(self, before: int, timeout: float | None) -> Call[EventLogInfo]:
-        return self._call(_native.event_log_trim, _one_info, timeout, to_number(before, "before"))
+    def _trim(self, before: int, log_id: int | None, timeout: float | None) -> Call[EventLogInfo]:
+        return self._call(_native.event_log_trim, _one_info, timeout, to_number(before, "before"), to_log_id(log_id))
+
+    def _recover(self, timeout: float | None) -> Call[LogRecovery]:
+        refuse_in_daemon()
+        return self._call(_native.event_log_recover, _recovery, timeout)
 
     def _delete(self, timeout: float | None) -> Call[None]:
         return self._call(_native.event_log_delete, _nothing, timeout)
@@ -210,8 +262,8 @@ class EventLogBase:
         name = to_name(producer, "producer")
         return self._call(_native.event_log_producer, lambda op: _native.read_log_producer(op)[1], timeout, name)
 
-    def _save_cursor(self, cursor: str, offset: int, timeout: float | None) -> Call[None]:
-        arguments = to_name(cursor, "cursor"), to_number(offset, "offset")
+    def _save_cursor(self, cursor: str, offset: int, log_id: int | None, timeout: float | None) -> Call[None]:
+        arguments = to_name(cursor, "cursor"), to_number(offset, "offset"), to_log_id(log_id)
         return self._call(_native.event_log_cursor_save, _nothing, timeout, *arguments)
 
     def _cursors(self, timeout: float | None) -> Call[dict[str, int]]:

@@ -32,12 +32,13 @@ class ModelWatch(Reader[ModelChange[ItemT]]):
 
 
 class Following(Progress):
-    def wait(self, offset: int | None = None, *, timeout: float | None = None) -> None:
+    def wait(self, offset: int | None = None, *, log_id: int | None = None, timeout: float | None = None) -> None:
         """Waits until the record at `offset` is folded, or by default all that were appended before the call.
 
-        Errors: RemoteError if the function raised before that; Compacted; NotFound if the log was deleted.
+        Errors: RemoteError if the function raised before that; Compacted; NotFound if the log was deleted, or
+        `log_id` is not that of the fold's log.
         """
-        run(self._wait(offset, False, timeout))
+        run(self._wait(offset, False, timeout, log_id))
 
     def checkpoint(self, *, timeout: float | None = None) -> int:
         """Saves a checkpoint that includes every record appended before the call, and returns its position."""

@@ -14,7 +14,7 @@ from . import _native
 from ._arguments import to_name
 from ._calls import Call, to_nanoseconds, to_number
 from ._dispatcher import Dispatcher, Loop, describe, is_async, log
-from ._event_log_calls import EventLogBase, EventRecord, require_known, to_record
+from ._event_log_calls import EventLogBase, EventRecord, require_known, to_log_id, to_record
 from ._keys import to_bytes
 from ._reader import Source
 from ._types import Bytes
@@ -56,6 +56,8 @@ class FoldOptions(TypedDict, total=False):
     checkpoint_interval: float
     start: int
     """The first offset, unless there is a checkpoint. Default: 0."""
+    log_id: int
+    """Raise NotFound unless the log has this id."""
     skip_errors: bool
     """Count a record on which the function raises and continue, instead of stopping."""
     encode: Callable[[Any], Bytes]
@@ -86,10 +88,11 @@ class Progress:
 
     _handle: _native.Fold
 
-    def _wait(self, offset: int | None, local: bool, timeout: float | None) -> Call[FoldInfo]:
-        return Call(
-            partial(_native.fold_wait, self._handle, to_position(offset), local, to_nanoseconds(timeout)), _info
-        )
+    def _wait(
+        self, offset: int | None, local: bool, timeout: float | None, log_id: int | None = None
+    ) -> Call[FoldInfo]:
+        arguments = to_position(offset), local, to_log_id(log_id), to_nanoseconds(timeout)
+        return Call(partial(_native.fold_wait, self._handle, *arguments), _info)
 
     def _info(self, timeout: float | None) -> Call[FoldInfo]:
         return Call(partial(_native.fold_get, self._handle, to_nanoseconds(timeout)), _info)
@@ -127,10 +130,10 @@ class Runner(Dispatcher, Progress, Generic[S]):
         batch = _native.read_fold_work_list(op)
         answer = b""
         with self._lock:
-            for work, kind, offset, time_ns, data in batch:
+            for work, kind, offset, time_ns, data, log_id in batch:
                 try:
                     if kind == _native.FOLD_STEP_APPLY:
-                        state = self._function(self._state, to_record(offset, time_ns, data))
+                        state = self._function(self._state, to_record(offset, time_ns, data, log_id))
                         self._state = self._state if state is None else state
                     elif kind == _native.FOLD_STEP_RESTORE:
                         self._state = self._decode(data)
@@ -166,7 +169,7 @@ class Runner(Dispatcher, Progress, Generic[S]):
             watch = _native.take_fold_watch(op)
             return Source(self.node, "the watch", watch, partial(_native.fold_watch_next, watch), updates)
 
-        arguments = to_position(offset), local, to_nanoseconds(timeout)
+        arguments = to_position(offset), local, 0, to_nanoseconds(timeout)
         return Call(partial(_native.fold_watch_open, self._handle, *arguments), opened)
 
 
@@ -190,6 +193,7 @@ def open_fold(
         to_nanoseconds(options.get("checkpoint_interval"), "checkpoint_interval"),
         to_number(options.get("start", 0), "start"),
         bool(options.get("skip_errors")),
+        to_log_id(options.get("log_id")),
     )
     runner: Callable[[_native.Op], Runner[S]] = partial(Runner, source, function, copy.deepcopy(initial), options, loop)
     return source._call(_native.fold_open, runner, timeout, *arguments)

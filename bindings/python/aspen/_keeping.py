@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 from typing import NamedTuple
 
@@ -77,10 +78,16 @@ def quotas(node: NodeBase, timeout: float | None) -> Call[tuple[Quota, ...]]:
     return Call(lambda queue, tag: native.quota_list(timeout_ns, queue, tag), _quotas)
 
 
-def remove_member(node: NodeBase, node_id: str, timeout: float | None) -> Call[bool]:
+def remove_member(node: NodeBase, node_id: str, force: bool, timeout: float | None) -> Call[bool]:
     refuse_in_daemon()
-    native, id, timeout_ns = node._native, to_text(node_id, "node_id"), to_nanoseconds(timeout)
-    return Call(lambda queue, tag: native.member_remove(id, timeout_ns, queue, tag), _native.Op.succeeded)
+    arguments = node._native, to_text(node_id, "node_id"), bool(force), to_nanoseconds(timeout)
+    return Call(partial(_native.member_decommission, *arguments), lambda op: _native.read_member_removal(op)[0])
+
+
+def forget_group(node: NodeBase, number: int, timeout: float | None) -> Call[None]:
+    refuse_in_daemon()
+    arguments = node._native, to_number(number, "number"), to_nanoseconds(timeout)
+    return Call(partial(_native.group_forget, *arguments), _nothing)
 
 
 def transfer_leadership(node: NodeBase, to: str | None, timeout: float | None) -> Call[str]:

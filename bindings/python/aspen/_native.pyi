@@ -247,7 +247,6 @@ class Node:
         /,
     ) -> Op: ...
     def quota_list(self, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
-    def member_remove(self, node_id: str, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def leader_transfer(self, node_id: str | None, timeout_ns: int, queue: Queue | None, tag: int, /) -> Op: ...
     def backup(
         self,
@@ -848,6 +847,32 @@ def collection_feed_next(
     """Waits for the next items or changes. An empty batch is the end of the stream. Result:
     read_collection_item_list."""
 
+def read_member_removal(op: Op, /) -> tuple[bool, list[str]]:
+    """(was_member, losses)"""
+
+def read_log_recovery(op: Op, /) -> tuple[str, int, int, int, int, str]:
+    """(source, end, time_ns, survivors, voters, warning)"""
+
+def member_decommission(
+    node: Node, node_id: str, force: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Does what aspen_member_remove does, with options and a full result. The default timeout is 10
+    minutes. Meanwhile the node's metric `copies_removal_left` counts the copies that are still to move.
+    Result: read_member_removal."""
+
+def event_log_recover(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Restarts a log that has lost its majority for good, from its newest surviving replica. Records that
+    only the lost replicas had are missing, and their offsets are used again. It needs the admin
+    permission. Result: read_log_recovery."""
+
+def group_forget(
+    node: Node, number: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Stops reporting a program's Raft group as lost, once no member has a part in it. It needs the admin
+    permission."""
+
 WORK_KIND_CREATE: int
 WORK_KIND_RESTORE: int
 WORK_KIND_PROCESS: int
@@ -1040,16 +1065,16 @@ def take_log_reader(op: Op, /) -> LogReader: ...
 def read_log_appended(op: Op, /) -> tuple[int, int, int, int]:
     """(offset, records, duplicates, end)"""
 
-def read_log_record_list(op: Op, /) -> list[tuple[int, int, bytes]]:
-    """(offset, time_ns, data)"""
+def read_log_record_list(op: Op, /) -> list[tuple[int, int, bytes, int]]:
+    """(offset, time_ns, data, log_id)"""
 
-def read_log_info(op: Op, /) -> tuple[str, int, int, int, int, int, int, int, int, int, str, list[str]]:
+def read_log_info(op: Op, /) -> tuple[str, int, int, int, int, int, int, int, int, int, str, list[str], int]:
     """(name, first, end, bytes, replicas, durability, sync_interval_ns, age_max_ns, records_max,
-    bytes_max, leader, nodes)"""
+    bytes_max, leader, nodes, id)"""
 
-def read_log_info_list(op: Op, /) -> list[tuple[str, int, int, int, int, int, int, int, int, int, str, list[str]]]:
+def read_log_info_list(op: Op, /) -> list[tuple[str, int, int, int, int, int, int, int, int, int, str, list[str], int]]:
     """(name, first, end, bytes, replicas, durability, sync_interval_ns, age_max_ns, records_max,
-    bytes_max, leader, nodes)"""
+    bytes_max, leader, nodes, id)"""
 
 def read_log_producer(op: Op, /) -> tuple[str, int]:
     """(name, sequence)"""
@@ -1058,13 +1083,13 @@ def read_log_cursor_list(op: Op, /) -> list[tuple[str, int]]:
     """(name, offset)"""
 
 def event_log_append(
-    node: Node, name: str, records: list[bytes], conditional: bool, expected_offset: int, producer: str, sequence: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, records: list[bytes], conditional: bool, expected_offset: int, producer: str, sequence: int, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Appends records at consecutive offsets, all or none. A node's appends to one log keep their order.
     Result: read_log_appended."""
 
 def event_log_read(
-    node: Node, name: str, from_: int, offset: int, time_ns: int, cursor: str, follow: bool, count_max: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, from_: int, offset: int, time_ns: int, cursor: str, follow: bool, count_max: int, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Opens a reader. Unless it follows the log, it ends where the log ends now. Result:
     take_log_reader."""
@@ -1092,7 +1117,7 @@ def event_log_list(
     last name received; an empty page is the end. Result: read_log_info_list."""
 
 def event_log_trim(
-    node: Node, name: str, before: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, before: int, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Removes the records below the offset `before`. Result: read_log_info."""
 
@@ -1107,9 +1132,10 @@ def event_log_producer(
     """Reports the highest sequence number that a producer has stored. Result: read_log_producer."""
 
 def event_log_cursor_save(
-    node: Node, name: str, cursor: str, offset: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, cursor: str, offset: int, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Saves a consumer's position: the offset of the next record to read."""
+    """Saves a consumer's position: the offset of the next record to read. Without a `log_id`, an offset
+    above 0 is for the log in which this node last began to read at the cursor."""
 
 def event_log_cursors(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1324,8 +1350,8 @@ class ModelWatch:
 
 def take_model_watch(op: Op, /) -> ModelWatch: ...
 
-def read_fold_work_list(op: Op, /) -> list[tuple[int, int, int, int, bytes]]:
-    """(id, kind, offset, time_ns, data)"""
+def read_fold_work_list(op: Op, /) -> list[tuple[int, int, int, int, bytes, int]]:
+    """(id, kind, offset, time_ns, data, log_id)"""
 
 def read_fold_info(op: Op, /) -> tuple[int, int, int, str, str, str]:
     """(position, checkpoint_position, skipped, skip_reason, failure, checkpoint_error)"""
@@ -1343,7 +1369,7 @@ def read_model_count(op: Op, /) -> tuple[int]:
     """(count)"""
 
 def fold_open(
-    node: Node, name: str, checkpoint: str, checkpoint_interval_ns: int, start: int, skip_errors: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, checkpoint: str, checkpoint_interval_ns: int, start: int, skip_errors: bool, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a fold of the log `name`, whose state the program holds. Result: take_fold."""
 
@@ -1366,7 +1392,7 @@ def fold_fail(
     run. Does not wait, and ignores a request that has ended."""
 
 def fold_wait(
-    fold: Fold, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    fold: Fold, position: int, local: bool, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Waits until the fold reaches a position. If it stops before that, this fails with the reason.
     Result: read_fold_info."""
@@ -1387,7 +1413,7 @@ def fold_checkpoint_delete(
     """Deletes a checkpoint of the log `name`, if it exists."""
 
 def fold_watch_open(
-    fold: Fold, position: int, local: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    fold: Fold, position: int, local: bool, log_id: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Waits like aspen_fold_wait, and starts a watch. Result: take_fold_watch."""
 

@@ -338,9 +338,13 @@ class Node(Collections, Coordination, Messaging):
         """As `aspen.Node.ticket`."""
         return await run(_calls.ticket(self._native, valid, roles, prefix, allow, tags, timeout))
 
-    async def remove_member(self, node_id: str, *, timeout: float | None = None) -> bool:
+    async def remove_member(self, node_id: str, *, force: bool = False, timeout: float | None = None) -> bool:
         """As `aspen.Node.remove_member`."""
-        return await run(_keeping.remove_member(self, node_id, timeout))
+        return await run(_keeping.remove_member(self, node_id, force, timeout))
+
+    async def forget_group(self, number: int, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.forget_group`."""
+        await run(_keeping.forget_group(self, number, timeout))
 
     async def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
         """As `aspen.Node.transfer_leadership`."""

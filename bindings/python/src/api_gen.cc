@@ -964,6 +964,54 @@ Op collection_feed_next(CollectionFeed& collection_feed, int64_t timeout_ns, Que
   return made(status, op, "aspen_collection_feed_next");
 }
 
+py::tuple member_removal_tuple(const aspen_member_removal_t& from) {
+  return py::make_tuple(to_python(from.was_member), to_python(from.losses, from.losses_count));
+}
+
+py::tuple log_recovery_tuple(const aspen_log_recovery_t& from) {
+  return py::make_tuple(to_python(from.source), to_python(from.end), to_python(from.time_ns),
+                        to_python(from.survivors), to_python(from.voters), to_python(from.warning));
+}
+
+Op member_decommission(Node& node, const py::str& node_id, bool force, int64_t timeout_ns, Queue* queue,
+                       uint64_t tag) {
+  const auto c_node_id = c_text("node_id", node_id);
+  const auto c_force = static_cast<uint8_t>(force);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_member_decommission_options_t options;
+  aspen_member_decommission_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.force = c_force;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_member_decommission(node.handle(), c_node_id, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_member_decommission");
+}
+
+Op event_log_recover(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_event_log_recover(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_event_log_recover");
+}
+
+Op group_forget(Node& node, uint64_t number, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_number = number;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_copies_options_t options;
+  aspen_copies_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_group_forget(node.handle(), c_number, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_group_forget");
+}
+
 using DaemonHost = Handle<aspen_daemon_host_t, aspen_daemon_host_free>;
 
 py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
@@ -1304,8 +1352,8 @@ Op daemon_verify(Node& node, const std::vector<py::bytes>& causes, const std::ve
 using LogReader = Handle<aspen_log_reader_t, aspen_log_reader_free>;
 
 py::tuple log_record_tuple(const aspen_log_record_t& from) {
-  return py::make_tuple(to_python(from.offset), to_python(from.time_ns),
-                        to_python(from.data, from.data_size));
+  return py::make_tuple(to_python(from.offset), to_python(from.time_ns), to_python(from.data, from.data_size),
+                        to_python(from.log_id));
 }
 
 py::tuple log_appended_tuple(const aspen_log_appended_t& from) {
@@ -1318,7 +1366,7 @@ py::tuple log_info_tuple(const aspen_log_info_t& from) {
                         to_python(from.bytes), to_python(from.replicas), to_python(from.durability),
                         to_python(from.sync_interval_ns), to_python(from.age_max_ns),
                         to_python(from.records_max), to_python(from.bytes_max), to_python(from.leader),
-                        to_python(from.nodes, from.nodes_count));
+                        to_python(from.nodes, from.nodes_count), to_python(from.id));
 }
 
 py::tuple log_cursor_tuple(const aspen_log_cursor_t& from) {
@@ -1330,14 +1378,15 @@ py::tuple log_producer_tuple(const aspen_log_producer_t& from) {
 }
 
 Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes>& records, bool conditional,
-                    uint64_t expected_offset, const py::str& producer, uint64_t sequence, int64_t timeout_ns,
-                    Queue* queue, uint64_t tag) {
+                    uint64_t expected_offset, const py::str& producer, uint64_t sequence, uint64_t log_id,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_records = c_bytes_list(records);
   const auto c_conditional = static_cast<uint8_t>(conditional);
   const auto c_expected_offset = expected_offset;
   const auto c_producer = c_text("producer", producer);
   const auto c_sequence = sequence;
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_append_options_t options;
   aspen_event_log_append_options_init(&options, sizeof options);
@@ -1346,6 +1395,7 @@ Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes
   options.expected_offset = c_expected_offset;
   options.producer = c_producer;
   options.sequence = c_sequence;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_event_log_append(node.handle(), c_name, c_records.data(), c_records.size(),
                                                 &options, queue_of({queue, tag}), tag, &op);
@@ -1353,8 +1403,8 @@ Op event_log_append(Node& node, const py::str& name, const std::vector<py::bytes
 }
 
 Op event_log_read(Node& node, const py::str& name, int32_t from, uint64_t offset, int64_t time_ns,
-                  const py::str& cursor, bool follow, uint32_t count_max, int64_t timeout_ns, Queue* queue,
-                  uint64_t tag) {
+                  const py::str& cursor, bool follow, uint32_t count_max, uint64_t log_id, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_from = from;
   const auto c_offset = offset;
@@ -1362,6 +1412,7 @@ Op event_log_read(Node& node, const py::str& name, int32_t from, uint64_t offset
   const auto c_cursor = c_text("cursor", cursor);
   const auto c_follow = static_cast<uint8_t>(follow);
   const auto c_count_max = count_max;
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_read_options_t options;
   aspen_event_log_read_options_init(&options, sizeof options);
@@ -1372,6 +1423,7 @@ Op event_log_read(Node& node, const py::str& name, int32_t from, uint64_t offset
   options.cursor = c_cursor;
   options.follow = c_follow;
   options.count_max = c_count_max;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_event_log_read(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -1438,14 +1490,16 @@ Op event_log_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* q
   return made(status, op, "aspen_event_log_list");
 }
 
-Op event_log_trim(Node& node, const py::str& name, uint64_t before, int64_t timeout_ns, Queue* queue,
-                  uint64_t tag) {
+Op event_log_trim(Node& node, const py::str& name, uint64_t before, uint64_t log_id, int64_t timeout_ns,
+                  Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_before = before;
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_options_t options;
   aspen_event_log_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_event_log_trim(node.handle(), c_name, c_before, &options, queue_of({queue, tag}), tag, &op);
@@ -1479,14 +1533,16 @@ Op event_log_producer(Node& node, const py::str& name, const py::str& producer, 
 }
 
 Op event_log_cursor_save(Node& node, const py::str& name, const py::str& cursor, uint64_t offset,
-                         int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                         uint64_t log_id, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_cursor = c_text("cursor", cursor);
   const auto c_offset = offset;
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_event_log_options_t options;
   aspen_event_log_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_event_log_cursor_save(node.handle(), c_name, c_cursor, c_offset, &options,
                                                      queue_of({queue, tag}), tag, &op);
@@ -1949,7 +2005,8 @@ using ModelWatch = Handle<aspen_model_watch_t, aspen_model_watch_free>;
 
 py::tuple fold_work_tuple(const aspen_fold_work_t& from) {
   return py::make_tuple(to_python(from.id), to_python(from.kind), to_python(from.offset),
-                        to_python(from.time_ns), to_python(from.data, from.data_size));
+                        to_python(from.time_ns), to_python(from.data, from.data_size),
+                        to_python(from.log_id));
 }
 
 py::tuple fold_state_tuple(const aspen_fold_state_t& from) {
@@ -1973,12 +2030,14 @@ py::tuple model_count_tuple(const aspen_model_count_t& from) {
 }
 
 Op fold_open(Node& node, const py::str& name, const py::str& checkpoint, int64_t checkpoint_interval_ns,
-             uint64_t start, bool skip_errors, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             uint64_t start, bool skip_errors, uint64_t log_id, int64_t timeout_ns, Queue* queue,
+             uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_checkpoint = c_text("checkpoint", checkpoint);
   const auto c_checkpoint_interval_ns = checkpoint_interval_ns;
   const auto c_start = start;
   const auto c_skip_errors = static_cast<uint8_t>(skip_errors);
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_fold_open_options_t options;
   aspen_fold_open_options_init(&options, sizeof options);
@@ -1987,6 +2046,7 @@ Op fold_open(Node& node, const py::str& name, const py::str& checkpoint, int64_t
   options.checkpoint_interval_ns = c_checkpoint_interval_ns;
   options.start = c_start;
   options.skip_errors = c_skip_errors;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_fold_open(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_fold_open");
@@ -2014,15 +2074,18 @@ int32_t fold_fail(Fold& fold, uint64_t work, const py::str& message) {
   return aspen_fold_fail(fold.get(), c_work, c_message);
 }
 
-Op fold_wait(Fold& fold, uint64_t position, bool local, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op fold_wait(Fold& fold, uint64_t position, bool local, uint64_t log_id, int64_t timeout_ns, Queue* queue,
+             uint64_t tag) {
   const auto c_position = position;
   const auto c_local = static_cast<uint8_t>(local);
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_fold_wait_options_t options;
   aspen_fold_wait_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.position = c_position;
   options.local = c_local;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_fold_wait(fold.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_fold_wait");
@@ -2062,16 +2125,18 @@ Op fold_checkpoint_delete(Node& node, const py::str& name, const py::str& checkp
   return made(status, op, "aspen_fold_checkpoint_delete");
 }
 
-Op fold_watch_open(Fold& fold, uint64_t position, bool local, int64_t timeout_ns, Queue* queue,
-                   uint64_t tag) {
+Op fold_watch_open(Fold& fold, uint64_t position, bool local, uint64_t log_id, int64_t timeout_ns,
+                   Queue* queue, uint64_t tag) {
   const auto c_position = position;
   const auto c_local = static_cast<uint8_t>(local);
+  const auto c_log_id = log_id;
   const auto c_timeout_ns = timeout_ns;
   aspen_fold_wait_options_t options;
   aspen_fold_wait_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.position = c_position;
   options.local = c_local;
+  options.log_id = c_log_id;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_fold_watch_open(fold.get(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_fold_watch_open");
@@ -4242,6 +4307,11 @@ void bind_api(py::module_& module) {
   module.def("collection_wait", &collection_wait);
   module.def("collection_feed_open", &collection_feed_open);
   module.def("collection_feed_next", &collection_feed_next);
+  module.def("read_member_removal", &read_record<aspen_op_member_removal, member_removal_tuple>);
+  module.def("read_log_recovery", &read_record<aspen_op_log_recovery, log_recovery_tuple>);
+  module.def("member_decommission", &member_decommission);
+  module.def("event_log_recover", &event_log_recover);
+  module.def("group_forget", &group_forget);
   module.attr("WORK_KIND_CREATE") = 1;
   module.attr("WORK_KIND_RESTORE") = 2;
   module.attr("WORK_KIND_PROCESS") = 3;

@@ -65,6 +65,34 @@ def test_of_one_member(node: Any) -> None:
     node.kv.put("k", "v")
 
 
+def test_a_forced_removal_and_the_recovery_of_a_log(tmp_path: Path) -> None:
+    async def recover(ticket: str) -> aspen.LogRecovery:
+        async with await aio.connect(ticket) as client:
+            return await client.event_log("pair").recover()
+
+    with InProcessCluster(tmp_path) as cluster, aspen.connect(cluster.ticket) as client:
+        log = client.event_log("pair")
+        gone, survivor = log.configure(replicas=2).nodes
+        log.append("kept")
+        cluster.kill(gone)
+        with pytest.raises(aspen.InvalidArgument, match="pair"):
+            client.remove_member(gone)
+        assert client.remove_member(gone, force=True) is True
+        found = asyncio.run(recover(cluster.ticket))
+        [record] = log.read()
+        assert (record.data, found[:5]) == (b"kept", (survivor, 1, record.time, 1, 2))
+
+
+def test_what_is_not_lost_is_neither_recovered_nor_forgotten(node: Any) -> None:
+    node.event_log("fine").append("x")
+    with pytest.raises(aspen.InvalidArgument):
+        node.event_log("fine").recover()
+    with pytest.raises(aspen.NotFound):
+        node.forget_group(7)
+    with pytest.raises(aspen.InvalidArgument, match="only voter"):
+        node.remove_member(node.id, force=True)
+
+
 def test_asyncio(tmp_path: Path) -> None:
     async def main(ticket: str) -> None:
         async with await aio.connect(ticket) as client:

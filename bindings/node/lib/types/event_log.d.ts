@@ -13,9 +13,31 @@ export interface EventRecord {
   readonly data: Buffer;
   /** Of the append. It never decreases. */
   readonly time: Date;
+  /** Of the log that it is from. */
+  readonly logId: bigint;
 }
 
-export interface AppendOptions extends CallOptions {
+export interface LogIdOptions extends CallOptions {
+  /** Fail with NOT_FOUND unless the log has this id. A log that is deleted and created again has a new one. */
+  logId?: bigint | number;
+}
+
+/** What survived of a log. */
+export interface LogRecovery {
+  /** The member whose replica was used. */
+  readonly source: string;
+  /** The offset after the last record that survived. */
+  readonly end: bigint;
+  /** Of that record. */
+  readonly time: Date | null;
+  /** Of the log's voters. */
+  readonly survivors: number;
+  readonly voters: number;
+  /** What may be missing, for people. */
+  readonly warning: string;
+}
+
+export interface AppendOptions extends LogIdOptions {
   /** Fail with FENCED unless the first record would get this offset. */
   expectedOffset?: Offset;
   /** Records at or below this producer's highest stored number are skipped, so a retry is stored once. */
@@ -36,7 +58,7 @@ export interface Appended {
 }
 
 /** Give at most one of `start`, `since` and `cursor`. The default is the oldest record. */
-export interface LogReadOptions extends CallOptions {
+export interface LogReadOptions extends LogIdOptions {
   /** An offset that retention has removed is COMPACTED. */
   start?: Offset | 'end';
   since?: Date | number;
@@ -60,6 +82,8 @@ export interface EventLogSettings {
 
 export interface EventLogInfo extends Readonly<Required<EventLogSettings>> {
   readonly name: string;
+  /** A later log of the same name has another. */
+  readonly id: bigint;
   /** The oldest offset that is kept. */
   readonly first: bigint;
   /** The offset of the next record. */
@@ -87,13 +111,21 @@ export interface EventLog {
   configure(settings?: EventLogSettings & CallOptions): Promise<EventLogInfo>;
   info(options?: CallOptions): Promise<EventLogInfo>;
   /** Removes the records below the offset `before`. */
-  trim(before: Offset, options?: CallOptions): Promise<EventLogInfo>;
+  trim(before: Offset, options?: LogIdOptions): Promise<EventLogInfo>;
+  /**
+   * Restarts a log that has lost its majority for good, from its newest surviving replica. Records that only the lost
+   * replicas had are missing, and their offsets are used again. It needs the admin permission.
+   */
+  recover(options?: CallOptions): Promise<LogRecovery>;
   /** Deletes the log with its records, cursors, producers and checkpoints. */
   delete(options?: CallOptions): Promise<void>;
   /** The highest sequence number that the producer has stored, or 0n. */
   lastSequence(producer: string, options?: CallOptions): Promise<bigint>;
-  /** Saves the offset of the next record that a consumer will read. */
-  saveCursor(cursor: string, offset: Offset, options?: CallOptions): Promise<void>;
+  /**
+   * Saves the offset of the next record that a consumer will read. Fails with NOT_FOUND if the log was deleted since
+   * this node last began to read at the cursor.
+   */
+  saveCursor(cursor: string, offset: Offset, options?: LogIdOptions): Promise<void>;
   /** The saved offsets, by name. */
   cursors(options?: CallOptions): Promise<Map<string, bigint>>;
   deleteCursor(cursor: string, options?: CallOptions): Promise<void>;

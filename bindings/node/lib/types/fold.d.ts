@@ -1,11 +1,11 @@
 import type { Bytes, CallOptions } from '../index.js';
-import type { EventRecord, Offset } from './event_log.js';
+import type { EventRecord, LogIdOptions, Offset } from './event_log.js';
 import type { Handle, Reader } from './handle.js';
 
 /** Deterministic and synchronous. It returns the new state, or changes the state and returns nothing. */
 export type FoldFunction<S> = (state: S, record: EventRecord) => S | void;
 
-export interface FoldOptions<S> extends CallOptions {
+export interface FoldOptions<S> extends LogIdOptions {
   /** The name to resume from and to save under. Change it when the function changes. */
   checkpoint?: string;
   /** Default: 10 s, and 10 s more for each MiB of state. */
@@ -46,7 +46,7 @@ export interface FoldProgress extends Handle {
    * Waits until the record at `offset` is folded, or by default all that were appended before the call. Fails with
    * REMOTE_ERROR if the function threw before that.
    */
-  wait(offset?: Offset, options?: CallOptions): Promise<void>;
+  wait(offset?: Offset, options?: LogIdOptions): Promise<void>;
   /** Saves a checkpoint that includes every record appended before the call, and resolves to its position. */
   checkpoint(options?: CallOptions): Promise<bigint>;
   info(options?: CallOptions): Promise<FoldInfo>;
