@@ -1,8 +1,10 @@
 // Secondary indexes (aspen_index_*).
 #include <algorithm>
+#include <chrono>
 #include <nlohmann/json.hpp>
 
 #include "capi/kv_call.h"
+#include "core/base/wire.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/index_numbers.h"
@@ -48,6 +50,31 @@ std::string to_json(const kv::IndexList& list) {
   return json.dump();
 }
 
+// A continuation is this byte, which begins no tuple, the revision of its page and the bound, in wire form.
+constexpr uint8_t kContinuationMark = 0xff;
+
+// Leaves the bound in `options`, and returns the revision; 0 for a bare bound, as earlier releases gave.
+uint64_t take_revision(aspen_index_scan_options_t& options) {
+  const aspen::BytesView all(static_cast<const char*>(options.continuation), options.continuation_size);
+  aspen::wire::Reader reader(all);
+  if (reader.u8() != kContinuationMark) return 0;
+  const uint64_t revision = reader.u64();
+  const aspen::BytesView bound = reader.bytes(all.size(), "bound");
+  if (!reader.finish("continuation")) return 0;
+  options.continuation = bound.data();
+  options.continuation_size = bound.size();
+  return revision;
+}
+
+// An index's id is the revision that created it, so a successor's is above that of any earlier page.
+Result<> check_same_index(const Result<kv::IndexList>& list, const Bytes& name, uint64_t revision) {
+  if (!list) return std::unexpected(list.error());
+  for (const kv::Index& index : list->indexes) {
+    if (index.name == name && index.id <= revision && index.state != kv::Index::State::dropping) return {};
+  }
+  return fail(Code::NOT_FOUND, "index \"{}\" was dropped during the scan; start the scan again", name);
+}
+
 Result<kv::IndexScanRequest> make_scan(const char* name, const aspen_index_scan_options_t& options) {
   kv::IndexScanRequest scan;
   for (size_t size : {options.value_size, options.start_size, options.end_size, options.continuation_size}) {
@@ -85,7 +112,13 @@ void complete_scan(OpState& state, Result<kv::IndexScanReply> reply) {
     result.index_values.push_back(std::move(entry.value));
   }
   result.more = reply->more;
-  result.continuation = std::move(reply->continuation);
+  if (reply->more) {
+    aspen::wire::Writer continuation;
+    continuation.u8(kContinuationMark);
+    continuation.u64(reply->revision);
+    continuation.bytes(reply->continuation);
+    result.continuation = continuation.take();
+  }
   state.complete(std::move(result));
 }
 
@@ -156,11 +189,23 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
   call.timeout_ns = scan.timeout_ns;
   Result<> valid = check_call(call);
   if (valid) valid = kv::validate_index_name(name);
+  const uint64_t previous = take_revision(scan);
   Result<kv::IndexScanRequest> request = make_scan(name, scan);
   if (!valid || !request) return refuse(*state, valid ? request.error() : valid.error());
-  auto id = node->handle->node->scan(
-      *std::move(request), timeout_or_default(call.timeout_ns),
-      [state](Result<kv::IndexScanReply> reply) { complete_scan(*state, std::move(reply)); });
+  const int64_t timeout_ns = timeout_or_default(call.timeout_ns);
+  // The list is read after the page, so an index that is still in it is the one that the page came from.
+  auto done = [state, previous, timeout_ns, index = Bytes(name), engine = node->handle->node.get(),
+               began = std::chrono::steady_clock::now()](Result<kv::IndexScanReply> reply) {
+    if (!reply || previous == 0) return complete_scan(*state, std::move(reply));
+    const std::chrono::nanoseconds spent = std::chrono::steady_clock::now() - began;
+    engine->indexes(std::max<int64_t>(timeout_ns - spent.count(), 1),
+                    [state, previous, index, page = std::move(reply)](Result<kv::IndexList> list) mutable {
+                      const Result<> same = check_same_index(list, index, previous);
+                      same ? complete_scan(*state, std::move(page))
+                           : complete_with_error(*state, same.error());
+                    });
+  };
+  auto id = node->handle->node->scan(*std::move(request), timeout_ns, std::move(done));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }
