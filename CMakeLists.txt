@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(aspen VERSION 0.1.0 LANGUAGES C CXX)
+project(aspen VERSION 0.2.0 LANGUAGES C CXX)
 
 # GCC 12 miscompiles coroutines (awaits in conditions hang, temporaries are destroyed twice).
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
@@ -37,8 +37,9 @@ endif()
 
 include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
+include(cmake/release.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm admin discovery group kv_service backup eventlog projection node lab)
+foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm admin discovery group kv_service copies backup eventlog projection node lab)
   add_subdirectory(core/${folder})
 endforeach()
 add_subdirectory(capi)

@@ -6,7 +6,6 @@ list(FILTER sources EXCLUDE REGEX "^test_|_test[._]")
 add_library(aspen_capi OBJECT ${sources})
 aspen_engine_options(aspen_capi aspen_node_pch)
 target_link_libraries(aspen_capi PUBLIC aspen_options aspen_node nlohmann_json::nlohmann_json)
-target_compile_definitions(aspen_capi PRIVATE ASPEN_VERSION="${PROJECT_VERSION}")
 target_compile_options(aspen_capi PRIVATE -g)  # the ABI is read from the debug information
 
 function(aspen_shared name)

@@ -6,6 +6,7 @@
 #include "capi/kv_call.h"
 #include "capi/limits_gen.h"
 #include "core/base/limits.h"
+#include "core/base/release.h"
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
@@ -81,10 +82,10 @@ const Limit* find_limit(int32_t limit) {
 }  // namespace
 
 const char* aspen_version(void) {
-  return ASPEN_VERSION;
+  return aspen::release_version();
 }
 uint32_t aspen_abi_version(void) {
-  return 8;
+  return 9;
 }
 
 int32_t aspen_error_count(void) {

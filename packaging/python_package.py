@@ -27,4 +27,7 @@ def write_wheel(python: str, work: Path) -> Bundle:
 
 
 def write_sdist() -> None:
+    commit = ROOT / "COMMIT"  # for cmake/release.cmake, as the package has no .git
+    if (ROOT / ".git").exists():
+        commit.write_text(run("git", "rev-parse", "HEAD"))
     run(sys.executable, "-P", "-m", "build", "--sdist", "--no-isolation", "--outdir", OUT, ROOT)

@@ -18,7 +18,7 @@ list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main|/sim|/sim_main)\\.cc$")
 
 add_library(aspen_tools STATIC ${sources})
 target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
-target_link_libraries(aspen_tools PRIVATE PkgConfig::operator_libraries)
+target_link_libraries(aspen_tools PRIVATE aspen_release PkgConfig::operator_libraries)
 aspen_engine_options(aspen_tools aspen_tools_pch)
 aspen_file_local(aspen_tools kExamples kFooter kCreateExamples kListExamples kRemoveExamples)
 

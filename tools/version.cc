@@ -1,4 +1,5 @@
 // aspen version: which library this command runs on, and what its limits are.
+#include "core/base/release.h"
 #include "tools/output.h"
 #include "tools/program.h"
 
@@ -13,9 +14,12 @@ Result<int> version(const Common& common) {
   Json limits = Json::object();
   for (int32_t i = 1; i <= aspen_limit_count(); ++i) limits[aspen_limit_name(i)] = aspen_limit_get(i);
   if (common.format == Format::JSON) {
-    print_json({{"version", aspen_version()}, {"abi_version", aspen_abi_version()}, {"limits", limits}});
+    print_json({{"version", aspen_version()},
+                {"commit", release_commit()},
+                {"abi_version", aspen_abi_version()},
+                {"limits", limits}});
   } else {
-    fmt::print("aspen {} (C ABI {})\n", aspen_version(), aspen_abi_version());
+    fmt::print("aspen {} (C ABI {})\ncommit {}\n", aspen_version(), aspen_abi_version(), release_commit());
   }
   return kExitOk;
 }
@@ -24,8 +28,8 @@ Result<int> version(const Common& common) {
 
 void add_version(Program& program) {
   CLI::App* command =
-      program.command(program.root(), "version", "print the version; with -o json also the limits", kExamples,
-                      [&program] { return version(program.common()); });
+      program.command(program.root(), "version", "print the version and commit; with -o json also the limits",
+                      kExamples, [&program] { return version(program.common()); });
   program.add_output(command);
 }
 
