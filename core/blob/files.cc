@@ -83,10 +83,10 @@ Result<> Files::clear_name(const std::string& name) {
 }
 
 uint64_t Files::capacity_bytes() const {
-  const uint64_t disk = context_.disk->disk_bytes();
-  if (disk == 0) return capacity_bytes_;
-  const uint64_t usable = used_bytes_ + context_.disk->free_bytes();
-  return std::min(capacity_bytes_, usable - std::min({usable, kReserveBytes, disk / 20}));
+  uint64_t available = context_.disk->available_bytes();
+  if (available == UINT64_MAX) return capacity_bytes_;
+  if (ASPEN_MUTANT("disk-reserve-ignored")) available = context_.disk->free_bytes();
+  return std::min(capacity_bytes_, used_bytes_ - std::min(used_bytes_, unwritten_bytes_) + available);
 }
 
 Result<> Files::check_space(uint64_t bytes, double share) const {
@@ -97,10 +97,21 @@ Result<> Files::check_space(uint64_t bytes, double share) const {
   }
   const uint64_t capacity = capacity_bytes();
   if (static_cast<double>(used_bytes_ + bytes) <= share * static_cast<double>(capacity)) return {};
+  const bool configured = capacity == capacity_bytes_;
   return fail(Code::QUOTA_EXCEEDED,
-              "node {} has no space for the blob: {} of {} bytes are used; unpin and collect blobs, or {}",
-              node, used_bytes_, capacity,
-              capacity == capacity_bytes_ ? "raise its capacity" : "free disk space");
+              "node {} has no space for the blob: {}{} of {} bytes are used; unpin and collect blobs, or {}",
+              node, configured ? "" : "its disk is full, except for the store's reserve, and ", used_bytes_,
+              capacity, configured ? "raise its capacity" : "free disk space");
+}
+
+rt::Task<Result<>> Files::grow(rt::Cx& cx, std::string name, uint64_t bytes,
+                               std::function<Result<>()> write) {
+  if (bytes > 0) ASPEN_CO_CHECK(check_space(bytes));
+  account(name, held_[name].size + bytes);
+  unwritten_bytes_ += bytes;
+  const Result<> written = co_await writes_->run(cx, std::move(write));
+  unwritten_bytes_ -= bytes;
+  co_return written;
 }
 
 rt::Task<Result<Files::Lock>> Files::lock(rt::Cx& cx, std::string digest) {
@@ -156,9 +167,8 @@ rt::Task<Result<size_t>> Files::fill(rt::Cx& cx, journal::File& file, const std:
     if (!bytes && missing->code == Code::CORRUPT) continue;  // the other chunks may still be repairable
     if (!bytes) break;
     const uint64_t end = std::max(held_[name].size, offset + (*bytes)->size());
-    if (end > held_[name].size) ASPEN_CO_CHECK(check_space(end - held_[name].size));
-    account(name, end);
-    ASPEN_CO_CHECK(co_await writes_->run(cx, [&] { return write_chunk(file, offset, **bytes); }));
+    const auto write = [&] { return write_chunk(file, offset, **bytes); };
+    ASPEN_CO_CHECK(co_await grow(cx, name, end - held_[name].size, write));
     ++written;
   }
   if (missing) co_return std::unexpected(*missing);
@@ -224,9 +234,7 @@ Result<> Files::Draft::create() {
 
 rt::Task<Result<>> Files::Draft::append(rt::Cx& cx, BytesView chunk) {
   const uint64_t offset = size();
-  ASPEN_CO_CHECK(files_.check_space(chunk.size()));
-  files_.account(name_, offset + chunk.size());
-  co_return co_await files_.writes_->run(cx, [&]() -> Result<> {
+  co_return co_await files_.grow(cx, name_, chunk.size(), [&]() -> Result<> {
     ASPEN_CHECK(indexer_.add(chunk));
     ASPEN_CHECK(create());
     return write_chunk(*file_, offset, chunk);

@@ -8,6 +8,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include <set>
+
 #include "core/blob/digest.h"
 #include "core/module/disk.h"
 #include "core/module/module.h"
@@ -38,7 +40,7 @@ class Files {
   bool has(const std::string& name) const { return held_.contains(name); }
   const std::map<std::string, Held>& all() const { return held_; }
   uint64_t used_bytes() const { return used_bytes_; }
-  // The configured capacity, or what the disk has space for if that is less.
+  // The configured capacity, or what the disk has space for beside the store's reserve if that is less.
   uint64_t capacity_bytes() const;
   void set_capacity(uint64_t bytes) { capacity_bytes_ = bytes; }
   // Whether `bytes` more stay within `share` of the capacity. Errors: QUOTA_EXCEEDED.
@@ -88,6 +90,9 @@ class Files {
   rt::Task<Result<size_t>> fill(rt::Cx& cx, journal::File& file, const std::string& name,
                                 const Layout& layout, ChunkSource source);
   rt::Task<Result<>> install(rt::Cx& cx, journal::File& file, std::string from, const Layout& layout);
+  // Runs `write` on the lane. Until it ends, `bytes` count as taken, though the disk may still show them
+  // free.
+  rt::Task<Result<>> grow(rt::Cx& cx, std::string name, uint64_t bytes, std::function<Result<>()> write);
   Result<> clear_name(const std::string& name);
   void account(const std::string& name, uint64_t size);
   void forget(const std::string& name);
@@ -97,6 +102,7 @@ class Files {
   bool loaded_ = false;
   std::map<std::string, Held> held_;
   uint64_t used_bytes_ = 0;
+  uint64_t unwritten_bytes_ = 0;  // of those
   uint64_t capacity_bytes_ = UINT64_MAX;
   std::set<std::string> locked_;
   rt::Notify unlocked_;

@@ -59,7 +59,6 @@ inline constexpr DurationNs kScrubPause = 50 * kMillisecond;  // after each chun
 // Shares of a member's capacity. Above the first it moves cold blobs to peers that stay below the second.
 inline constexpr double kHighWater = 0.85;
 inline constexpr double kLowWater = 0.70;
-inline constexpr uint64_t kReserveBytes = 1u << 30;  // left to the store; at most a twentieth of the disk
 
 // A blob's heat counts the times that this node's programs have read it. From kHot on, a member keeps a copy.
 inline constexpr double kHot = 2.5;

@@ -27,6 +27,15 @@ class Disk {
   // Of the node's volume; both are 0 when unknown.
   virtual uint64_t disk_bytes() const = 0;
   virtual uint64_t free_bytes() const = 0;
+
+  // The free space beyond the store's reserve (store/reserve.h), which all modules share. UINT64_MAX:
+  // unknown.
+  uint64_t available_bytes() const;
+  // Whether `bytes` more fit into it. Costs two system calls. Errors: OVERLOADED.
+  Result<> check_space(uint64_t bytes) const;
 };
+
+// Whether a member of any release has refused a write because its disk is full. That has no code of its own.
+bool is_disk_full(const Error& error);
 
 }  // namespace aspen::module

@@ -7,16 +7,14 @@
 #include <limits>
 
 #include "core/base/log.h"
+#include "core/store/reserve.h"
 #include "core/store/store.h"
 
 namespace aspen::store {
 namespace {
 
 constexpr uint64_t kFilesOfPiece = 4;  // a piece has few files, of which much goes
-// In layers: what is on its way when the store takes no more data, and what its log may grow by, which is on
-// the same disk.
-constexpr uint64_t kUnderWay = 12;
-constexpr uint64_t kLogGrowth = 4;
+constexpr uint64_t kLogGrowth = 4;     // of kLayersUnderWay
 // There is little room when there is less than this part of the disk, or than there is data.
 constexpr uint64_t kLittlePart = 8;
 // It is worth merging all when this part of the data is new, or of the rows were erased. Nobody knows how
@@ -116,8 +114,8 @@ bool DiskSpace::measure() {
   }
   const uint64_t free = uint64_t{found->f_bavail} * found->f_frsize;
   const Use use = this->use();
-  uint64_t needed = merge_bytes(use) + kUnderWay * layer_bytes_;
-  if (short_) needed += 2 * layer_bytes_;  // not for a moment only
+  uint64_t needed = merge_bytes(use) + kLayersUnderWay * layer_bytes_;
+  if (short_) needed += kLayersToResume * layer_bytes_;  // not for a moment only
   const int64_t spare = static_cast<int64_t>(free) - static_cast<int64_t>(needed);
   spare_ = spare;
   const uint64_t part = uint64_t{found->f_blocks} * found->f_frsize / kLittlePart;

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "core/store/reserve.h"
 #include "core/store/store.h"
 #include "core/store/store_test_dir.h"
 
@@ -112,6 +113,14 @@ TEST_F(SmallDisk, ARangeIsErasedBehindRowsThatFindNoRoom) {
   EXPECT_EQ(store_->get("b").value(), "second");
   EXPECT_EQ(store_->get(key(1)).value(), "again");
   for (size_t row : {size_t{0}, rows_ - 1}) EXPECT_FALSE(store_->get(key(row))->has_value());
+}
+
+TEST_F(SmallDisk, ALargeStoreTakesDataWithItsReserveFree) {
+  ASSERT_NO_FATAL_FAILURE(fill());
+  const std::filesystem::space_info space = std::filesystem::space(disk_);
+  const uint64_t size = space.capacity - space.available + reserve_bytes(space.capacity);
+  open(fmt::format("size={}", size).c_str());
+  EXPECT_TRUE(store_->check_room_for_data(kLayersUnwritten * layer_share(size)));
 }
 
 TEST_F(SmallDisk, ANewFileCountsAtOnce) {

@@ -22,6 +22,7 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/store/reserve.h"
 #include "core/store/rocks_compat.h"
 #include "core/store/rocks_process.h"
 
@@ -30,9 +31,6 @@ namespace {
 
 constexpr size_t kOpenFilesMax = 512;
 constexpr size_t kFileBytesMax = 32u << 20;  // of what is merged
-constexpr uint64_t kLayersOfVolume = 128;    // a disk that has less room than for these gets smaller ones
-constexpr uint64_t kLayersOfFirstLevel = 4;
-constexpr size_t kLayerBytesMin = 4u << 20;
 constexpr size_t kManifestBytesMax = 16u << 20;
 // Beside RocksDB's own: the one that is being written. RocksDB takes it over by a second link, and removes
 // this one when it is in use.
@@ -367,7 +365,7 @@ Result<std::unique_ptr<RocksFiles>> RocksFiles::open(const RocksOptions& options
   size_t layer_bytes_max = options.memtable_bytes;
   rocksdb::Options tuned = tuned_options(options);
   if (const uint64_t volume = volume_bytes(options.path); volume > 0) {
-    const size_t share = std::max<size_t>(kLayerBytesMin, volume / kLayersOfVolume);
+    const size_t share = layer_share(volume);
     layer_bytes_max = std::min(layer_bytes_max, share);
     // New files are merged with all of the first level: what that takes is to be kept free.
     tuned.max_bytes_for_level_base = kLayersOfFirstLevel * layer_bytes_max;
@@ -453,7 +451,7 @@ void RocksFiles::drop(Store::Obsolete obsolete) {
 Result<> RocksFiles::add(const Layer& layer) {
   ASPEN_CHECK(wait_for_merges());
   if (!space_.fits(layer.rows.size_bytes())) {
-    return fail(Code::OVERLOADED, "{}: the disk has no room to merge more files; make room", path_);
+    return fail(Code::OVERLOADED, "{}: the disk is too full to merge more files; free disk space", path_);
   }
   Result<> written = add_file(layer);
   if (written) return {};
@@ -544,7 +542,7 @@ Result<> RocksFiles::wait_for_merges() {
       since = now;
     }
     if (now - since > kMergePatience && space_.spare() <= 0) {
-      return fail(Code::OVERLOADED, "{}: there is no room to merge files; make room", path_);
+      return fail(Code::OVERLOADED, "{}: the disk is too full to merge files; free disk space", path_);
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }

@@ -159,7 +159,8 @@ class RocksStore final : public Store {
 
   Result<> check_room_for_data(size_t bytes) const override {
     if (spare() > static_cast<int64_t>(bytes)) return {};
-    return fail(Code::OVERLOADED, "{}: the disk is nearly full: delete what is not needed, or make room",
+    return fail(Code::OVERLOADED,
+                "{}: the disk is full, except for the store's reserve; delete data, or free disk space",
                 files_->path());
   }
 
