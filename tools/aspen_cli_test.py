@@ -40,10 +40,11 @@ class Help(Case):
             self.assertIn(word, text)
 
     def test_version(self):
-        self.assertRegex(aspen("version").stdout.decode(), r"^aspen \d+\.\d+\.\d+ \(C ABI \d+\)\n$")
+        self.assertRegex(aspen("version").stdout.decode(), r"^aspen \d+\.\d+\.\d+ \(C ABI \d+\)\ncommit \w{7}\n$")
         self.assertRegex(aspen("--version").stdout.decode(), r"^aspen \d+\.\d+\.\d+\n$")
         document = self.json_of(aspen("version", "-o", "json"))
-        self.assertEqual(sorted(document), ["abi_version", "limits", "version"])
+        self.assertEqual(sorted(document), ["abi_version", "commit", "limits", "version"])
+        self.assertRegex(document["commit"], r"^([0-9a-f]{7}|unknown)$")
         self.assertEqual(document["limits"]["KEY_BYTES"], 4096)
 
 
@@ -517,7 +518,14 @@ class OverUp(Case):
         self.assertEqual(sum(member["leader"] for member in document["members"]), 1)
         table = self.run_aspen("status").stdout.decode()
         self.assertEqual(table.count("127.0.0.1:"), 3)
-        self.assertRegex(table, r"MEMBER +ADDRESS +ROLE +REACHABLE +LAG")
+        self.assertRegex(table, r"MEMBER +ADDRESS +ROLE +REACHABLE +LAG +RELEASE")
+
+    def test_status_has_the_release_of_every_member(self):
+        own = self.json_of(aspen("version", "-o", "json"))
+        deadline = time.monotonic() + SECONDS_MAX
+        while not all(member["release"] for member in self.run_json("status")["members"]):
+            self.assertLess(time.monotonic(), deadline)
+        self.assertEqual(self.run_aspen("status").stdout.decode().count(f"{own['version']}+{own['commit']}"), 3)
 
     def test_ticket_inspect(self):
         document = self.json_of(aspen("ticket", "inspect", self.ticket, "-o", "json"))

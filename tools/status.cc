@@ -10,7 +10,8 @@ namespace {
 
 constexpr const char* kExamples =
     R"(REACHABLE shows whether the member responds to the leader. LAG is the number of committed log entries
-that it has not acknowledged. TROUBLE appears when a member has a health problem.
+that it has not acknowledged. RELEASE is the version and commit, or - if the member is unreachable or older
+than 0.2.0. TROUBLE appears when a member has a health problem.
 
 Examples:
   aspen status --ticket aspen1...
@@ -39,18 +40,26 @@ std::string ids(const Json& document, const char* name) {
   return all.empty() ? "-" : all;
 }
 
+std::string release(const Json& member) {
+  const std::string version = text(member, "release");
+  return version == "-" ? version : version + "+" + text(member, "release_commit");
+}
+
 void print_members(const Json& document) {
   const Json members = document.value("members", Json::array());
   const bool troubled =
       std::ranges::any_of(members, [](const Json& member) { return text(member, "trouble") != "-"; });
-  std::vector<std::string> columns = {"MEMBER", "ADDRESS", "ROLE", "REACHABLE", "LAG"};
+  std::vector<std::string> columns = {"MEMBER", "ADDRESS", "ROLE", "REACHABLE", "LAG", "RELEASE"};
   if (troubled) columns.push_back("TROUBLE");
   Table table(std::move(columns));
   for (const Json& member : members) {
     const bool leader = member.value("leader", false);
-    std::vector<std::string> row = {text(member, "node_id"), text(member, "address"),
+    std::vector<std::string> row = {text(member, "node_id"),
+                                    text(member, "address"),
                                     leader ? "leader" : text(member, "role"),
-                                    member.value("reachable", false) ? "yes" : "no", number(member, "lag")};
+                                    member.value("reachable", false) ? "yes" : "no",
+                                    number(member, "lag"),
+                                    release(member)};
     if (troubled) row.push_back(text(member, "trouble"));
     table.add(std::move(row));
   }

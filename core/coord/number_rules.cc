@@ -62,9 +62,14 @@ Result<> delete_full_bucket(Object& object) {
   return {};
 }
 
+bool keeps_counter(const Step& step) {
+  const Result<CounterRequest> request = codec::decode<CounterRequest>(step.body, "counter request");
+  return !request || request->action != CounterRequest::Action::erase;
+}
+
 }  // namespace
 
-const Rules kCounterRules{step_counter};
+const Rules kCounterRules{.apply = step_counter, .adds_data = keeps_counter};
 const Rules kSequenceRules{step_sequence};
 const Rules kRateLimiterRules{.apply = step_rate_limiter, .due = delete_full_bucket};
 

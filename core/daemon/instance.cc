@@ -20,6 +20,8 @@ Instance::Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> 
 void Instance::start(Start how, Ended ended) {
   how_ = how;
   on_ended_ = std::move(ended);
+  // The inputs stay accepted. Their senders learn why they wait, and send them again.
+  storage_.on_disk_full = [this](const Error& refusal) { inbox_.abandon(refusal.message); };
   if (how == Start::standby) migration_ = from_.record.migration;
   launch("daemon", [this](rt::Cx& cx) { return run(cx); });
 }

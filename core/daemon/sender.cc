@@ -148,17 +148,21 @@ void Sender::transmit() {
 void Sender::answered(uint64_t sequence, Answer answer) {
   requests_.erase(sequence);
   active_at_ = services_.node.executor.now();
-  if (std::holds_alternative<Reply>(answer)) backoff_ = {};
+  if (std::holds_alternative<Reply>(answer)) {
+    backoff_ = {};
+    last_retry_.clear();
+  }
   if (const auto* retry = std::get_if<Retry>(&answer); retry != nullptr && !outbox_.stalled())
-    obstacle_ = retry->reason;
+    last_retry_ = obstacle_ = retry->reason;
   outbox_.answered(sequence, std::move(answer));
   if (outbox_.stalled()) changed_.notify_all();
 }
 
 void Sender::abandon(uint64_t sequence, const Error& why) {
   if (const auto request = requests_.extract(sequence)) services_.links.forget(request.mapped());
-  const std::string cause =
+  std::string cause =
       obstacle_.empty() ? fmt::format("its host {} has not answered", host_.host.short_string()) : obstacle_;
+  if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
   outbox_.reject(sequence, sequence,
                  {why.code, fmt::format("{}, waiting for {}: {}", why.message, label(name_), cause)});
   transmit();

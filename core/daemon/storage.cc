@@ -2,6 +2,7 @@
 
 #include "core/base/utf8.h"
 #include "core/daemon/tasks.h"
+#include "core/module/disk.h"
 
 namespace aspen::daemon {
 
@@ -202,12 +203,18 @@ rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId i
   co_return decode_row<Checkpoint>(encoded, name_);
 }
 
-rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction) {
+rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns) {
+  bool in_doubt = false;
   for (Backoff backoff;;) {
     auto reply = co_await store_.write(cx, transaction);
     if (reply && ASPEN_BUGGIFY("daemon-write-outcome-lost")) reply = co_await store_.write(cx, transaction);
     if (reply || cx.cancelled()) co_return reply;
     if (!reply.error().retryable() && reply.error().applied == Applied::NO) co_return reply;
+    in_doubt |= reply.error().applied != Applied::NO;
+    if (module::is_disk_full(reply.error())) {
+      if ((spawns || cx.deadline() != kNever) && !in_doubt) co_return reply;
+      if (on_disk_full) on_disk_full(reply.error());
+    }
     ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
   }
 }
@@ -220,7 +227,7 @@ rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction) {
 rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease) {
   kv::Transaction take = replace_record(from);
   take.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_owner), codec::encode(owner), lease));
-  auto reply = co_await resolve(cx, std::move(take));
+  auto reply = co_await resolve(cx, std::move(take), from.life == 0);
   if (!reply && reply.error().code == Code::NOT_FOUND) co_return fail(kFenced, "the host's lease expired");
   ASPEN_CO_CHECK(reply);
   uint64_t revision = reply->revision;

@@ -41,6 +41,9 @@ class Storage {
  public:
   Storage(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
   const std::string& name() const { return name_; }
+  // Called before a write is retried that a full disk has refused. A spawn, or a write with a deadline,
+  // fails.
+  std::function<void(const Error& refusal)> on_disk_full;
 
   rt::Task<Result<Stored>> read(rt::Cx& cx);
   // The same. Errors: NOT_FOUND unless the daemon exists.
@@ -87,7 +90,7 @@ class Storage {
   rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
   rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
   rt::Task<Result<Stored>> read_record(rt::Cx& cx);
-  rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction);
+  rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns = false);
   rt::Task<Result<>> commit(rt::Cx& cx, kv::Transaction transaction);
   rt::Task<Result<>> erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end);
 

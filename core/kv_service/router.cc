@@ -5,6 +5,9 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/coord/extension.h"
+#include "core/coord/step_version.h"
+#include "core/module/disk.h"
 
 namespace aspen::node {
 namespace {
@@ -18,6 +21,9 @@ constexpr DurationNs kMembersPeriod = 2 * kSecond;
 constexpr DurationNs kMembersPeriodFirst = 100 * kMillisecond;
 constexpr DurationNs kBackoffMin = 5 * kMillisecond;
 constexpr DurationNs kBackoffMax = 100 * kMillisecond;
+// For a refusal to reach the caller, through a module or another node, before the deadline does.
+constexpr DurationNs kReportTime = 100 * kMillisecond;
+constexpr DurationNs kFullDiskPatience = kSecond;
 constexpr DurationNs kNoPatience = kNever;
 constexpr DurationNs kImpatience = 5 * kMillisecond;  // the lab's
 constexpr int kHopsMax = 2;
@@ -88,6 +94,11 @@ void Router::learn(const NodeId& node, const std::string& address) {
     order_.push_back(node);
   }
   known->second.address = address;
+  ask_release(node);
+}
+
+void Router::ask_release(const NodeId& node) {
+  if (local_ != nullptr && is_connected(node)) releases_.ask(*endpoint_->find(node));
 }
 
 std::vector<crypto::TicketPeer> Router::members() const {
@@ -169,6 +180,8 @@ void Router::on_connected(net::Connection& connection) {
   auto it = peers_.find(connection.peer());
   if (it == peers_.end()) return;
   it->second.avoid_until = 0;
+  releases_.forget(connection.peer());  // it may have restarted
+  ask_release(connection.peer());
   for (auto* waiting : racing_) waiting->set({});
   if (it->second.connecting.empty()) return;
   Result<> opened = open_stream(it->second, connection);
@@ -176,8 +189,10 @@ void Router::on_connected(net::Connection& connection) {
 }
 
 void Router::on_disconnected(net::Connection& connection, const Error& why) {
+  releases_.forget(connection.peer());
   auto it = peers_.find(connection.peer());
-  if (it == peers_.end() || endpoint_->find(connection.peer()) != nullptr) return;  // another one stands
+  if (it == peers_.end()) return;
+  if (is_connected(connection.peer())) return ask_release(connection.peer());  // another one stands
   avoid(connection.peer());
   for (auto* waiting : std::exchange(it->second.connecting, {})) waiting->set(std::unexpected(why));
 }
@@ -341,6 +356,17 @@ NodeId Router::pick(const std::optional<NodeId>& before) const {
   return next != choices.end() ? *next : choices.front();
 }
 
+bool Router::gives_up_on_full_disk(const rt::Cx& cx, const Request& request, DurationNs backoff) {
+  if (full_seen_ < 0 || cx.now() - full_seen_ > kFullDiskPatience) full_since_ = cx.now();
+  full_seen_ = cx.now();
+  if (cx.deadline() != kNever) return cx.deadline() - cx.now() < backoff + kReportTime;
+  if (request.keyspace != kv::Keyspace::system || cx.now() - full_since_ < kFullDiskPatience) return false;
+  const Result<kv::Command> command = kv::decode_command(request.body);
+  const auto adds = [](const kv::Op* step) { return coord::extension().adds_data(*step); };
+  return command &&
+         (kv::adds_data(*command) || std::ranges::any_of(kv::steps_of(command->transaction), adds));
+}
+
 rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_applied) {
   DurationNs backoff = kBackoffMin;
   std::optional<Error> last;
@@ -418,6 +444,8 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
       if (++hops <= kHopsMax) continue;
     }
     hops = 0;
+    if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff))
+      co_return fail(error.code, "member {}: {}", target.short_string(), error.message);
     auto slept = co_await cx.sleep(backoff);
     if (!slept)
       co_return fail(slept.error().code, "{}{}{}", slept.error().message, leaderless ? kNoQuorum : "", why());
@@ -555,6 +583,8 @@ rt::Task<Result<Reply>> Router::in_session(rt::Cx& cx, kv::Command command,
 template <typename Reply>
 rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, const Outstanding& number,
                                               Result<Reply> (*decode)(BytesView), bool& maybe_applied) {
+  // The leader refuses a step that cannot be decoded.
+  const uint32_t version = coord::version_with_steps(command).value_or(kv::kClusterVersionSteps);
   for (;;) {
     command.acknowledged_below = number.acknowledged_below();
     if (ASPEN_MUTANT("node-acknowledges-all")) command.acknowledged_below = session_.next_sequence;
@@ -562,7 +592,7 @@ rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, 
                                 {.kind = RequestKind::write,
                                  .body = kv::encode(command),
                                  .keyspace = command.keyspace,
-                                 .version = kv::version_needed(command)},
+                                 .version = version},
                                 maybe_applied);
     Applied unless_told = maybe_applied ? Applied::MAYBE : Applied::NO;
     if (!reply) co_return std::unexpected(Error(reply.error().code, unless_told, reply.error().message));

@@ -6,6 +6,10 @@
 // sending again cannot mend, or with its task's deadline or cancel; the error then says whether the write
 // may have been applied.
 //
+// A write that a full disk refuses is retried too, and fails with that refusal just before the deadline. A
+// module that adds data without a deadline gets it after kFullDiskPatience: it has callers to tell, and other
+// writes that would free space may be waiting behind this one.
+//
 // The leader is learnt from hints, from the member list, and on a member from its own replica. Others ask for
 // that list again and again: members come and go, and move, while a client does nothing. A leader that
 // leaves requests unanswered for kSuspectAfter is suspected: another member is asked who leads, and if it is
@@ -23,6 +27,7 @@
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
+#include "core/kv_service/member_releases.h"
 #include "core/kv_service/service.h"
 #include "core/net/endpoint.h"
 #include "core/rt/event.h"
@@ -53,6 +58,8 @@ class Router {
   void set_leader(const NodeId& leader);
   std::vector<crypto::TicketPeer> members() const;
   size_t known() const { return order_.size(); }
+  // Of the members that were learnt; kept only on a member.
+  const MemberReleases& releases() const { return releases_; }
 
   // A read, or a request that may be repeated. Errors: any of the table but NOT_LEADER.
   rt::Task<Result<Bytes>> call(rt::Cx& cx, Request request);
@@ -135,6 +142,8 @@ class Router {
   std::string describe(const NodeId& node) const;
   bool avoided(const NodeId& node) const;
   void avoid(const NodeId& node);
+  void ask_release(const NodeId& node);
+  bool gives_up_on_full_disk(const rt::Cx& cx, const Request& request, DurationNs backoff);
 
   rt::Executor& executor_;
   NodeId self_;
@@ -149,6 +158,9 @@ class Router {
   uint64_t next_id_ = 1;
   Session session_;
   rt::Event session_ready_;
+  MemberReleases releases_;
+  TimeNs full_since_ = 0;  // the first and the last of the latest run of refusals by a full disk
+  TimeNs full_seen_ = -1;
 };
 
 }  // namespace aspen::node

@@ -5,7 +5,9 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/coord/step_version.h"
 #include "core/kv/quota_limits.h"
+#include "core/kv_service/growth.h"
 
 namespace aspen::node {
 namespace {
@@ -173,7 +175,10 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   if (valid) valid = kv::validate(*decoded);
   if (valid) valid = steps_.check(decoded->transaction);
   if (valid && keyspace == kv::Keyspace::system) valid = check_rows_(*caller.ticket, decoded->transaction);
-  if (valid) valid = replica_.version().require(kv::version_needed(*decoded));
+  if (valid) {
+    const Result<uint32_t> version = coord::version_with_steps(*decoded);
+    valid = version ? replica_.version().require(*version) : std::unexpected(version.error());
+  }
   if (valid && decoded->kind != kv::Command::Kind::write) {
     valid = attribute(caller, *decoded);
     command = kv::encode(*decoded);
@@ -247,8 +252,12 @@ void Service::propose(const kv::Command& decoded, Bytes command, Respond respond
     respond(failure(std::move(reply).error()));
   };
   using Adds = raft::Driver::Adds;
-  const Adds adds =
-      kv::adds_data(decoded) || steps_.adds_data(decoded.transaction) ? Adds::data : Adds::nothing;
+  const raft::Driver& driver = replica_.driver();
+  bool puts = kv::adds_data(decoded);
+  // It costs a read, so only when it may matter.
+  if (puts && (driver.little_room() || !driver.trouble().empty()) && !driver.replacing())
+    puts = !only_manages(decoded, replica_.machine());
+  const Adds adds = puts || steps_.adds_data(decoded.transaction) ? Adds::data : Adds::nothing;
   steps_.propose(decoded.transaction, std::move(command), std::move(answer), adds);
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/base/release.h"
 #include "core/crypto/tag_rules.h"
 #include "core/discovery/discovery.h"
 #include "core/mesh/mesh.h"
@@ -97,6 +98,9 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
   }
   if (trouble.empty()) trouble = revocations_->notice(member.node);
   const uint32_t version = replica_->version().reported(member.node);
+  const std::optional<Release> release = member.node == key_->id()
+                                             ? Release{release_version(), release_commit()}
+                                             : router_->releases().of(member.node);
   return {{"node_id", member.node.to_string()},
           {"address", member.address},
           {"role", member.role == raft::MemberRole::voter ? "voter" : "learner"},
@@ -104,7 +108,9 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
           {"reachable", reachable},
           {"lag", lag ? nlohmann::ordered_json(*lag) : nullptr},
           {"trouble", trouble},
-          {"version", version != 0 ? nlohmann::ordered_json(version) : nullptr}};
+          {"version", version != 0 ? nlohmann::ordered_json(version) : nullptr},
+          {"release", release ? nlohmann::ordered_json(release->version) : nullptr},
+          {"release_commit", release ? nlohmann::ordered_json(release->commit) : nullptr}};
 }
 
 std::string Engine::trouble() const {
@@ -129,6 +135,8 @@ std::string Engine::member_status() const {
                                  {"commit", status.commit},
                                  {"applied", status.applied},
                                  {"cluster_version", replica_->machine().cluster_version()},
+                                 {"release", release_version()},
+                                 {"release_commit", release_commit()},
                                  {"members", nlohmann::ordered_json::array()},
                                  {"groups", nlohmann::ordered_json::array()},
                                  {"modules", unlabelled(*modules_)}};
@@ -147,6 +155,8 @@ rt::Task<Result<std::string>> Engine::status(rt::Cx& cx) {
   json["node_id"] = key_->id().to_string();
   json["mode"] = json["role"] = "client";
   json["address"] = address_;
+  json["release"] = release_version();
+  json["release_commit"] = release_commit();
   json["modules"] = unlabelled(*modules_);
   co_return json.dump();
 }
