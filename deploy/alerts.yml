@@ -22,6 +22,16 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.member }} is far behind. Check its disk and network."}
+      - alert: AspenDataLost
+        expr: max without (instance, node_id) (aspen_copies_lost_object) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.object }} is lost. Run aspen doctor."}
+      - alert: AspenCopiesLacking
+        expr: max without (instance, node_id) (aspen_copies_lacking_object) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.object }} lacks copies. Stop no member, and run aspen doctor."}
       - alert: AspenFrequentElections
         expr: changes(aspen_raft_term[15m]) > 5
         for: 5m

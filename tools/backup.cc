@@ -25,8 +25,9 @@ Examples:
   aspen verify /backup/monday)";
 
 constexpr const char* kVerifyExamples =
-    R"(DIR is a stopped node's data directory, or a backup. Verifies every checksum and changes nothing.
-Exits with 1 if the data is corrupt.
+    R"(DIR is a stopped node's data directory, or a backup. Verifies every checksum, and that a backup
+has the logs, blobs and groups that its store refers to. Changes nothing. Exits with 1 if the data
+is corrupt.
 
 Examples:
   aspen verify /var/lib/a
@@ -64,6 +65,20 @@ std::string absolute(const std::string& dir) {
   return error ? dir : path.lexically_normal().string();
 }
 
+// What the backup lacks, a line each.
+std::vector<std::string> gaps_of(const Json& backup) {
+  std::vector<std::string> lines;
+  for (const Json& one : backup.value("omitted", Json::array())) {
+    lines.push_back(safe_message(fmt::format("the backup lacks {} {}: {}", text(one, "kind"),
+                                             text(one, "name"), text(one, "reason"))));
+  }
+  if (const uint64_t count = backup.value("omitted_count", uint64_t{0}); count > lines.size())
+    lines.push_back(fmt::format("the backup lacks {} more objects", count - lines.size()));
+  if (!backup.value("consistent", true))
+    lines.emplace_back("the backup's logs or groups were copied at another moment than its store");
+  return lines;
+}
+
 Result<int> back_up(const Common& common, const std::string& dir, bool stale) {
   const Deadline deadline(common.timeout_ns);
   if (!has_parent(dir)) {
@@ -83,8 +98,9 @@ Result<int> back_up(const Common& common, const std::string& dir, bool stale) {
               const std::string path = absolute(dir);
               return aspen_backup(node.get(), stream ? nullptr : path.c_str(), &options, nullptr, 0, out);
             }));
-  if (stream) return kExitOk;
   TOOLS_TRY(const Json document, document_of(op.get()));
+  for (const std::string& line : gaps_of(document)) fmt::print(stderr, "warning: {}\n", line);
+  if (stream) return kExitOk;
   if (common.format == Format::JSON) {
     print_json(document);
   } else {
@@ -105,6 +121,9 @@ void print_report(const Json& report) {
   }
   if (report.contains("blobs")) fields.emplace_back("blobs", report["blobs"]["count"].dump());
   print_fields(fields);
+  const std::vector<std::string> gaps = gaps_of(report.value("backup", Json::object()));
+  if (!gaps.empty()) fmt::print("\n");
+  for (const std::string& line : gaps) fmt::print("warning: {}\n", line);
   const Json problems = report.value("problems", Json::array());
   for (const Json& problem : problems) {
     fmt::print("\n{}: {}\n", text(problem, "code"), safe_message(text(problem, "message")));
@@ -139,7 +158,7 @@ void add_backup(Program& program) {
   };
   auto arguments = std::make_shared<Arguments>();
   CLI::App* command = program.command(
-      program.root(), "backup", "back up the store of a running network", kBackupExamples,
+      program.root(), "backup", "back up a running network", kBackupExamples,
       [&program, arguments] { return back_up(program.common(), arguments->dir, arguments->stale); });
   command->add_option("dir", arguments->dir, "a new or empty directory, or - for a tar archive on stdout")
       ->option_text("DIR")

@@ -26,8 +26,13 @@ constexpr Counter kCounters[] = {
 
 Json head(const BackupManifest& manifest) {
   const bool raised = manifest.contents.cluster_version > kv::kClusterVersionFirst;
+  const auto of_groups = [](const BackupFile& file) { return backup_part(file.name) == "program_groups"; };
+  const bool third =
+      !manifest.consistent || manifest.omitted_count > 0 || std::ranges::any_of(manifest.files, of_groups);
   Json json = {{"format", kFormat},
-               {"version", raised ? kBackupVersion : 1},
+               {"version", third    ? 3
+                           : raised ? 2
+                                    : 1},
                {"network_id", manifest.origin.network.to_string()},
                {"node_id", manifest.origin.node.to_string()},
                {"revision", manifest.contents.applied},
@@ -35,11 +40,17 @@ Json head(const BackupManifest& manifest) {
                {"time_unix_ns", manifest.contents.time},
                {"compacted", manifest.contents.compacted}};
   for (const Counter& counter : kCounters) json[counter.name] = manifest.contents.*counter.field;
-  if (raised) {
+  if (raised || third) {
     json["cluster_version"] = manifest.contents.cluster_version;
     json["system_keys"] = manifest.contents.system_keys;
   }
   json["state"] = to_hex(manifest.contents.state);
+  if (!third) return json;
+  json["consistent"] = manifest.consistent;
+  json["omitted_count"] = manifest.omitted_count;
+  json["omitted"] = Json::array();
+  for (const module::Omission& one : manifest.omitted)
+    json["omitted"].push_back({{"kind", one.kind}, {"name", one.name}, {"reason", one.reason}});
   return json;
 }
 
@@ -96,6 +107,14 @@ std::optional<BackupManifest> read(const Json& json) {
     manifest.contents.system_keys = fields.number("system_keys");
   }
   manifest.contents.state = fields.hash("state");
+  if (fields.number("version") > 2) {
+    manifest.consistent = json.value("consistent", Json()) == true;
+    manifest.omitted_count = fields.number("omitted_count");
+    for (const Json& one : json.value("omitted", Json())) {
+      Fields of_one(one);
+      manifest.omitted.push_back({of_one.text("kind"), of_one.text("name"), of_one.text("reason")});
+    }
+  }
   auto files = json.find("files");
   if (!fields.ok() || files == json.end() || !files->is_array()) return std::nullopt;
   for (const Json& file : *files) {

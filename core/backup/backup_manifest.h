@@ -23,11 +23,15 @@
 
 #include "core/base/node_id.h"
 #include "core/kv/snapshot_scan.h"
+#include "core/module/backup.h"
 
 namespace aspen::node {
 
-// Version 2 has the system keyspace. A state at cluster version 1 is still written as version 1.
-inline constexpr uint64_t kBackupVersion = 2;
+// Version 2 has the system keyspace; version 3 has programs' groups, omissions and `consistent`. A backup
+// gets the lowest version that can describe it.
+inline constexpr uint64_t kBackupVersion = 3;
+inline constexpr size_t kOmissionsListedMax = 10'000;
+inline constexpr size_t kOmissionReasonBytesMax = 400;
 inline constexpr const char* kManifestName = "manifest.json";
 inline constexpr const char* kChunksSuffix = ".chunks";
 // A file ends with the chunk that makes it so long.
@@ -61,6 +65,9 @@ struct BackupManifest {
   BackupOrigin origin;
   kv::SnapshotContents contents;
   std::vector<BackupFile> files;
+  bool consistent = true;                      // all parts are of the store's moment
+  std::vector<module::Omission> omitted = {};  // the first ones
+  uint64_t omitted_count = 0;
 
   uint64_t revision() const { return contents.applied; }
   bool operator==(const BackupManifest&) const = default;

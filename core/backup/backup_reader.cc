@@ -116,8 +116,17 @@ Result<> BackupReader::end_file() {
   return {};
 }
 
+BackupCheck::BackupCheck(BackupReader& reader, BackupReferences* references)
+    : reader_(reader), references_(references) {
+  if (references_ != nullptr) references_->follow(scan_);
+}
+
 Result<bool> BackupCheck::step() {
   ASPEN_TRY(Bytes chunk, reader_.next());
+  if (store_checked_ && references_ != nullptr && !chunk.empty()) {
+    const Result<> taken = references_->record(reader_.part(), chunk);
+    if (!taken) return fail(Code::CORRUPT, "{}: {}", reader_.place(), taken.error().message);
+  }
   if (store_checked_) return !chunk.empty() || reader_.next_part();
   if (!chunk.empty()) {
     auto added = scan_.add(chunk);

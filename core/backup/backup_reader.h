@@ -11,7 +11,7 @@
 
 #include <memory>
 
-#include "core/backup/backup_manifest.h"
+#include "core/backup/backup_references.h"
 #include "core/backup/content_hash.h"
 #include "core/journal/directory.h"
 
@@ -34,6 +34,7 @@ class BackupReader {
   bool select(std::string_view part);
   // Selects the part that follows. Requires: next() has reached the end of the current one.
   bool next_part();
+  const std::string& part() const { return part_; }
   // The file that the last chunk was in, with its path.
   std::string place() const;
 
@@ -58,13 +59,15 @@ class BackupReader {
 // Reads all of it, and compares it with what the manifest says.
 class BackupCheck {
  public:
-  // From where the reader is: its beginning. The reader outlives the check.
-  explicit BackupCheck(BackupReader& reader) : reader_(reader) {}
+  // From where the reader is: its beginning. The reader outlives the check, as do `references`, which are
+  // given all that it reads.
+  explicit BackupCheck(BackupReader& reader, BackupReferences* references = nullptr);
   // A chunk; false when all is read and right. Errors: as BackupReader::next.
   Result<bool> step();
 
  private:
   BackupReader& reader_;
+  BackupReferences* references_;
   kv::SnapshotScan scan_;
   bool store_checked_ = false;
 };

@@ -1,6 +1,7 @@
 #include "core/backup/backup_writer.h"
 
 #include "core/base/mutant.h"
+#include "core/base/printable.h"
 
 namespace aspen::node {
 namespace {
@@ -66,6 +67,17 @@ Result<> BackupWriter::end_file() {
   if (!ASPEN_MUTANT("node-backup-not-synced")) ASPEN_CHECK(file_->sync());
   file_.reset();
   return {};
+}
+
+void BackupWriter::declare(std::vector<module::Omission> omitted, bool consistent) {
+  manifest_.consistent = consistent;
+  manifest_.omitted_count = omitted.size();
+  omitted.resize(std::min(omitted.size(), kOmissionsListedMax));
+  for (module::Omission& one : omitted) {
+    // JSON takes only UTF-8.
+    one.reason = printable_message(one.reason.substr(0, kOmissionReasonBytesMax));
+  }
+  manifest_.omitted = std::move(omitted);
 }
 
 Result<BackupManifest> BackupWriter::finish() {

@@ -32,6 +32,10 @@ class BackupWriter {
   Result<> write(BytesView chunk);
   // A record of the module `part`. Requires: the store's chunks and the earlier parts are complete.
   Result<> write_record(const std::string& part, BytesView record);
+  // Of the store's chunks.
+  kv::SnapshotScan& scan() { return scan_; }
+  // Puts into the manifest what the backup lacks, and whether it is of one moment.
+  void declare(std::vector<module::Omission> omitted, bool consistent);
   // Durable when it returns. Errors: CORRUPT when the last chunk has not come; IO.
   Result<BackupManifest> finish();
   void abandon();

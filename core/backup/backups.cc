@@ -2,12 +2,14 @@
 
 #include <atomic>
 
+#include "core/backup/module_parts.h"
 #include "core/backup/tar_directory.h"
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/rt/oneshot.h"
+#include "core/rt/timeout.h"
 
 namespace aspen::node {
 namespace {
@@ -18,6 +20,10 @@ constexpr size_t kBufferedBytesMax = 8 * limits::kSnapshotChunkBytes;
 // Until a member answers; until the one that is asked does.
 constexpr DurationNs kFindPatience = 10 * kSecond;
 constexpr DurationNs kAnswerPatience = 3 * kSecond;
+// For a moment at which every group has a leader; then a stale backup takes what it can get.
+constexpr DurationNs kCutPatience = 15 * kSecond;
+constexpr DurationNs kStalePatience = 2 * kSecond;
+constexpr DurationNs kCutPause = 500 * kMillisecond;
 
 bool may_pass(Code code) {
   return code == Code::NOT_LEADER || code == Code::UNAVAILABLE || code == Code::OVERLOADED ||
@@ -40,17 +46,31 @@ struct Backups::Source {
   BackupOrigin origin;
 };
 
-// A backup under way. Shared with the work on the lane.
-struct Backups::Copy {
-  std::unique_ptr<BackupWriter> writer;
-  std::optional<BackupManifest> manifest;                                                // at its end
-  std::shared_ptr<std::atomic<bool>> stop = std::make_shared<std::atomic<bool>>(false);  // of a stream
-};
-
 // A member that sends its state.
 struct Backups::Offer {
   std::shared_ptr<FrameInbox> chunks;
   BackupOrigin origin;
+};
+
+// A backup under way. Shared with the work on the lane.
+struct Backups::Copy {
+  void drop_store() {
+    source = nullptr;
+    if (!offer) return;
+    offer->chunks->stop();
+    if (net::Stream* stream = offer->chunks->stream()) stream->reset(Code::CANCELLED, "the backup has ended");
+    offer.reset();
+  }
+
+  std::shared_ptr<Source> source;  // the store, from this member or from another
+  std::optional<Offer> offer;
+  std::unique_ptr<copies::Cut> cut;
+  bool complete = false;  // the cut has every group
+  bool consistent = true;
+  BackupReferences references;
+  std::unique_ptr<BackupWriter> writer;
+  std::optional<BackupManifest> manifest;                                                // at its end
+  std::shared_ptr<std::atomic<bool>> stop = std::make_shared<std::atomic<bool>>(false);  // of a stream
 };
 
 // A write into a stream that nobody reads has to hear of a cancel: the task waits until it ends.
@@ -62,18 +82,26 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, BackupOptions options
     *stop = true;
     co_return cancelled;
   });
+  if (modules != nullptr) {
+    copy->cut = modules->get<copies::Copies>().make_cut();
+    copy->references = make_references();
+    listening.spawn("keep the backup's sessions", [copy](rt::Cx& task) { return copy->cut->keep(task); });
+  }
   auto made = co_await make(cx, copy, options);
+  copy->drop_store();
   if (Result<> on = cx.checkpoint(); !made && !on) made = std::unexpected(on.error());
   listening.cancel({rt::CancelKind::user, "the backup has ended"});
   co_await listening.close();
+  if (copy->cut != nullptr) {
+    rt::Cx::Mask mask(cx);
+    (void)co_await copy->cut->close(cx);
+  }
   co_return made;
 }
 
 rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, std::shared_ptr<Copy> copy,
                                                const BackupOptions& options) {
-  Result<> copied = replica_ != nullptr ? co_await copy_own(cx, copy, options)
-                                        : co_await copy_from_member(cx, copy, options);
-  if (copied && modules != nullptr) copied = co_await copy_modules(cx, copy, options.stale);
+  Result<> copied = co_await copy_all(cx, copy, options);
   if (copied) {
     auto finish = [copy]() -> Result<> {
       ASPEN_TRY(copy->manifest, copy->writer->finish());
@@ -106,11 +134,12 @@ rt::Task<Result<>> Backups::begin(rt::Cx& cx, Copy& copy, const BackupOptions& o
     ASPEN_CO_TRY(directory, platform_.open_folder(options.dir, true));
   }
   ASPEN_CO_TRY(copy.writer, BackupWriter::begin(std::move(directory), options.dir, origin, file_bytes));
+  copy.references.follow(copy.writer->scan());
   co_return cx.checkpoint();
 }
 
 rt::Task<Result<>> Backups::copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options) {
-  ASPEN_CO_TRY(auto source, co_await open_source(cx, options.stale));
+  const std::shared_ptr<Source> source = std::move(copy->source);
   on_begun(Caller::member(self_));
   ASPEN_CO_CHECK(co_await begin(cx, *copy, options, source->origin));
   for (bool more = true; more;) {
@@ -131,15 +160,53 @@ rt::Task<Result<>> Backups::copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, con
   co_return Result<>();
 }
 
-rt::Task<Result<>> Backups::copy_modules(rt::Cx& cx, std::shared_ptr<Copy> copy, bool stale) {
-  for (const auto& one : modules->all()) {
-    const std::string part = one->name();
-    const module::BackupSink sink = [&](rt::Cx& task, Bytes record) -> rt::Task<Result<>> {
-      co_return co_await lane_.run(task, [&] { return copy->writer->write_record(part, record); });
-    };
-    ASPEN_CO_CHECK(co_await one->back_up(cx, stale, sink));
+rt::Task<Result<>> Backups::copy_all(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options) {
+  ASPEN_CO_CHECK(co_await (modules != nullptr ? fix_moment(cx, *copy, options.stale)
+                                              : open_store(cx, *copy, options.stale)));
+  ASPEN_CO_CHECK(
+      co_await (replica_ != nullptr ? copy_own(cx, copy, options) : copy_from_member(cx, copy, options)));
+  if (modules == nullptr) co_return Result<>();
+  ModuleParts parts(lane_, *copy->writer, copy->references, *copy->cut, options.stale, copy->complete);
+  if (!copy->consistent) parts.mark_inconsistent();
+  co_return co_await parts.write_all(cx, *modules);
+}
+
+rt::Task<Result<>> Backups::open_store(rt::Cx& cx, Copy& copy, bool stale) {
+  if (replica_ != nullptr) {
+    ASPEN_CO_TRY(copy.source, co_await open_source(cx, stale));
+  } else {
+    ASPEN_CO_TRY(copy.offer, co_await find_member(cx, stale));
   }
   co_return Result<>();
+}
+
+rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
+  copies::Cut& cut = *copy.cut;
+  for (const TimeNs until = cx.after(stale ? kStalePatience : kCutPatience);; copy.drop_store()) {
+    ASPEN_CO_CHECK(co_await cut.open(cx));
+    ASPEN_CO_CHECK(co_await cut.hold(cx));
+    const auto open_current = [&](rt::Cx& task) { return open_store(task, copy, false); };
+    const Result<> current =
+        co_await (stale ? rt::timeout(cx, kStalePatience, open_current) : open_current(cx));
+    ASPEN_CO_CHECK(co_await cut.release(cx));
+    if (!current && !stale) co_return current;
+    if (!current) ASPEN_CO_CHECK(co_await open_store(cx, copy, true));
+    copy.complete = current && cut.missing().empty();
+    if (copy.complete) co_return Result<>();
+    if (cut.has_outdated_member() || (stale && (!current || cx.now() >= until))) {
+      const bool doubtful = cut.settle_for_less();
+      copy.consistent = !doubtful && (current || cut.captured().empty());
+      co_return Result<>();
+    }
+    const Result<> slept =
+        cx.now() < until ? co_await cx.sleep(kCutPause) : fail(Code::DEADLINE_EXCEEDED, "");
+    if (slept) continue;
+    co_return fail(
+        slept.error().code,
+        "cannot back up {}{}: no leader answers for it; see `aspen health`, or make a stale backup",
+        cut.missing().front(),
+        cut.missing().size() > 1 ? fmt::format(" and {} more", cut.missing().size() - 1) : "");
+  }
 }
 
 void Backups::store_failed(const Error& error) {
@@ -178,7 +245,7 @@ rt::Task<Result<>> Backups::confirm(rt::Cx& cx) {
 
 rt::Task<Result<>> Backups::copy_from_member(rt::Cx& cx, std::shared_ptr<Copy> copy,
                                              const BackupOptions& options) {
-  ASPEN_CO_TRY(Offer offer, co_await find_member(cx, options.stale));
+  const Offer offer = *std::exchange(copy->offer, std::nullopt);
   Result<> copied = co_await begin(cx, *copy, options, offer.origin);
   while (copied) {
     auto chunk = co_await offer.chunks->next(cx);

@@ -9,7 +9,7 @@
 //
 // The state is copied from a snapshot of the database, a chunk at a time, on a lane of its own: the engine
 // goes on, a slow target delays nothing but the backup, and memory is that of some chunks. What is written
-// during the backup is not in it.
+// during the backup is not in it. The other Raft groups are captured at the same moment (core/copies/cut.h).
 //
 // Limits: kBackupsMax at a time at a member, more are refused OVERLOADED: each keeps the database from giving
 // up what was overwritten since.
@@ -20,6 +20,7 @@
 #include <string>
 
 #include "core/backup/backup_protocol.h"
+#include "core/backup/backup_references.h"
 #include "core/backup/backup_writer.h"
 #include "core/group/frame_inbox.h"
 #include "core/group/platform.h"
@@ -62,6 +63,7 @@ class Backups {
   std::function<void(const Caller&)> on_begun = [](const Caller&) {};
   // Their records follow the store's in a backup. Null: none.
   module::ModuleSet* modules = nullptr;
+  std::function<BackupReferences()> make_references = [] { return BackupReferences(); };
 
  private:
   struct Source;
@@ -73,7 +75,10 @@ class Backups {
   rt::Task<Result<>> begin(rt::Cx& cx, Copy& copy, const BackupOptions& options, const BackupOrigin& origin);
   rt::Task<Result<>> copy_own(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
   rt::Task<Result<>> copy_from_member(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
-  rt::Task<Result<>> copy_modules(rt::Cx& cx, std::shared_ptr<Copy> copy, bool stale);
+  rt::Task<Result<>> copy_all(rt::Cx& cx, std::shared_ptr<Copy> copy, const BackupOptions& options);
+  // Takes the store's snapshot, and with fix_moment() the captures of all groups around it.
+  rt::Task<Result<>> open_store(rt::Cx& cx, Copy& copy, bool stale);
+  rt::Task<Result<>> fix_moment(rt::Cx& cx, Copy& copy, bool stale);
   struct Offer;
   rt::Task<Result<Offer>> find_member(rt::Cx& cx, bool stale);
   rt::Task<Result<Offer>> ask(rt::Cx& cx, NodeId member, bool stale);

@@ -4,12 +4,15 @@
 #pragma once
 
 #include "core/blob/parts.h"
+#include "core/module/backup.h"
 
 namespace aspen::blob {
 
-// Fails if a blob cannot be read, unless the backup is `stale`: that logs the blob and leaves it out.
-rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, bool stale, const module::BackupSink& sink);
+// Fails if a pinned blob cannot be read, unless the backup is stale: that leaves it out.
+rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup);
 // Writes the files. The keeper then finds them and lists this member as their holder.
 rt::Task<Result<>> restore_blobs(rt::Cx& cx, Parts& parts, const module::BackupSource& source);
+// Every blob that is pinned in a backup's store must be there whole.
+std::unique_ptr<module::References> make_blob_references();
 
 }  // namespace aspen::blob

@@ -1,6 +1,7 @@
 #include "core/blob/blobs.h"
 
 #include "core/blob/archive.h"
+#include "core/blob/custody.h"
 #include "core/blob/outside.h"
 #include "core/blob/reader.h"
 #include "core/blob/server.h"
@@ -87,8 +88,9 @@ class BlobModule final : public Blobs {
     return counters;
   }
 
-  rt::Task<Result<>> back_up(rt::Cx& cx, bool stale, const module::BackupSink& sink) override {
-    return save_blobs(cx, parts_, stale, sink);
+  module::Custodian* custodian() override { return &custody_; }
+  rt::Task<Result<>> back_up(rt::Cx& cx, module::Backup& backup) override {
+    return save_blobs(cx, parts_, backup);
   }
   rt::Task<Result<>> restore(rt::Cx& cx, const module::BackupSource& source) override {
     return restore_blobs(cx, parts_, source);
@@ -297,6 +299,7 @@ class BlobModule final : public Blobs {
   channel::Channels& channels_;
   Keeper keeper_;
   Server server_;
+  Custody custody_{parts_, keeper_};
   rt::Semaphore puts_;
   std::unique_ptr<rt::Lane> outside_lane_;
   std::vector<rt::Join<>> tasks_;

@@ -9,6 +9,66 @@ namespace aspen::blob {
 
 using From = Catalog::From;
 
+namespace {
+
+constexpr size_t kWorkers = 16;
+constexpr size_t kLargeCopiesMax = 4;  // of blobs with several chunks, each of which has a window in memory
+constexpr DurationNs kMembersPeriod = 200 * kMillisecond;
+constexpr DurationNs kRetainMargin = 10 * kSecond;  // for the clocks of the members that stamp an unpin
+
+}  // namespace
+
+Keeper::Keeper(Parts& parts, mesh::Mesh& mesh)
+    : parts_(parts), mesh_(mesh), large_copies_(parts.context.background, kLargeCopiesMax, "blob copies") {}
+
+void Keeper::leave_until(const NodeId& node, TimeNs until) {
+  leaving_[node] = until;
+  std::erase_if(leaving_, [this](const auto& one) { return one.second <= parts_.context.executor.now(); });
+}
+
+std::set<NodeId> Keeper::leaving() const {
+  std::set<NodeId> nodes;
+  for (const auto& [node, until] : leaving_) {
+    if (until > parts_.context.executor.now()) nodes.insert(node);
+  }
+  return nodes;
+}
+
+Result<> Keeper::check_staying() const {
+  if (!leaving().contains(parts_.self())) return {};
+  return fail(Code::UNAVAILABLE, "node {} is being removed", parts_.self().short_string());
+}
+
+std::set<NodeId> Keeper::live_members() const {
+  std::set<NodeId> nodes{parts_.self()};
+  for (const crypto::TicketPeer& member : parts_.context.peers.members()) {
+    const mesh::Peer* peer = mesh_.peer(member.node);
+    if (parts_.context.peers.find(member.node) != nullptr || (peer != nullptr && peer->live()))
+      nodes.insert(member.node);
+  }
+  return nodes;
+}
+
+View Keeper::leaving_view(const std::string& digest) const {
+  View view{parts_.self(), live_members(), parts_.wall_now(), parts_.files.has(digest), false, true};
+  view.available.erase(parts_.self());
+  for (const NodeId& node : leaving()) view.available.erase(node);
+  return view;
+}
+
+bool Keeper::has_to_hand_over(const Entry& entry) const {
+  return next_step(entry, leaving_view(entry.digest)) != Step::none;
+}
+
+std::optional<Error> Keeper::expedite(const std::string& digest) {
+  const auto found = due_.find(digest);
+  // A failure from before the removal began says nothing about it.
+  if (found != due_.end() && found->second.failure && !leaving().empty() && !members_changed_)
+    return found->second.failure;
+  if (!leaving().empty()) review(digest, 0);
+  return std::nullopt;
+}
+
 size_t Keeper::failing() const {
   return std::ranges::count_if(due_, [](const auto& one) { return one.second.backoff > 0; });
 }
@@ -42,8 +102,7 @@ void Keeper::on_read(const Entry& entry, double share) {
   if (before < kHot && before + share >= kHot && !parts_.files.has(entry.digest)) review(entry.digest, 0);
 }
 
-// True if the available members have changed.
-bool Keeper::update_members() {
+void Keeper::update_members() {
   const TimeNs now = parts_.context.executor.now();
   std::set<NodeId> available{parts_.self()};
   std::map<NodeId, TimeNs> failed_since;
@@ -57,10 +116,14 @@ bool Keeper::update_members() {
     available.insert(member.node);
   }
   failed_since_ = std::move(failed_since);
-  return std::exchange(available_, available) != available;
+  const bool leaves = !check_staying();
+  if (std::exchange(available_, available) == available && was_leaving_ == leaves) return;
+  was_leaving_ = leaves;
+  members_changed_ = true;
 }
 
 Step Keeper::step_for(const std::string& digest, const std::optional<Entry>& entry) const {
+  if (!check_staying()) return next_step(entry, leaving_view(digest));
   return next_step(
       entry, {parts_.self(), available_, parts_.wall_now(), parts_.files.has(digest), heat(digest) >= kHot});
 }
@@ -70,9 +133,11 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
   TimeNs shed_at = 0;
   for (;;) {
     urgent_ = false;
-    if (update_members()) {
+    update_members();
+    if (std::exchange(members_changed_, false)) {
       sweep_at = 0;
-      for (auto& [digest, due] : due_) due.at = std::min(due.at, cx.after(kSecond));
+      for (auto& [digest, due] : due_)
+        due = {.at = cx.now(), .backoff = due.backoff > 0 ? 1 : 0, .verify = due.verify};
     }
     if (co_await parts_.files.load(cx)) {
       if (cx.now() >= sweep_at) {
@@ -88,8 +153,10 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
       }
     }
     ASPEN_CO_CHECK(cx.checkpoint());
-    const DurationNs period = std::clamp(repair_after_, kRetryPause, kKeeperPeriod);
-    if (!urgent_) ASPEN_CO_CHECK(co_await wait_until(cx, wake_, next_multiple(cx.now(), period)));
+    const DurationNs period =
+        std::clamp(repair_after_, kRetryPause, parts_.files.all().empty() ? kKeeperPeriod : kMembersPeriod);
+    if (!urgent_ && !members_changed_)
+      ASPEN_CO_CHECK(co_await wait_until(cx, wake_, next_multiple(cx.now(), period)));
   }
 }
 
@@ -126,19 +193,31 @@ rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Keeper::work(rt::Cx& cx) {
-  std::string digest;
-  for (auto it = due_.begin(); it != due_.end(); it = due_.upper_bound(digest)) {
-    digest = it->first;
+  const auto is_due = [&](const auto& one) { return one.second.at <= cx.now(); };
+  const size_t workers = std::min<size_t>(std::ranges::count_if(due_, is_due), kWorkers);
+  if (workers == 0) co_return Result<>();
+  std::string last;
+  rt::Region working(cx);
+  for (size_t i = 0; i < workers; ++i)
+    working.spawn("blob worker", [this, &last](rt::Cx& task) { return work_on(task, last); });
+  co_await working.close();
+  co_return cx.checkpoint();
+}
+
+rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, std::string& last) {
+  for (auto it = due_.upper_bound(last); it != due_.end(); it = due_.upper_bound(last)) {
+    const std::string digest = last = it->first;
     const Due due = it->second;
     if (due.at > cx.now()) continue;
     due_.erase(it);
+    update_members();
     const Result<> done = co_await look_after(cx, digest, due.verify);
     ASPEN_CO_CHECK(cx.checkpoint());
     if (done) continue;
     log(is_transient(done.error()) ? LogLevel::info : LogLevel::warn, "cannot maintain blob {}: {}", digest,
         done.error().to_string());
     const DurationNs backoff = std::clamp(2 * due.backoff, kSecond, kSweepPeriod);
-    due_[digest] = {cx.after(backoff), backoff, due.verify || due_[digest].verify};
+    due_[digest] = {cx.after(backoff), backoff, due.verify || due_[digest].verify, done.error()};
   }
   co_return Result<>();
 }
@@ -178,7 +257,10 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
 
 rt::Task<Result<>> Keeper::tend(rt::Cx& cx, std::string digest, Chore chore) {
   if (chore == Chore::discard) co_return co_await discard(cx, digest);
-  if (chore >= Chore::confirm) co_return co_await hold(cx, digest, chore);
+  if (chore >= Chore::confirm) {
+    ASPEN_CO_CHECK(check_staying());  // the asker would count on this copy
+    co_return co_await hold(cx, digest, chore);
+  }
   if (parts_.files.has(digest)) review(digest, 0, chore == Chore::damaged);
   co_return Result<>();
 }
@@ -204,6 +286,7 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));
   Reader reader(parts_, *entry, layout, true);
   const auto from_others = [&](rt::Cx& task, size_t chunk) {
+    received_bytes_ += layout.length(chunk);
     return reader.chunk(task, chunk, had ? chunk : SIZE_MAX);
   };
   const auto part = files.all().find(digest + kPartSuffix);
@@ -249,7 +332,10 @@ rt::Task<Result<>> Keeper::discard(rt::Cx& cx, std::string digest) {
 rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationNs grace) {
   bool keep = true;
   const auto erase = [&](Entry& entry) -> Result<bool> {
-    return keep = !entry.collectable(parts_.wall_now(), grace);
+    const WallNs now = parts_.wall_now();
+    const DurationNs retained =
+        retain_since_ == 0 ? 0 : std::max<DurationNs>(now - retain_since_, 0) + kRetainMargin;
+    return keep = !entry.collectable(now, std::max(grace, retained));
   };
   Result<Entry> entry = co_await parts_.catalog.update(cx, digest, erase);
   if (!entry && entry.error().code != Code::NOT_FOUND) co_return forward_error(std::move(entry));
@@ -264,9 +350,16 @@ rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationN
 }
 
 rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
+  std::optional<rt::Semaphore::Permit> permit;
+  if (entry.size > entry.chunk_bytes) {
+    ASPEN_CO_TRY(auto acquired, co_await large_copies_.acquire(cx));
+    permit.emplace(std::move(acquired));
+  }
   Result<> copied = fail(Code::UNAVAILABLE, "no other member is available");
   for (const NodeId& node : parts_.members.all()) {
-    if (entry.holders.contains(node) || !available_.contains(node)) continue;
+    if (node == parts_.self() || entry.holders.contains(node) || !available_.contains(node) ||
+        leaving().contains(node))
+      continue;
     copied = co_await parts_.members.tend(cx, node, {entry.digest, chore});
     if (copied || cx.cancelled()) break;
   }

@@ -8,6 +8,11 @@ Step next_step(const std::optional<Entry>& entry, const View& view) {
   if (!entry) return view.has_file ? Step::discard : Step::none;
   std::vector<NodeId> live;
   std::ranges::set_intersection(entry->holders, view.available, std::back_inserter(live));
+  if (view.leaving) {
+    const size_t wanted = std::clamp<size_t>(view.available.size(), 1, std::max<size_t>(entry->replicas, 1));
+    if (entry->holders.contains(view.self) != view.has_file) return Step::hold;
+    return view.has_file && live.size() < wanted ? Step::spread : Step::none;
+  }
   const bool in_charge = view.self == (live.empty() ? *view.available.begin() : live.front());
   if (entry->collectable(view.now, kCollectGrace)) return in_charge ? Step::collect : Step::none;
   if (entry->holders.contains(view.self) != view.has_file) return Step::hold;

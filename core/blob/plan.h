@@ -13,6 +13,8 @@ struct View {
   WallNs now = 0;
   bool has_file = false;
   bool hot = false;  // this node's programs read it often
+  // This member is being removed, and `available` has only the others that are up and stay.
+  bool leaving = false;
 };
 
 enum class Step : uint8_t {

@@ -83,10 +83,15 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Upload& re
   if (uploads_ >= kUploadsMax) co_return fail(Code::OVERLOADED, "the member is receiving {} blobs", uploads_);
   if (request.majority <= std::min<size_t>(request.replicas, parts_.members.all().size()) / 2)
     co_return fail(Code::UNAVAILABLE, "the sender does not know all members yet");
+  // With two members, a put needs both.
+  if (request.majority < parts_.members.all().size()) ASPEN_CO_CHECK(keeper_.check_staying());
+  const size_t sole = request.majority == 1 ? 1 : 0;
+  keeper_.sole_uploads += sole;
   ++uploads_;
   const Result<> received =
       co_await receive(cx, call, {request.replicas, request.majority, pin, request.ttl});
   --uploads_;
+  keeper_.sole_uploads -= sole;
   co_return received;
 }
 

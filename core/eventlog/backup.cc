@@ -1,7 +1,6 @@
 #include "core/eventlog/backup.h"
 
-#include "core/base/log.h"
-#include "core/eventlog/machine.h"
+#include "core/eventlog/replica.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::eventlog {
@@ -15,19 +14,105 @@ rt::Task<Result<Reply>> bounded_call(rt::Cx& cx, Router& router, std::string nam
                                  [&](rt::Cx& task) { return router.call(task, name, request); });
 }
 
-rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, bool stale,
-                            const module::BackupSink& sink) {
+rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, module::Backup& backup) {
+  const bool stale = backup.stale();
   Export wanted{.id = entry.id(), .stale = stale, .state = true};
   ASPEN_CO_TRY(Data encoded, expect<Data>(co_await bounded_call(cx, router, entry.name, wanted)));
   ASPEN_CO_TRY(const State state, codec::decode<State>(encoded.bytes, "state of a log"));
-  ASPEN_CO_CHECK(co_await sink(cx, codec::encode(entry)));
+  ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(entry)));
   wanted = {entry.id(), stale, false, state.first_page(), state.end_page()};
   for (; wanted.page < wanted.end_page; wanted.page = (wanted.page / kChunkPages + 1) * kChunkPages) {
     ASPEN_CO_TRY(Data pages, expect<Data>(co_await bounded_call(cx, router, entry.name, wanted)));
-    ASPEN_CO_CHECK(co_await sink(cx, std::move(pages.bytes)));
+    ASPEN_CO_CHECK(co_await backup.write(cx, std::move(pages.bytes)));
   }
-  co_return co_await sink(cx, std::move(encoded.bytes));
+  co_return co_await backup.write(cx, std::move(encoded.bytes));
 }
+
+rt::Task<Result<>> copy_uncaptured(rt::Cx& cx, Router& router, module::Backup& backup,
+                                   std::set<uint64_t> done) {
+  for (List wanted{.stale = backup.stale()};;) {
+    const Result<Entries> page = expect<Entries>(co_await bounded_call(cx, router, "", wanted));
+    // A cluster with an older member has no logs.
+    if (page ? page->entries.empty() : page.error().code == Code::UNSUPPORTED) co_return Result<>();
+    if (!page) co_return std::unexpected(page.error());
+    for (const Entry& entry : page->entries) {
+      wanted.after = entry.name;
+      if (entry.settings.durability == Durability::memory || done.contains(entry.id())) continue;
+      Result<> copied = co_await copy_log(cx, router, entry, backup);
+      for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
+           ++attempt) {
+        copied = co_await copy_log(cx, router, entry, backup);
+      }
+      if (copied) backup.mark_inconsistent();
+      if (copied || copied.error().code == Code::NOT_FOUND) continue;
+      // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
+      if (!backup.stale() || backup.broken() || cx.cancelled())
+        co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name),
+                       copied.error().message);
+      backup.omit({"log", entry.name, copied.error().message});
+    }
+  }
+}
+
+class LogCapture final : public module::Capture {
+ public:
+  LogCapture(std::shared_ptr<Replica> replica, std::shared_ptr<const void> files)
+      : replica_(std::move(replica)), files_(std::move(files)), storage_(replica_->storage()) {
+    entry_ = codec::encode(replica_->row().entry);
+    storage_->inspect([this](const State& state) {
+      state_ = codec::encode(state);
+      page_ = state.first_page();
+      end_page_ = state.end_page();
+    });
+    pin_ = storage_->pin(page_);
+  }
+
+  rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
+    if (!entry_.empty()) co_return std::exchange(entry_, {});
+    if (page_ >= end_page_) co_return std::exchange(state_, {});
+    ASPEN_CO_TRY(const Pages pages, co_await replica_->read_pages(cx, storage_, page_, end_page_));
+    page_ = (page_ / kChunkPages + 1) * kChunkPages;
+    co_return codec::encode(pages);
+  }
+
+ private:
+  const std::shared_ptr<Replica> replica_;
+  const std::shared_ptr<const void> files_;
+  const Replica::StoragePtr storage_;
+  Storage::Pin pin_;
+  Bytes entry_;
+  Bytes state_;
+  uint64_t page_ = 0;
+  uint64_t end_page_ = 0;
+};
+
+class LogReferences final : public module::References {
+ public:
+  Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
+    if (!key.starts_with(static_cast<char>(module::Area::event_log))) return {};
+    ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a log"));
+    if (entry.settings.durability != Durability::memory) missing_[entry.id()] = std::move(entry.name);
+    return {};
+  }
+
+  Result<> record(BytesView bytes) override {
+    if (wire::Reader(bytes).begin() != State::kKind) return {};
+    ASPEN_TRY(const State state, codec::decode<State>(bytes, "state of a log"));
+    if (!state.is_consistent()) return fail(Code::CORRUPT, "the state of a log contradicts itself");
+    missing_.erase(state.geometry.id);
+    return {};
+  }
+
+  std::vector<module::Omission> missing() const override {
+    std::vector<module::Omission> all;
+    all.reserve(missing_.size());
+    for (const auto& [id, name] : missing_) all.push_back({"log", name});
+    return all;
+  }
+
+ private:
+  std::map<uint64_t, std::string> missing_;
+};
 
 // A log's records may break off, and begin again.
 class Restorer {
@@ -61,36 +146,27 @@ class Restorer {
 
 }  // namespace
 
-rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, bool stale, const module::BackupSink& sink) {
-  bool sink_failed = false;
-  const module::BackupSink watched = [&](rt::Cx& task, Bytes record) -> rt::Task<Result<>> {
-    Result<> written = co_await sink(task, std::move(record));
-    sink_failed |= !written;
-    co_return written;
-  };
-  for (List wanted{.stale = stale};;) {
-    const Result<Entries> page = expect<Entries>(co_await bounded_call(cx, router, "", wanted));
-    // A cluster with an older member has no logs.
-    if (page ? page->entries.empty() : page.error().code == Code::UNSUPPORTED) co_return Result<>();
-    if (!page) co_return std::unexpected(page.error());
-    for (const Entry& entry : page->entries) {
-      wanted.after = entry.name;
-      if (entry.settings.durability == Durability::memory) continue;
-      Result<> copied = co_await copy_log(cx, router, entry, stale, watched);
-      for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
-           ++attempt) {
-        copied = co_await copy_log(cx, router, entry, stale, watched);
-      }
-      if (copied || copied.error().code == Code::NOT_FOUND) continue;
-      // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
-      if (stale && !sink_failed && cx.checkpoint()) {
-        log(LogLevel::warn, "the backup lacks the records of {}: {}", title(entry.name),
-            copied.error().message);
-        continue;
-      }
-      co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name), copied.error().message);
-    }
+std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
+                                             std::shared_ptr<const void> files) {
+  return std::make_unique<LogCapture>(std::move(replica), std::move(files));
+}
+
+std::unique_ptr<module::References> make_log_references() {
+  return std::make_unique<LogReferences>();
+}
+
+rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& backup) {
+  std::set<uint64_t> done;
+  bool complete = backup.complete();
+  for (const uint64_t group : backup.captured()) {
+    if (node::is_program_group(group)) continue;
+    const Result<> copied = co_await backup.copy(cx, group);
+    if (!copied && (!backup.stale() || backup.broken() || cx.cancelled()))
+      co_return fail(copied.error().code, "cannot back up the logs: {}", copied.error().message);
+    if (copied) done.insert(group - kFirstLogGroup);
+    complete &= copied.has_value();
   }
+  co_return complete ? Result<>() : co_await copy_uncaptured(cx, router, backup, std::move(done));
 }
 
 rt::Task<Result<>> restore_logs(rt::Cx& cx, module::Disk& disk, rt::Lane& lane,

@@ -11,6 +11,8 @@ constexpr DurationNs kCatalogPeriod = kSecond;
 constexpr DurationNs kCatalogPassTime = 10 * kSecond;
 // Less than kAttemptTime, so that a member without a quorum sends its callers on.
 constexpr DurationNs kCatalogTime = 1500 * kMillisecond;
+constexpr DurationNs kKeptPeriod = 100 * kMillisecond;
+static_assert(kFirstLogGroup == node::kEngineGroupsAfter && kUnlimited < node::kEngineGroups);
 constexpr Geometry kSmallGeometry{.page_bytes = 1024, .segment_pages = 8};
 
 // The log that the request is about; 0: whichever has the name.
@@ -69,6 +71,26 @@ Host::Host(const module::Context& context, const Hosting& hosting, rt::Region& r
 std::shared_ptr<Replica> Host::find(const std::string& name) const {
   const auto found = replicas_.find(name);
   return found != replicas_.end() ? found->second : nullptr;
+}
+
+std::shared_ptr<Replica> Host::find_group(raft::GroupId group) const {
+  for (const auto& [name, replica] : replicas_) {
+    if (kFirstLogGroup + replica->id() == group) return replica;
+  }
+  return nullptr;
+}
+
+std::shared_ptr<const void> Host::keep_files(uint64_t id) {
+  std::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
+  std::shared_ptr<const void> token = kept_[id].lock();
+  if (token == nullptr) kept_[id] = token = std::make_shared<bool>();
+  return token;
+}
+
+uint64_t Host::received_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [name, replica] : replicas_) bytes += replica->received_bytes();
+  return bytes;
 }
 
 rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, const std::string& name,
@@ -196,13 +218,21 @@ std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count) const 
                       node != self(), node);
   };
   std::erase_if(nodes, [this](const NodeId& node) { return was_removed(node); });
+  // Where every voter is leaving, the log stays.
+  const auto stays = [this](const raft::Member& one) {
+    return one.role == raft::MemberRole::voter && !hosting.groups().is_leaving(one.node);
+  };
+  const bool can_move = std::ranges::any_of(hosting.members().members, stays);
+  const auto leaves = [&](const NodeId& node) { return can_move && hosting.groups().is_leaving(node); };
+  std::erase_if(nodes, leaves);
   if (nodes.size() > count) {
     std::ranges::sort(nodes, {}, [&](const NodeId& node) { return std::pair(node != self(), rank(node)); });
     nodes.resize(count);
   }
   std::vector<NodeId> others;
   for (const raft::Member& member : hosting.members().members) {
-    if (member.role == raft::MemberRole::voter && std::ranges::count(nodes, member.node) == 0)
+    if (member.role == raft::MemberRole::voter && !leaves(member.node) &&
+        std::ranges::count(nodes, member.node) == 0)
       others.push_back(member.node);
   }
   std::ranges::sort(others, {}, rank);
@@ -285,6 +315,7 @@ rt::Task<Result<>> Host::open_folder(rt::Cx& cx) {
 
 rt::Task<Result<>> Host::discard(rt::Cx& cx, uint64_t id, bool gone) {
   ASPEN_CO_CHECK(co_await open_folder(cx));
+  while (kept_.contains(id) && !kept_.at(id).expired()) ASPEN_CO_CHECK(co_await cx.sleep(kKeptPeriod));
   const auto with_files = [&](auto action) {
     return writes->run(cx, [this, id, action]() -> Result<> {
       ASPEN_TRY(auto directory, context.disk->open_files(kFolder));

@@ -7,6 +7,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/eventlog/custody.h"
 #include "core/eventlog/replica.h"
 #include "core/module/disk.h"
 
@@ -22,14 +23,21 @@ class Host {
                                  const Request& request);
   void report(module::Counters& counters) const;
 
+  std::shared_ptr<Replica> find(const std::string& name) const;
+  std::shared_ptr<Replica> find_group(raft::GroupId group) const;
+  // While the result lives, the log's files are not discarded.
+  std::shared_ptr<const void> keep_files(uint64_t id);
+  // In snapshots, by the replicas that are here now.
+  uint64_t received_bytes() const;
+
   // The rest is for replicas.
   const NodeId& self() const { return context.identity.id(); }
   bool was_removed(const NodeId& node) const;
-  // `nodes` without removed members, then shortened or filled up to `count`.
+  // `nodes` without members that are removed or leaving, then shortened or filled up to `count`.
   std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count) const;
   // Catalog::replace, after which this member and the entry's nodes act on the outcome.
   rt::Task<Result<>> publish(rt::Cx& cx, uint64_t revision, Entry entry);
-  // Gives the log a new group: a log in memory begins empty, a restored one on this member.
+  // Gives the log a new group: a log in memory begins empty, another from this member's files.
   rt::Task<Result<>> found_again(rt::Cx& cx, Row row);
   rt::Task<Result<>> erase(rt::Cx& cx, std::string name, uint64_t id);
   // Erases a closed replica. Unless the log is `gone`, a mark stays, so that it is not founded here again.
@@ -42,6 +50,7 @@ class Host {
   Links& links;
   Router& router;
   Catalog catalog;
+  Custody custody{*this};
   const std::unique_ptr<rt::Lane> reads;
   const std::unique_ptr<rt::Lane> writes;
   struct {
@@ -58,7 +67,6 @@ class Host {
     uint64_t revision = 0;  // at which the log is known to have existed
   };
 
-  std::shared_ptr<Replica> find(const std::string& name) const;
   rt::Task<Result<Reply>> list(rt::Cx& cx, const module::Caller& caller, const std::string& name,
                                const List& wanted);
   rt::Task<Result<Rows>> resolve(rt::Cx& cx, std::string name, std::optional<LogOptions> options);
@@ -81,6 +89,7 @@ class Host {
   const bool had_logs_;  // when the node started
   std::map<std::string, std::shared_ptr<Replica>> replicas_;
   std::map<uint64_t, Stored> stored_;
+  std::map<uint64_t, std::weak_ptr<const void>> kept_;
   std::map<NodeId, size_t> load_;  // replicas per member
   std::optional<size_t> missing_;  // replicas that belong here and are not started; none: not known yet
   bool folder_open_ = false;

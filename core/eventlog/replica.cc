@@ -17,11 +17,6 @@ constexpr DurationNs kReopenPauseMax = 8 * kSecond;
 constexpr DurationNs kLeaveTime = 3 * kSecond;
 constexpr size_t kWriteAtBytes = 256u << 10;
 
-// The free space that logs leave: more than that at which a small store refuses writes (store/disk_space.h).
-uint64_t reserve_of(uint64_t disk_bytes) {
-  return std::clamp<uint64_t>(disk_bytes / 8, 64u << 20, 1u << 30);
-}
-
 struct Opening {
   std::unique_ptr<Files> files;
   State state;
@@ -39,8 +34,8 @@ Result<Opening> open_files(std::shared_ptr<journal::Directory> directory, const 
   }
   if (anew && !founds && entry.nodes.size() == 1 && files->has_pages()) {
     return fail(Code::CORRUPT,
-                "its only replica has lost its journal; the pages are kept in {}/. Delete the log, or "
-                "restore a backup",
+                "its only replica has lost its journal; the pages are kept in {}/. Run `aspen log recover`, "
+                "or restore a backup",
                 kFolder);
   }
   if (anew && !founds) ASPEN_CHECK(files->erase(false));
@@ -84,6 +79,36 @@ void Replica::retire() {
   work_.notify_one();
 }
 
+std::optional<Mark> Replica::end_as_leader() {
+  node::Group* open = group();
+  if (open == nullptr || reopens_ || open->driver().failure() || !open->leads() ||
+      !open->driver().core().reigns())
+    return std::nullopt;
+  return storage_->inspect([](const State& state) { return state.tail.end; });
+}
+
+rt::Task<Result<Pages>> Replica::read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page,
+                                            uint64_t end_page) {
+  for (;;) {
+    Result<Pages> pages = co_await host_.reads->run(cx, [&] { return storage->read_pages(page, end_page); });
+    if (pages || pages.error().code != Code::CORRUPT) co_return pages;
+    const Result<> repaired = co_await repair(cx, storage, pages.error().revision);
+    if (repaired) continue;
+    co_return fail(repaired.error().code, "{} is damaged: {}; {}; trim or delete the log", title(name()),
+                   pages.error().message, repaired.error().message);
+  }
+}
+
+bool Replica::has_only_pages() {
+  return group() == nullptr && failure_ && failure_->code == Code::CORRUPT;
+}
+
+void Replica::reopen(raft::Term term) {
+  seize_in_ = term;
+  reopens_ = true;
+  work_.notify_one();
+}
+
 bool Replica::is_sealed() {
   return group() != nullptr && storage_->inspect([](const State& state) { return state.sealed; });
 }
@@ -94,7 +119,8 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
     const TimeNs began = cx.now();
     const Result<> ended = co_await take_part(cx);
     ASPEN_CO_CHECK(cx.checkpoint());
-    if (ended) break;
+    if (retired_) break;
+    if (reopens_) continue;
     const Error& error = ended.error();
     const bool removed = error.code == Code::NOT_A_MEMBER;
     if (!removed && (!failure_ || failure_->code != error.code)) {
@@ -125,15 +151,17 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
       co_return Result<>();
     }
     if (cx.now() - began > 2 * kReopenPauseMax) pause = kWatchPeriod;
-    ASPEN_CO_CHECK(co_await cx.sleep(pause));
+    for (const TimeNs until = cx.after(pause); cx.now() < until && !reopens_;)
+      ASPEN_CO_CHECK(co_await cx.sleep_until(std::min(until, cx.after(kWatchPeriod))));
   }
   co_return co_await host_.discard(cx, id(), true);
 }
 
-// Ends without an error when the replica is retired.
+// Ends without an error when the replica is retired, or is to open again.
 rt::Task<Result<>> Replica::take_part(rt::Cx& cx) {
   signals_ = std::make_shared<MachineSignals>([this] { on_applied(); });
   opened_.reset();
+  reopens_ = false;
   rt::Region tasks(cx);
   tasks.spawn("open log", [this](rt::Cx& task) -> rt::Task<Result<>> {
     opened_ = co_await open(task);
@@ -166,7 +194,8 @@ rt::Task<Result<>> Replica::open(rt::Cx& cx) {
                        .log_bytes_max = kRaftLogBytesMax,
                        .first_peer = [this] { return founder_; },
                        .lazy_sync = durability() == Durability::interval,
-                       .in_memory = durability() == Durability::memory};
+                       .in_memory = durability() == Durability::memory,
+                       .seize_in = seize_in_};
   spec.make = [&, signals = signals_,
                lazy = spec.lazy_sync](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
     ASPEN_TRY(auto directory, host_.context.disk->open_files(kFolder));
@@ -199,17 +228,12 @@ void Replica::check_space() {
   const TimeNs now = host_.context.executor.now();
   if (durability() == Durability::memory || now - space_checked_ < kWatchPeriod / 10) return;
   space_checked_ = now;
-  const module::Disk& disk = *host_.context.disk;
-  const uint64_t free = disk.free_bytes();
   signals_->low_space.reset();
-  if (free >= reserve_of(UINT64_MAX)) return;
-  const uint64_t size = disk.disk_bytes();
-  if (size == 0 || free >= reserve_of(size)) return;
-  signals_->low_space = Error(
-      Code::OVERLOADED,
-      fmt::format(
-          "the disk of member {} is full: logs leave {} MiB free; free some space, or trim or delete a log",
-          host_.self().short_string(), reserve_of(size) >> 20));
+  if (const Result<> space = host_.context.disk->check_space(0); !space) {
+    signals_->low_space =
+        Error(space.error().code,
+              fmt::format("on member {}, {}", host_.self().short_string(), space.error().message));
+  }
 }
 
 rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
@@ -217,7 +241,7 @@ rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
   const TimeNs campaign_until = std::ranges::find(row_.entry.nodes, host_.self()) == row_.entry.nodes.begin()
                                     ? cx.now() + kCampaignTime
                                     : 0;
-  for (TimeNs woke_readers = cx.now(); !retired_;) {
+  for (TimeNs woke_readers = cx.now(); !retired_ && !reopens_;) {
     if (opened_ && !*opened_) co_return *opened_;
     node::Group* open = group();
     if (open == nullptr && opened_) co_return fail(Code::UNAVAILABLE, "its group was closed");
@@ -225,6 +249,7 @@ rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
     if (open != nullptr) {
       if (const std::optional<Error>& failure = open->driver().failure()) co_return std::unexpected(*failure);
       if (opened_) failure_.reset();
+      if (open->leads()) seize_in_ = 0;
       if (campaigns && founder_ != raft::kNobody) open->driver().campaign_early();
       if (!open->leads() || cx.now() - woke_readers >= kSecond) {
         woke_readers = cx.now();

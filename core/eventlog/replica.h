@@ -42,9 +42,21 @@ class Replica {
   bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
   void report(module::Counters& counters);
 
- private:
   using StoragePtr = std::shared_ptr<Storage>;
+  // Null while it is not open.
+  StoragePtr storage() { return group() != nullptr ? storage_ : nullptr; }
+  // Nothing unless it leads, and has applied what its predecessors committed.
+  std::optional<Mark> end_as_leader();
+  uint64_t received_bytes() { return group() != nullptr ? storage_->received_bytes.load() : 0; }
+  // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
+  rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
 
+  // It cannot open, because it has no Raft log.
+  bool has_only_pages();
+  // Opens it again at once; with a `term`, as the group's only voter (GroupSpec::seize_in).
+  void reopen(raft::Term term);
+
+ private:
   // Null while it is not open. Do not keep it across a suspension; `storage_` may be used only while it is
   // there.
   node::Group* group();
@@ -85,6 +97,8 @@ class Replica {
   Row row_;
   const raft::GroupId group_id_;
   bool retired_ = false;
+  bool reopens_ = false;
+  raft::Term seize_in_ = 0;       // for the next opening
   std::optional<Error> failure_;  // why it last stopped, until it has opened again
 
   // Of one opening. A worker thread sets the first three, `machine_` last.

@@ -222,7 +222,9 @@ Result<> Storage::repair(uint64_t number, BytesView page) {
 Result<> Storage::put_pages(uint64_t number, BytesView pages) {
   const std::lock_guard disk(disk_mutex_);
   ASPEN_CHECK(write_recent());
-  return files_->write_pages(geometry, number, pages);
+  ASPEN_CHECK(files_->write_pages(geometry, number, pages));
+  received_bytes += pages.size();
+  return {};
 }
 
 Result<> Storage::install(State state) {

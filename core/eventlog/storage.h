@@ -7,6 +7,7 @@
 // Thread safety: any thread. The functions marked "blocks" use the disk, and wait for each other.
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <mutex>
 
@@ -65,6 +66,7 @@ class Storage : public std::enable_shared_from_this<Storage> {
   Result<> install(State state);
 
   const Geometry geometry;
+  std::atomic<uint64_t> received_bytes = 0;  // by put_pages()
 
  private:
   Page recent_page(uint64_t number) const;

@@ -30,6 +30,37 @@ Answer<T> awaited() {
   return std::make_shared<rt::Oneshot<Result<T>>>();
 }
 
+LogEnd end_of(const Group& group) {
+  const raft::Core& core = group.driver().core();
+  return {group.peer(), core.term(), core.last_index(), core.log().last_term(), core.config()};
+}
+
+LogEnd end_of(raft::PeerId peer, const raft::Durable& log) {
+  LogEnd end{peer, log.hard_state.term, log.snapshot.index, log.snapshot.term, log.snapshot.config};
+  for (const raft::EntryPtr& entry : log.entries) {
+    end.last_index = entry->index;
+    end.last_term = entry->term;
+    if (entry->kind == raft::EntryKind::config)
+      end.config = raft::decode_config(entry->data).value_or(end.config);
+  }
+  return end;
+}
+
+// Appends a configuration of `self` alone, as etcd's --force-new-cluster does. All that the log has commits.
+Result<> seize(raft::LogJournal& logs, raft::GroupId id, const raft::Durable& log, const raft::Member& self,
+               raft::Term term) {
+  const LogEnd end = end_of(self.peer, log);
+  if (end.term >= term) return {};
+  const auto entry =
+      std::make_shared<const raft::Entry>(end.last_index + 1, term, raft::EntryKind::config,
+                                          log.entries.empty() ? log.snapshot.time : log.entries.back()->time,
+                                          raft::encode(raft::Config{.members = {self}}));
+  raft::LogJournal::Batch batch{id, {{.hard_state = raft::HardState{term}, .entries = {entry}}}};
+  ASPEN_CHECK(logs.write({&batch, 1}));
+  if (batch.refused) return fail(Code::OVERLOADED, "the disk is full; free some space");
+  return {};
+}
+
 }  // namespace
 
 Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, Router& router, GroupOptions defaults)
@@ -42,6 +73,14 @@ Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, Router& rou
       background_(platform.open_lane(LaneUse::background)) {
   if (defaults_.heartbeat == 0) defaults_.heartbeat = kHeartbeat;
   if (defaults_.election == 0) defaults_.election = kElection;
+  raft::LogJournal& journal = logs_.writer().logs();
+  for (const raft::GroupId id : journal.groups()) {
+    if (id == kStoreGroup) continue;
+    // The engine's own groups open at once. Damage is reported by whoever opens the group.
+    const raft::Durable log =
+        is_program_group(id) ? journal.load(id).value_or(raft::Durable()) : raft::Durable();
+    closed_[id] = end_of(*journal.peer(id), log);
+  }
 }
 
 Groups::~Groups() {
@@ -59,6 +98,31 @@ std::vector<const Group*> Groups::all() const {
     if (!part->closing) groups.push_back(part->group.get());
   }
   return groups;
+}
+
+std::map<raft::GroupId, LogEnd> Groups::log_ends() const {
+  std::map<raft::GroupId, LogEnd> ends = closed_;
+  for (const auto& [id, part] : parts_) {
+    if (part->group != nullptr) ends[id] = end_of(*part->group);
+  }
+  return ends;
+}
+
+rt::Task<Result<raft::Durable>> Groups::read_closed(rt::Cx& cx, raft::GroupId id) {
+  ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
+  if (parts_.contains(id) || logs_changing_.contains(id) || !closed_.contains(id))
+    co_return fail(Code::UNAVAILABLE, "group {} was opened or left meanwhile", id);
+  co_return co_await background_->run(cx, [this, id] { return logs_.writer().logs().load(id); });
+}
+
+void Groups::mark_leaving(const NodeId& node, TimeNs until) {
+  leaving_[node] = until;
+  std::erase_if(leaving_, [this](const auto& one) { return one.second <= platform_.executor().now(); });
+}
+
+bool Groups::is_leaving(const NodeId& node) const {
+  const auto found = leaving_.find(node);
+  return found != leaving_.end() && platform_.executor().now() < found->second;
 }
 
 Result<Group*> Groups::need(raft::GroupId id) {
@@ -79,6 +143,9 @@ Result<> Groups::check_new(const GroupSpec& spec) const {
   if (parts_.contains(spec.id)) return fail(Code::ALREADY_EXISTS, "group {} is open on this node", spec.id);
   if (logs_changing_.contains(spec.id)) {
     return fail(Code::UNAVAILABLE, "group {} is being opened, or left", spec.id);
+  }
+  if (is_program_group(spec.id) && !closed_.contains(spec.id) && is_leaving(defaults_.node)) {
+    return fail(Code::UNAVAILABLE, "this member is being removed; open group {} on another one", spec.id);
   }
   if (const size_t open = parts_.size() + logs_changing_.size(); open >= limits::kGroupsMax) {
     return fail(Code::LIMIT_EXCEEDED, "{} groups are open; at most {}", open, limits::kGroupsMax);
@@ -101,6 +168,11 @@ rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
     const raft::PeerId first = spec.first_peer ? spec.first_peer() : raft::kNobody;
     ASPEN_TRY(Group::Log log,
               Group::open_log(writer, spec.id, first != raft::kNobody ? first : fresh, *machine));
+    if (spec.seize_in != 0) {
+      const raft::Member self{log.store.peer(), defaults_.node, defaults_.address, raft::MemberRole::voter};
+      ASPEN_CHECK(seize(writer.logs(), spec.id, log.durable, self, spec.seize_in));
+      ASPEN_TRY(log.durable, log.store.load());
+    }
     return Opened{std::move(machine), std::move(log)};
   };
   co_return co_await background_->run(cx, std::move(open));
@@ -109,6 +181,7 @@ rt::Task<Result<Groups::Opened>> Groups::open_log(rt::Cx& cx, GroupSpec& spec) {
 Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   auto part = std::make_unique<Part>(platform_.executor());
   part->machine = std::move(opened.machine);
+  part->in_memory = spec.in_memory;
   GroupOptions options = defaults_;
   options.id = spec.id;
   options.log_entries_max = spec.log_entries_max;
@@ -237,6 +310,7 @@ rt::Task<Result<>> Groups::end(rt::Cx& cx, raft::GroupId id) {
   rt::Oneshot<bool> closed;
   part.group->close([&closed] { closed.set(true); });
   Result<bool> done = co_await closed.recv(cx);
+  if (!part.in_memory) closed_[id] = end_of(*part.group);
   parts_.erase(id);
   if (!done) co_return std::unexpected(done.error());
   co_return Result<>();
@@ -269,6 +343,7 @@ rt::Task<Result<>> Groups::leave(rt::Cx& cx, raft::GroupId id, Erase erase) {
   logs_changing_.insert(id);
   Result<> erased = co_await erase_log(cx, id, std::move(erase));
   logs_changing_.erase(id);
+  if (erased) closed_.erase(id);
   co_return erased;
 }
 
@@ -395,6 +470,11 @@ rt::Task<Result<>> Groups::keep(rt::Cx& cx, Store store) {
     for (auto& [id, part] : parts_) {
       if (part->closing) continue;
       part->group->keep(cx.now());
+      if (!leaving_.empty() && is_program_group(id) && part->group->leads()) {
+        for (const raft::Member& member : std::vector(part->group->driver().core().config().members)) {
+          if (is_leaving(member.node)) part->group->remove(member.node, [](const Result<MemberRemoved>&) {});
+        }
+      }
       if (round % kConnectRounds != 0) continue;
       part->group->transport().connect_members();
       if (!part->group->leads()) continue;

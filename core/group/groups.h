@@ -39,6 +39,23 @@ namespace aspen::node {
 
 class Router;
 
+// The numbers from here on are taken by the engine's own groups, which are those of event logs.
+inline constexpr raft::GroupId kEngineGroupsAfter = uint64_t{1} << 61;
+inline constexpr raft::GroupId kEngineGroups = uint64_t{1} << 53;
+
+inline bool is_program_group(raft::GroupId id) {
+  return id > kStoreGroup && (id <= kEngineGroupsAfter || id >= kEngineGroupsAfter + kEngineGroups);
+}
+
+// Where this node's Raft log of a group ends.
+struct LogEnd {
+  raft::PeerId peer = raft::kNobody;
+  raft::Term term = 0;  // the highest that it has seen
+  raft::Index last_index = 0;
+  raft::Term last_term = 0;
+  raft::Config config = {};  // the newest; empty if it has none, or has not been read
+};
+
 struct GroupSpec {
   raft::GroupId id = 0;  // above kStoreGroup; the program's choice
   std::unique_ptr<raft::StateMachine> machine = {};
@@ -53,6 +70,8 @@ struct GroupSpec {
   std::function<raft::PeerId()> first_peer = {};
   bool lazy_sync = false;  // as raft::DriverOptions say
   bool in_memory = false;  // the log ends with the process; the node then joins as a new incarnation
+  // Not 0: makes this node the only voter, in that term. Safe only if no majority of the voters can return.
+  raft::Term seize_in = 0;
 };
 
 class Groups {
@@ -101,6 +120,15 @@ class Groups {
   // Those that are, by number.
   std::vector<const Group*> all() const;
 
+  // Of every group that has a log here, open or not.
+  std::map<raft::GroupId, LogEnd> log_ends() const;
+  // The log of a group that is not open. Errors: UNAVAILABLE if it is, or has none; CORRUPT, IO.
+  rt::Task<Result<raft::Durable>> read_closed(rt::Cx& cx, raft::GroupId id);
+
+  // Until then the node is being removed: leaders take it out of programs' groups, and it joins none.
+  void mark_leaving(const NodeId& node, TimeNs until);
+  bool is_leaving(const NodeId& node) const;
+
   // What is to be known of the store's group.
   struct Store {
     std::function<bool(const NodeId&)> has_removed;  // a node, from its members
@@ -124,6 +152,7 @@ class Groups {
     std::unique_ptr<Group> group;
     bool opening = true;
     bool closing = false;
+    bool in_memory = false;
   };
 
   // Of a part that is about to be there, or has gone.
@@ -155,6 +184,8 @@ class Groups {
   std::unique_ptr<LogHost> memory_logs_;  // from the first group that is `in_memory` on
   std::unique_ptr<rt::Lane> background_;
   std::map<raft::GroupId, std::unique_ptr<Part>> parts_;
+  std::map<raft::GroupId, LogEnd> closed_;  // the durable logs that are not in parts_
+  std::map<NodeId, TimeNs> leaving_;
   std::set<raft::GroupId> logs_changing_;  // of which the log is being opened or erased
   rt::Semaphore log_turn_{ending_, 1, "the log of a group"};
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <ranges>
 
 #include "core/base/hash.h"
 #include "core/base/log.h"
@@ -183,6 +184,25 @@ Result<> ProgramMachine::erase(journal::Directory& directory, raft::GroupId grou
     if (index_of(name, group) || name == unfinished_name(group)) ASPEN_CHECK(directory.remove(name));
   }
   return directory.sync();
+}
+
+Result<std::unique_ptr<raft::SnapshotSource>> ProgramMachine::saved_state(journal::Directory& directory,
+                                                                          raft::GroupId group) {
+  ASPEN_TRY(const std::vector<std::string> names, directory.list());
+  for (const std::string& name : names | std::views::reverse) {
+    const std::optional<raft::Index> index = index_of(name, group);
+    if (!index) continue;
+    ASPEN_TRY(std::shared_ptr<const journal::File> file, directory.open(name));
+    return std::make_unique<Source>(Saved{.index = *index, .file = std::move(file)});
+  }
+  return nullptr;
+}
+
+Result<> ProgramMachine::restore_state(std::unique_ptr<journal::Directory> directory, raft::GroupId group,
+                                       BytesView chunks) {
+  ASPEN_TRY(const StateFile file, decode(chunks, "in the backup"));
+  ProgramMachine machine(std::move(directory), group, std::make_shared<JobQueue>(), {});
+  return machine.replace(file.index, std::nullopt, encode({.index = file.index, .state = file.state}));
 }
 
 Result<> ProgramMachine::load() {

@@ -45,6 +45,8 @@ class ProgramMachine final : public raft::StateMachine {
     // So long a machine that closes waits, on another thread, for the program's last state, so that the next
     // start need not carry out the commands since the one before.
     DurationNs patience = 0;
+    // Why commands should be refused: the state that they make may not fit the disk.
+    std::function<Result<>()> check_space = [] { return Result<>(); };
   };
 
   // Goes on with the state that is saved, which the program is given first. Blocks on the disk. Errors: IO,
@@ -54,12 +56,20 @@ class ProgramMachine final : public raft::StateMachine {
                                                       Ways ways);
   // Forgets what a group has saved. Blocks on the disk.
   static Result<> erase(journal::Directory& directory, raft::GroupId group);
+  // The newest state that a group has saved, as snapshot() gives it; null if there is none. Blocks on the
+  // disk.
+  static Result<std::unique_ptr<raft::SnapshotSource>> saved_state(journal::Directory& directory,
+                                                                   raft::GroupId group);
+  // Saves what such a source gave, for a group whose log begins anew after it. Blocks on the disk.
+  static Result<> restore_state(std::unique_ptr<journal::Directory> directory, raft::GroupId group,
+                                BytesView chunks);
   // For `aspen verify`: tells `found` of every state in the directory that is damaged.
   static void check_files(journal::Directory& directory, const std::function<void(const Error&)>& found);
   ~ProgramMachine() override;
 
   Result<std::vector<Bytes>> apply(std::span<const raft::EntryPtr> entries) override;
   bool ready() const override { return !queue_->full(); }
+  Result<> check_room_for_data(size_t /*bytes*/) const override { return ways_.check_space(); }
   bool answers_later() const override { return true; }
   void expect(raft::Index index, Reply reply) override { expected_.emplace(index, std::move(reply)); }
   void give_up_answers(const Error& error) override;

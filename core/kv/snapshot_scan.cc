@@ -43,6 +43,7 @@ Result<> SnapshotScan::add_row(BytesView key, BytesView value) {
       ++(user ? contents_.keys : contents_.system_keys);
       if (user) contents_.key_bytes += name.record.size() + record.value.size();
       if (record.lease != 0) ++attached_records_;
+      if (!user && on_system_key) ASPEN_CHECK(on_system_key(name.record, record.value, contents_.time));
       break;
     }
     case layout::RowKind::session:

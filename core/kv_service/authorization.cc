@@ -107,6 +107,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
     {module::Area::daemon_group, kDaemonRule, kDaemonRule},
     {module::Area::event_log, {Need::admin}, {Need::admin}},
+    {module::Area::group, {Need::admin}, {Need::admin}},
     {module::Area::fold, {Need::named_keys, Permission::log_read}, {Need::named_keys, Permission::log_write}},
     {module::Area::placement, {Need::ticket}, {Need::admin}},
     {module::Area::wasm, {Need::ticket}, {Need::admin}},

@@ -16,6 +16,8 @@
 
 namespace aspen::module {
 
+class Backup;
+class Custodian;
 class Disk;
 class PeerTable;
 class SystemStore;
@@ -34,6 +36,7 @@ enum SubprotocolId : uint8_t {
   kBlob = 16,
   kRelay = 17,
   kNat = 18,
+  kCopies = 19,
 };
 
 struct Identity {
@@ -73,7 +76,6 @@ using Counters = std::map<std::string, uint64_t>;
 
 // A module's part of a backup is a sequence of records of 1 byte to kBackupRecordBytesMax.
 inline constexpr size_t kBackupRecordBytesMax = 8u << 20;
-using BackupSink = std::function<rt::Task<Result<>>(rt::Cx&, Bytes)>;
 using BackupSource = std::function<rt::Task<Result<Bytes>>(rt::Cx&)>;  // empty after the last record
 
 class Module {
@@ -93,11 +95,12 @@ class Module {
   // Shown in the node's status document, under "modules".
   virtual Counters status() const = 0;
 
+  // Null unless the module keeps copies outside the store. Asked on a member, after start().
+  virtual Custodian* custodian() { return nullptr; }
+
   // Adds the whole network's data that is not in the store to a backup. Runs on any kind of node, after the
-  // store has been copied. A `stale` backup should work without a quorum.
-  virtual rt::Task<Result<>> back_up(rt::Cx& /*cx*/, bool /*stale*/, const BackupSink& /*sink*/) {
-    co_return Result<>();
-  }
+  // store has been copied.
+  virtual rt::Task<Result<>> back_up(rt::Cx& /*cx*/, Backup& /*backup*/) { co_return Result<>(); }
   // Makes those records durable on a new node, before start(): only Context::disk works. An interrupted
   // restore is repeated from its beginning. Not called if the backup has no records of the module. Both
   // require a name() of lower-case letters and underscores.

@@ -50,6 +50,7 @@ enum class Area : uint8_t {
   subnet_policy = 26,
   bus = 27,
   wasm = 28,
+  group = 29,
 };
 
 inline Bytes system_key(Area area, BytesView rest) {

@@ -48,6 +48,7 @@ class Checks {
   std::string quorum();
   std::string reachability();
   std::string replication();
+  std::string copies();
   std::string paths();
   std::string mtu();
   std::string clocks();
@@ -143,6 +144,30 @@ std::string Checks::replication() {
     }
   }
   return confirmed() ? fmt::format("the largest lag is {} entries", most) : "not measured without a leader";
+}
+
+std::string Checks::copies() {
+  constexpr const char* kWait = "start any missing member, and stop no other until the copies are made";
+  if (!survey_.copies) return "not checked without a quorum";
+  const Result<module::Shortfalls>& all = *survey_.copies;
+  if (!all && all.error().code == Code::UNSUPPORTED) return "the members run a release that cannot tell";
+  const bool explained = heard_.size() < survey_.members.size();
+  if (!all && !explained)
+    add(Verdict::warning, nullptr, "the copies were not checked: " + all.error().message, kWait);
+  if (!all) return "not checked";
+  for (const module::Shortfall& one : *all) {
+    for (std::string& line : module::describe(one.kind, one.lost, "are lost"))
+      add(Verdict::failure, nullptr, std::move(line),
+          one.remedy.empty() ? "restore a backup" : one.remedy.c_str());
+  }
+  bool unchecked = false;
+  for (const module::Shortfall& one : *all) {
+    for (std::string& line : module::describe(one.kind, one.lacking, "lack copies"))
+      add(Verdict::warning, nullptr, std::move(line), kWait);
+    unchecked |= one.unchecked;
+  }
+  if (unchecked && !explained) add(Verdict::warning, nullptr, "the copies are still being checked", kWait);
+  return unchecked ? "not checked on every member" : "every log, pinned blob and group has its copies";
 }
 
 std::string Checks::paths() {
@@ -284,6 +309,7 @@ Checks check_availability(const Survey& survey) {
   checks.run("quorum", &Checks::quorum);
   checks.run("reachability", &Checks::reachability);
   checks.run("replication", &Checks::replication);
+  checks.run("copies", &Checks::copies);
   return checks;
 }
 
@@ -311,11 +337,14 @@ Health judge_health(const Survey& survey) {
   Checks checks = check_availability(survey);
   checks.run("ticket expiry", &Checks::tickets);
   Health health;
+  ptrdiff_t fatal_problems = 0;
   for (const Finding& finding : checks.findings) {
-    const bool quorum = finding.check == "quorum";
-    if (finding.verdict == Verdict::ok || (!quorum && !finding.node)) continue;  // the asker's own ticket
-    health.state = std::max(health.state, quorum ? HealthState::unhealthy : HealthState::degraded);
-    health.problems.push_back(finding.detail);
+    const bool of_all = finding.check == "quorum" || finding.check == "copies";
+    if (finding.verdict == Verdict::ok || (!of_all && !finding.node)) continue;  // the asker's own ticket
+    const bool fatal = of_all && finding.verdict == Verdict::failure;
+    health.state = std::max(health.state, fatal ? HealthState::unhealthy : HealthState::degraded);
+    health.problems.insert(fatal ? health.problems.begin() + fatal_problems++ : health.problems.end(),
+                           finding.detail);
   }
   return health;
 }

@@ -1,7 +1,7 @@
 // What monitoring needs from the node that it runs on.
 #pragma once
 
-#include "core/module/module.h"
+#include "core/module/custodian.h"
 #include "core/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -15,6 +15,9 @@ class Host {
   virtual void learn_member(const NodeId& node, const std::string& address) = 0;
   // Empty on a client. Leaves out `confirmed`, `degraded_logs` and the state of connections.
   virtual std::optional<Vitals> vitals() const = 0;
+  // As copies::Copies says.
+  virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
+  virtual rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) = 0;
 
   // The rest requires a replica. False on a member that has stopped.
   virtual bool lacks_leader() const = 0;

@@ -41,12 +41,12 @@ class MonitorDriver final : public Monitor {
   module::Counters status() const override { return {{"quorum_losses_total", quorum_losses_}}; }
 
   rt::Task<Result<Health>> health(rt::Cx& cx) override {
-    ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, Topic::quorum, round_time(cx)));
+    ASPEN_CO_TRY(const Survey survey, co_await survey_with_copies(cx, Topic::quorum));
     co_return judge_health(survey);
   }
   rt::Task<Result<>> ready(rt::Cx& cx) override;
   rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override {
-    ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, Topic::paths, round_time(cx)));
+    ASPEN_CO_TRY(const Survey survey, co_await survey_with_copies(cx, Topic::paths));
     co_return run_checks(survey);
   }
   rt::Task<Result<std::vector<Sample>>> samples(rt::Cx& cx, std::string of) override;
@@ -57,6 +57,7 @@ class MonitorDriver final : public Monitor {
 
  private:
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes request);
+  rt::Task<Result<Survey>> survey_with_copies(rt::Cx& cx, Topic topic);
   rt::Task<Result<Survey>> survey_metrics(rt::Cx& cx, std::string of);
   rt::Task<Result<>> log_quorum(rt::Cx& cx);
 
@@ -78,9 +79,24 @@ rt::Task<Result<Bytes>> MonitorDriver::answer(rt::Cx& cx, module::Caller caller,
   co_return codec::encode(report);
 }
 
+rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic topic) {
+  ASPEN_CO_TRY(Survey survey, co_await surveyor_.survey(cx, topic, round_time(cx)));
+  const auto confirmed = [](const auto& one) {
+    return one.second.vitals() && one.second.vitals()->confirmed;
+  };
+  if (std::ranges::none_of(survey.answers, confirmed)) co_return survey;
+  // A member that has been silent is not waited for as long again.
+  const bool silent = std::ranges::any_of(survey.answers, [](const auto& one) { return !one.second.report; });
+  const DurationNs time = round_time(cx);
+  survey.copies = co_await rt::timeout(
+      cx, 2 * time, [&](rt::Cx& task) { return host_->check_copies(task, silent ? time / 4 : time); });
+  co_return survey;
+}
+
 rt::Task<Result<>> MonitorDriver::ready(rt::Cx& cx) {
   if (!host_->vitals()) {
-    ASPEN_CO_TRY(const Health cluster, co_await health(cx));
+    ASPEN_CO_TRY(const Survey survey, co_await surveyor_.survey(cx, Topic::quorum, round_time(cx)));
+    const Health cluster = judge_health(survey);
     if (cluster.state == HealthState::unhealthy)
       co_return fail(Code::UNAVAILABLE, "{}", cluster.problems.front());
     co_return Result<>();

@@ -15,6 +15,7 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
               .ticket_expiry = context_.identity.membership.not_after};
   if (host_.vitals()) {
     const TimeNs until = cx.after(ask.wait);
+    if (ask.topic == Topic::metrics) (void)co_await host_.refresh_copies(cx, ask.wait / 2);
     ASPEN_CO_TRY(made.vitals, co_await examine(cx, ask));
     // The creation of a log, or an election, is no degradation.
     while (made.vitals->confirmed && host_.degraded_logs() != 0u && cx.now() < until)

@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "core/module/custodian.h"
 #include "core/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -19,7 +20,8 @@ struct Survey {
   std::vector<MemberView> members;   // as the best-informed member lists them
   std::map<NodeId, Answer> answers;  // has every member
   WallNs now = 0;
-  WallNs ticket_expiry = 0;  // of an asker that is no member
+  WallNs ticket_expiry = 0;                               // of an asker that is no member
+  std::optional<Result<module::Shortfalls>> copies = {};  // none: not asked for
 };
 
 }  // namespace aspen::monitor

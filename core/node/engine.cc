@@ -6,7 +6,9 @@
 #include "core/admin/audit_log.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/base/printable.h"
 #include "core/coord/extension.h"
+#include "core/copies/program_groups.h"
 #include "core/daemon/fleet/fleet.h"
 #include "core/daemon/row_access.h"
 #include "core/discovery/discovery.h"
@@ -22,8 +24,10 @@
 #include "core/node/module_disk.h"
 #include "core/node/modules.h"
 #include "core/node/monitor_host.h"
+#include "core/node/references.h"
 #include "core/node/revocation_host.h"
 #include "core/relay/relays.h"
+#include "core/rt/timeout.h"
 #include "core/wasm/wasm.h"
 
 namespace aspen::node {
@@ -35,6 +39,7 @@ constexpr DurationNs kPeerKeepAlive = kSecond;
 // Watches hear of nothing until the end of a member that died is noticed.
 constexpr DurationNs kMemberIdleTimeout = 2 * kSecond;
 constexpr DurationNs kMemberKeepAlive = 500 * kMillisecond;
+constexpr DurationNs kSpacePeriod = 10 * kMillisecond;
 constexpr DurationNs kAskAgain = 20 * kMillisecond;
 
 bool any_address(const std::string& address) {
@@ -214,6 +219,29 @@ std::vector<crypto::TicketPeer> Engine::members() const {
   return all;
 }
 
+copies::Hosting Engine::host_copies() {
+  const auto audit = [this](rt::Cx& cx, module::Caller caller, std::string action, std::string target,
+                            std::string detail) -> rt::Task<Result<>> {
+    const auto noted = std::make_shared<rt::Oneshot<bool>>();
+    detail = printable_message(detail.substr(0, admin::kDetailBytesMax / 2));
+    modules_->get<admin::Admin>().audit_log().note(
+        caller, {std::move(action), std::move(target), std::move(detail)}, 0, [noted] { noted->set(true); });
+    ASPEN_CO_CHECK(co_await noted->recv(cx));
+    co_return Result<>();
+  };
+  return {.modules = *modules_,
+          .remove_from_store = [this](rt::Cx& cx,
+                                      NodeId node) { return remove_from_group(cx, {kStoreGroup, node}); },
+          .learn_member = [this](const NodeId& node,
+                                 const std::string& address) { router_->learn(node, address); },
+          .groups = [this]() -> Groups& { return *groups_; },
+          .store = [this]() -> Group& { return replica_->group(); },
+          .journal = [this]() -> raft::LogJournal& { return logs_->writer().logs(); },
+          .open_group_files = [this] { return home_->open_groups(); },
+          .self = [this] { return raft::Member{.node = key_->id(), .address = address_}; },
+          .audit = audit};
+}
+
 Result<> Engine::make_modules() {
   peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
                                                [this] { return members(); });
@@ -240,6 +268,8 @@ Result<> Engine::make_modules() {
                                                modules_->get<daemon::Fleet>().orders()));
   modules_->add(wasm::Wasm::make(context, *modules_, make_user_store(*router_), platform_.loop()));
   if (has_replica()) modules_->add(jobs::make_hook_runner(context, make_job_hook_host(*this)));
+  modules_->add(std::make_unique<copies::ProgramGroups>(context, host_copies()));
+  modules_->add(copies::Copies::make(context, host_copies()));
   // Last, so that it reports only on modules that run.
   modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
   return {};
@@ -398,6 +428,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
   backups_->modules = modules_.get();
+  backups_->make_references = make_backup_references;
   backups_->on_begun = [this](const Caller& caller) {
     modules_->get<admin::Admin>().audit_log().note({caller.node, *caller.ticket},
                                                    {"backup", id().to_string()}, 0, [] {});
@@ -578,6 +609,11 @@ rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, 
   // A start carries out what is in the log since the last state, which may take the program long.
   constexpr size_t kLogEntries = 10'000;
   const size_t entries_max = program.log_entries_max > 0 ? program.log_entries_max : kLogEntries;
+  ways.check_space = [this, next = TimeNs{0}, last = Result<>()]() mutable {
+    if (env_.now() < next) return last;
+    next = env_.now() + kSpacePeriod;
+    return last = module_disk_->check_space(0);
+  };
   auto make = [&](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
     ASPEN_TRY(auto directory, home_->open_groups());
     // What is left of an earlier part in the group, whose log is gone.
@@ -594,7 +630,11 @@ rt::Task<Result<>> Engine::leave_group(rt::Cx& cx, raft::GroupId id) {
     ASPEN_TRY(auto directory, home_->open_groups());
     return ProgramMachine::erase(*directory, id);
   };
-  co_return co_await groups->leave(cx, id, std::move(erase));
+  ASPEN_CO_CHECK(co_await groups->leave(cx, id, std::move(erase)));
+  // If this fails, it is repeated in the background.
+  (void)co_await rt::timeout(
+      cx, kSecond, [&](rt::Cx& task) { return modules_->get<copies::ProgramGroups>().unlist(task, id); });
+  co_return Result<>();
 }
 
 rt::Task<Result<Bytes>> Engine::change_members(rt::Cx& cx, raft::GroupId group, Request request) {
@@ -604,6 +644,13 @@ rt::Task<Result<Bytes>> Engine::change_members(rt::Cx& cx, raft::GroupId group, 
 }
 
 rt::Task<Result<bool>> Engine::remove_member(rt::Cx& cx, MemberRequest member) {
+  if (member.group != kStoreGroup) co_return co_await remove_from_group(cx, member);
+  ASPEN_CO_TRY(const copies::Removal removal,
+               co_await modules_->get<copies::Copies>().remove_member(cx, member.node, false));
+  co_return removal.was_member;
+}
+
+rt::Task<Result<bool>> Engine::remove_from_group(rt::Cx& cx, MemberRequest member) {
   Request request{.kind = RequestKind::remove_member, .body = encode(member)};
   ASPEN_CO_TRY(Bytes reply, co_await change_members(cx, member.group, std::move(request)));
   ASPEN_CO_TRY(MemberRemoved removed, decode_member_removed(reply));

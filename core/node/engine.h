@@ -17,6 +17,7 @@
 #include <unordered_map>
 
 #include "core/backup/backups.h"
+#include "core/copies/copies.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
 #include "core/kv_service/lease_renewer.h"
@@ -81,6 +82,7 @@ class Engine {
   friend class MonitorHost;
 
   rt::Task<Result<Bytes>> change_members(rt::Cx& cx, raft::GroupId group, Request request);
+  rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, MemberRequest member);
   Result<> identify();
   Result<> identify_by_dir();
   Result<> renew_membership();
@@ -92,6 +94,7 @@ class Engine {
   rt::Task<Result<>> check_backup(rt::Cx& cx);
   rt::Task<Result<>> restore(rt::Cx& cx);
   Result<> make_modules();
+  copies::Hosting host_copies();
   std::vector<crypto::TicketPeer> members() const;
   Result<> open_endpoint();
   std::function<void(net::Stream&)> when_up(std::function<void(net::Stream&)> accept);

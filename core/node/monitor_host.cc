@@ -15,6 +15,12 @@ class MonitorHost final : public monitor::Host {
     engine_.router().learn(node, address);
   }
   std::optional<monitor::Vitals> vitals() const override;
+  rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) override {
+    return engine_.modules().get<copies::Copies>().check(cx, patience);
+  }
+  rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) override {
+    return engine_.modules().get<copies::Copies>().refresh(cx, patience);
+  }
   bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
   std::optional<uint64_t> degraded_logs() const override {
     const module::Counters logs = engine_.modules().get<eventlog::EventLogs>().status();

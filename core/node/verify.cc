@@ -14,6 +14,7 @@
 #include "core/journal/overlay_directory.h"
 #include "core/journal/posix_directory.h"
 #include "core/node/data_dir.h"
+#include "core/node/references.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
 #include "core/store/rocks_process.h"
@@ -61,12 +62,13 @@ Result<> check_backup(const std::string& path, Json& found, const std::function<
   ASPEN_TRY(auto directory, journal::PosixDirectory::existing(path));
   ASPEN_TRY(auto reader, BackupReader::open(std::move(directory), path));
   found["backup"] = Json::parse(summary(reader->manifest()), nullptr, false);
-  BackupCheck check(*reader);
+  BackupReferences references = make_backup_references();
+  BackupCheck check(*reader, &references);
   for (bool more = true; more;) {
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");
     ASPEN_TRY(more, check.step());
   }
-  return {};
+  return references.check(reader->manifest());
 }
 
 // The logs of a node, as a start would find them.

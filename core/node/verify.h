@@ -4,7 +4,7 @@
 // Of a node's directory: the node file; every record of the journal, as a start would read them, and the
 // chain over each log; every block of the store, every row of the state; that quotas and indexes say what the
 // records say; that state and log fit together, and are the node's. Of a backup: its manifest, every file,
-// every row.
+// every row, and that it has the logs, blobs and groups that its store refers to.
 //
 // Thread safety: none. Blocks on the disk, for as long as it takes to read everything.
 #pragma once

@@ -322,13 +322,22 @@ void Driver::turn() {
   maybe_compact();
   TimeNs next = core_.next_tick();
   if (!committed_.empty()) next = std::min(next, executor_.now() + kReadyPeriod);
+  if (!proposals_.empty() && held_until_ != 0) next = std::min(next, held_until_);
   if (next != kNever && ASPEN_BUGGIFY("raft-driver-tick-late")) next += options_.core.heartbeat;
   expected_at_ = next;
   timer_.arm(next);
 }
 
+void Driver::hold(TimeNs until) {
+  if (executor_.now() >= held_until_) held_until_ = until;
+}
+
+void Driver::release() {
+  if (std::exchange(held_until_, 0) != 0 && !proposals_.empty()) wake();
+}
+
 void Driver::propose_queued() {
-  if (proposals_.empty()) return;
+  if (proposals_.empty() || (held_until_ != 0 && executor_.now() < held_until_)) return;
   std::deque<std::pair<Bytes, Reply>> replies;
   if (ASPEN_BUGGIFY("raft-driver-proposals-cut")) {
     replies.push_back(std::move(proposals_.front()));

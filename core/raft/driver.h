@@ -108,6 +108,9 @@ class Driver {
   // taken also while the state's disk is full, as many bytes as a log should have.
   enum class Adds : uint8_t { data, nothing };
   void propose(Bytes command, Reply reply, Adds adds = Adds::data);
+  // Keeps proposed commands out of the log until then, or until release(). A hold is never extended.
+  void hold(TimeNs until);
+  void release();
   // Calls back when a read of the state machine is linearizable. NOT_LEADER when this member cannot say: it
   // does not lead, or, for ReadKind::member, no leader answers it.
   void read(ReadKind kind, ReadReady ready);
@@ -227,6 +230,7 @@ class Driver {
   std::optional<LogClock> log_clock_;
   std::deque<std::pair<Bytes, Reply>> proposals_;  // not yet given to the core
   size_t proposals_bytes_ = 0;
+  TimeNs held_until_ = 0;
   size_t uncommitted_bytes_ = 0;    // of those that this leader has given to the core
   std::deque<EntryPtr> committed_;  // not yet applied
   size_t committed_bytes_ = 0;

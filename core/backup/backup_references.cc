@@ -1,0 +1,55 @@
+#include "core/backup/backup_references.h"
+
+#include "core/module/custodian.h"
+
+namespace aspen::node {
+
+void BackupReferences::add(std::string part, std::unique_ptr<module::References> references) {
+  parts_.emplace(std::move(part), std::move(references));
+}
+
+void BackupReferences::follow(kv::SnapshotScan& scan) {
+  scan.on_system_key = [this](BytesView key, BytesView value, WallNs time) -> Result<> {
+    // A row that no module can read refers to nothing.
+    for (const auto& [part, references] : parts_) (void)references->row(key, value, time);
+    return {};
+  };
+}
+
+Result<> BackupReferences::record(std::string_view part, BytesView record) {
+  const auto found = parts_.find(part);
+  const Result<> taken = found != parts_.end() ? found->second->record(record) : Result<>();
+  if (!taken) return fail(Code::CORRUPT, "the part '{}' is damaged: {}", part, taken.error().message);
+  return {};
+}
+
+std::vector<module::Omission> BackupReferences::missing(const std::vector<module::Omission>& known) const {
+  std::set<std::pair<std::string_view, std::string_view>> names;
+  for (const module::Omission& one : known) names.emplace(one.kind, one.name);
+  std::vector<module::Omission> all;
+  for (const auto& [part, references] : parts_) {
+    for (module::Omission& one : references->missing()) {
+      if (!names.contains({one.kind, one.name})) all.push_back(std::move(one));
+    }
+  }
+  return all;
+}
+
+Result<> BackupReferences::check(const BackupManifest& manifest) const {
+  const std::vector<module::Omission> absent = missing(manifest.omitted);
+  if (absent.size() + manifest.omitted.size() <=
+      std::max<uint64_t>(manifest.omitted_count, manifest.omitted.size()))
+    return {};
+  return fail(Code::CORRUPT, "the backup's store refers to {}, which it lacks; the rest can be restored",
+              list_omissions(absent));
+}
+
+std::string list_omissions(const std::vector<module::Omission>& all) {
+  constexpr size_t kNamedMax = 10;
+  std::string text;
+  for (size_t i = 0; i < std::min(all.size(), kNamedMax); ++i)
+    text += (i > 0 ? ", " : "") + module::object_title(all[i].kind, all[i].name);
+  return all.size() > kNamedMax ? fmt::format("{} and {} more", text, all.size() - kNamedMax) : text;
+}
+
+}  // namespace aspen::node

@@ -1,0 +1,31 @@
+// Checks that a backup has every object that its store refers to, such as each pinned blob.
+//
+// Thread safety: none. Memory is that of the objects' names.
+#pragma once
+
+#include "core/backup/backup_manifest.h"
+
+namespace aspen::node {
+
+class BackupReferences {
+ public:
+  // `part` is the module's name.
+  void add(std::string part, std::unique_ptr<module::References> references);
+
+  // Has the scan of the store feed this, which must then outlive it and stay in place.
+  void follow(kv::SnapshotScan& scan);
+  // Errors: CORRUPT.
+  Result<> record(std::string_view part, BytesView record);
+  // Those that are not among `known`.
+  std::vector<module::Omission> missing(const std::vector<module::Omission>& known) const;
+  // Errors: CORRUPT, naming them, if objects are missing that the manifest does not admit to.
+  Result<> check(const BackupManifest& manifest) const;
+
+ private:
+  std::map<std::string, std::unique_ptr<module::References>, std::less<>> parts_;
+};
+
+// "log 'a', blob 9f31... and 3 more"
+std::string list_omissions(const std::vector<module::Omission>& all);
+
+}  // namespace aspen::node

@@ -1,0 +1,39 @@
+#include "core/backup/module_parts.h"
+
+#include "core/base/log.h"
+
+namespace aspen::node {
+
+rt::Task<Result<>> ModuleParts::write_all(rt::Cx& cx, const module::ModuleSet& modules) {
+  for (const auto& one : modules.all()) {
+    part_ = one->name();
+    ASPEN_CO_CHECK(co_await one->back_up(cx, *this));
+  }
+  std::vector<module::Omission> missing = references_.missing(omitted_);
+  if (!missing.empty() && complete_ && !stale_) {
+    co_return fail(Code::UNAVAILABLE, "{} went away before it was copied; make the backup again",
+                   list_omissions(missing));
+  }
+  for (module::Omission& one : missing) {
+    one.reason = "no member that answered had it";
+    omitted_.push_back(std::move(one));
+  }
+  if (!omitted_.empty()) log(LogLevel::warn, "the backup lacks {}", list_omissions(omitted_));
+  writer_.declare(std::move(omitted_), consistent_);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> ModuleParts::write(rt::Cx& cx, Bytes record) {
+  const Result<> written = co_await lane_.run(cx, [&]() -> Result<> {
+    ASPEN_CHECK(references_.record(part_, record));
+    return writer_.write_record(part_, record);
+  });
+  broken_ |= !written;
+  co_return written;
+}
+
+rt::Task<Result<>> ModuleParts::copy(rt::Cx& cx, uint64_t group) {
+  return cut_.copy(cx, group, [this](rt::Cx& task, Bytes record) { return write(task, std::move(record)); });
+}
+
+}  // namespace aspen::node

@@ -1,0 +1,36 @@
+// What the engine lends to this folder's modules.
+#pragma once
+
+#include "core/group/groups.h"
+#include "core/module/exchange.h"
+#include "core/module/module_set.h"
+
+namespace aspen::copies {
+
+struct Hosting {
+  module::ModuleSet& modules;
+  // One request to the store's leader. Says whether the node was a member.
+  std::function<rt::Task<Result<bool>>(rt::Cx&, NodeId)> remove_from_store;
+  std::function<void(const NodeId&, const std::string& address)> learn_member;
+
+  // The rest works on a member, from Module::start() on; journal() also in Module::restore().
+  std::function<node::Groups&()> groups;
+  std::function<node::Group&()> store;
+  std::function<raft::LogJournal&()> journal;
+  std::function<Result<std::unique_ptr<journal::Directory>>()> open_group_files;
+  std::function<raft::Member()> self;  // without an incarnation
+  std::function<rt::Task<Result<>>(rt::Cx&, module::Caller, std::string action, std::string target,
+                                   std::string detail)>
+      audit;
+};
+
+// Of the modules that keep copies on this member.
+inline std::vector<module::Custodian*> custodians(const Hosting& hosting) {
+  std::vector<module::Custodian*> all;
+  for (const auto& one : hosting.modules.all()) {
+    if (module::Custodian* custodian = one->custodian()) all.push_back(custodian);
+  }
+  return all;
+}
+
+}  // namespace aspen::copies

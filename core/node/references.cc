@@ -1,0 +1,17 @@
+#include "core/node/references.h"
+
+#include "core/blob/archive.h"
+#include "core/copies/group_archive.h"
+#include "core/eventlog/backup.h"
+
+namespace aspen::node {
+
+BackupReferences make_backup_references() {
+  BackupReferences references;
+  references.add("blobs", blob::make_blob_references());
+  references.add("event_logs", eventlog::make_log_references());
+  references.add("program_groups", copies::make_group_references());
+  return references;
+}
+
+}  // namespace aspen::node

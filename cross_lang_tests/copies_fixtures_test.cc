@@ -1,0 +1,14 @@
+#include "core/copies/group_archive.h"
+#include "core/copies/program_groups.h"
+#include "cross_lang_tests/message_fixture.h"
+
+namespace aspen::copies {
+
+TEST(CopiesFixture, Messages) {
+  check_message_fixture<Request>("copies", "request");
+  check_message_fixture<Reply>("copies", "reply");
+  check_message_fixture<GroupRow>("copies", "row");
+  check_message_fixture<GroupRecord>("copies", "saved");
+}
+
+}  // namespace aspen::copies
