@@ -11,5 +11,6 @@ if(ASPEN_TESTS)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME torture_parts COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/torture_test.py
     $<TARGET_FILE:aspen_check_history> $<TARGET_FILE:torture_preload>)
+  add_test(NAME torture_orders COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/orders_test.py)
   set_tests_properties(torture_parts PROPERTIES TIMEOUT 120)
 endif()

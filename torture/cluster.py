@@ -9,12 +9,15 @@ import time
 import history
 from members import Member, tie_to_parent
 from network import Network
+from operator_commands import Operator
+from orders import PRODUCERS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 START_SECONDS_MAX = 60
-WHOLE_SECONDS_MAX = 90  # after the last fault has ended
+WHOLE_SECONDS_MAX = 180  # after the last fault has ended
 EQUAL_SECONDS_MAX = 60
-CLIENT_STOP_SECONDS_MAX = 30
+CLIENT_STOP_SECONDS_MAX = 90
+ORDERS_SECONDS_MAX = 900
 STATUS_SECONDS = 2
 AUDITOR = "auditor"
 READ_BACK = "read-back"
@@ -29,13 +32,16 @@ class Cluster:
         self.directory = directory
         self.tools = tools  # paths: aspen, python, go, preload, checker
         names = [f"n{i + 1}" for i in range(size)]
-        self.clients = ["py1", "py2", "go1"]
+        self.store_clients = ["py1", "py2", "go1"]
+        self.workers = ["worker1", "worker2"]
+        self.clients = [*self.store_clients, *PRODUCERS, *self.workers]
         self.auditors = {name: f"{AUDITOR}-{name}" for name in names}  # each reaches one member only
         self.network = Network([*names, *self.clients, AUDITOR, *self.auditors.values()])
         self.members = [
             Member(name, self.network, tools["aspen"], directory, tools["preload"], mutant) for name in names
         ]
         self.ticket = ""
+        self.operator = Operator(self.operator_command, os.path.join(directory, "operator.log"))
         self.loads = {}  # client: process
         self.last_leader = None
         self.proxy_counts = {}
@@ -57,6 +63,7 @@ class Cluster:
     def down(self):
         """Ends and removes everything; returns what went wrong with it."""
         wrong = []
+        self.operator.abandon()
         for process in self.loads.values():
             if process.poll() is None:
                 process.kill()
@@ -79,7 +86,7 @@ class Cluster:
     def records_complete(self):
         """Ends the load of a cluster that has failed. True when all that clients did is on record."""
         try:
-            self.end_load()
+            self.end_load([client for client in self.store_clients if client in self.loads])
         except Violation:
             return False
         return len(self.records) > 0
@@ -107,6 +114,9 @@ class Cluster:
             raise
         return process.returncode, out, err
 
+    def operator_command(self, arguments):
+        return [*self.network.inside(AUDITOR), self.tools["aspen"], *arguments, "--ticket", self.ticket]
+
     def status(self):
         command = [self.tools["aspen"], "status", "--ticket", self.ticket, "--timeout", f"{STATUS_SECONDS}s"]
         code, out, _ = self.run(AUDITOR, [*command, "-o", "json"], STATUS_SECONDS + 3)
@@ -130,6 +140,9 @@ class Cluster:
         voters = {m["node_id"] for m in status["members"] if m["role"] == "voter" and m["reachable"]}
         return len(status["members"]) == len(self.members) and voters == {m.id for m in self.members}
 
+    def healthy(self):
+        return self.operator.succeeded("health", "--strict")
+
     def poll(self):
         """Members that ended by themselves. One that may (its disk is full) is not among them."""
         return [m for m in self.members if m.poll() and not m.may_end]
@@ -139,15 +152,16 @@ class Cluster:
         while not condition():
             for member in self.poll():
                 raise Violation(member.deaths[-1])
+            self.check_load()
             if time.monotonic() > deadline:
-                raise Violation(f"{complaint} after {seconds} s: {self.status()}")
+                raise Violation(f"{complaint} after {seconds} s: {self.operator.said} {self.status()}")
             time.sleep(0.1)
 
     # --- the load ---
 
     def begin_load(self, seed):
         start = str(time.monotonic_ns())
-        for i, client in enumerate(self.clients):
+        for i, client in enumerate(self.store_clients):
             record = os.path.join(self.directory, client + ".jsonl")
             self.records.append(record)
             if client.startswith("go"):
@@ -155,15 +169,40 @@ class Cluster:
             else:
                 command = [self.tools["python"], os.path.join(HERE, "client.py"), "load", self.ticket, record]
                 command += ["--name", client, "--start", start, "--seed", f"{seed}.{i}", "--threads", "4"]
-            with open(os.path.join(self.directory, client + ".log"), "wb") as log:
-                self.loads[client] = subprocess.Popen(
-                    [*self.network.inside(client), *command],
-                    stdin=subprocess.DEVNULL,
-                    stdout=log,
-                    stderr=log,
-                    preexec_fn=tie_to_parent,
-                    start_new_session=True,
-                )
+            self.start_load(client, command)
+        for worker in self.workers:
+            self.start_application(worker, "work")
+        for producer in PRODUCERS:
+            self.start_application(producer, "produce", producer, self.receipts(producer))
+
+    def start_load(self, client, command):
+        with open(os.path.join(self.directory, client + ".log"), "ab") as log:
+            self.loads[client] = subprocess.Popen(
+                [*self.network.inside(client), *command],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                preexec_fn=tie_to_parent,
+                start_new_session=True,
+            )
+
+    def application(self, role, *arguments):
+        return [self.tools["python"], "-B", os.path.join(HERE, "application.py"), role, self.ticket, *arguments]
+
+    def start_application(self, client, *arguments):
+        self.start_load(client, self.application(*arguments))
+
+    def receipts(self, producer):
+        return os.path.join(self.directory, producer + ".receipts")
+
+    def producing(self):
+        return all(os.path.exists(path) and os.path.getsize(path) for path in map(self.receipts, PRODUCERS))
+
+    def kill_load(self, client):
+        self.check_load()
+        process = self.loads.pop(client)
+        process.kill()
+        process.wait()
 
     def check_load(self):
         for client, process in self.loads.items():
@@ -174,18 +213,18 @@ class Cluster:
         with open(os.path.join(self.directory, client + ".log"), errors="replace") as file:
             return file.read()[-2000:].strip()
 
-    def end_load(self):
+    def end_load(self, clients):
         self.check_load()
-        for process in self.loads.values():
-            process.terminate()
-        for client, process in self.loads.items():
+        for client in clients:
+            self.loads[client].terminate()
+        for client in clients:
             try:
-                status = process.wait(CLIENT_STOP_SECONDS_MAX)
+                status = self.loads[client].wait(CLIENT_STOP_SECONDS_MAX)
             except subprocess.TimeoutExpired:
                 raise Violation(f"client {client} does not end: an operation of it does not") from None
             if status != 0:
                 raise Violation(f"client {client} ended with status {status}: {self.client_log(client)}")
-        self.loads = {}
+            del self.loads[client]
 
     # --- the looks at the end ---
 
@@ -198,6 +237,16 @@ class Cluster:
         status, _, error = self.client("probe", self.ticket, seconds=100)
         if status != 0:
             raise Violation(f"no progress after all faults have ended: {error.strip()[-1000:]}")
+
+    def check_orders(self):
+        """Ends the application; returns its counts and problems."""
+        self.end_load(PRODUCERS)
+        command = self.application("check", *map(self.receipts, PRODUCERS))
+        status, out, error = self.run(AUDITOR, command, ORDERS_SECONDS_MAX)
+        if status != 0:
+            raise Violation(f"the orders cannot be checked: {error.strip()[-1000:]}")
+        self.end_load(self.workers)
+        return json.loads(out)
 
     def read_back(self):
         """Reads all groups once more into a record of their own, so that no lost write goes unseen."""

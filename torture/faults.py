@@ -1,11 +1,12 @@
 """What goes wrong: one small class for each kind.
 
-A fault is made for the phase it happens in and used once: start() does it and says what it did, or returns None when
-this is no time for it; stop() undoes it and may say what came of it; settled() tells when the cluster has got over it. `seconds` is how long it
+A fault is made for the phase it happens in and used once: ready() tells when it may begin; start() does it and says
+what it did; stop() undoes it and may say what came of it; settled() tells when the cluster has got over it. `seconds` is how long it
 lasts, before the lane's pace.
 
-No fault but Replace destroys anything, and that only one member of a whole cluster, so what a majority has
-acknowledged is never allowed to be lost. Availability is: majorities are killed, paused and cut off for a while.
+No fault but Replace and its kin destroys anything, and that only one member, after `aspen health --strict` has
+succeeded, so what was acknowledged is never allowed to be lost.
+Availability is: majorities are killed, paused and cut off for a while.
 """
 
 
@@ -16,6 +17,9 @@ class Fault:
     def __init__(self, cluster, random):
         self.cluster = cluster
         self.random = random
+
+    def ready(self):
+        return True
 
     def start(self):
         raise NotImplementedError
@@ -76,6 +80,21 @@ class KillMost(Kill):
         return self.kill()
 
 
+class KillWorker(Fault):
+    """One of the application's workers, with the items, jobs and daemons that it holds."""
+
+    kind = "kill-worker"
+    seconds = (0.2, 5.0)
+
+    def start(self):
+        self.victim = self.random.choice(self.cluster.workers)
+        self.cluster.kill_load(self.victim)
+        return f"SIGKILL: {self.victim}"
+
+    def stop(self):
+        self.cluster.start_application(self.victim, "work")
+
+
 class Pause(Fault):
     kind = "pause"
 
@@ -118,9 +137,10 @@ class Replace(Fault):
     kind = "replace"
     seconds = (0.2, 2.0)
 
+    def ready(self):
+        return self.cluster.healthy()
+
     def start(self):
-        if not self.cluster.whole():
-            return None
         self.victim = self.one_member()
         self.victim.kill()
         self.victim.wipe()
@@ -133,6 +153,48 @@ class Replace(Fault):
     def settled(self):
         # It says that it serves when it is a voter that has caught up.
         return super().settled() and self.cluster.whole()
+
+
+class Remove(Replace):
+    """As the manual says: `aspen member remove` until it succeeds, then a join with an empty directory."""
+
+    kind = "remove"
+    seconds = (0.0, 0.0)
+
+    def start(self):
+        self.victim = self.one_member()
+        self.victim.may_end = True
+        self.removed = False
+        return f"removed, then joins as a new node: {self.names([self.victim])}"
+
+    def stop(self):
+        pass
+
+    def settled(self):
+        if not self.removed:
+            self.removed = self.cluster.operator.succeeded("member", "remove", self.victim.id)
+            if self.removed:
+                self.victim.kill()
+                self.victim.may_end = False
+                self.victim.empty()
+                super().stop()
+            return False
+        if not super().settled():
+            return False
+        self.cluster.ticket = self.victim.ready["ticket"]  # names the current members
+        return True
+
+
+class RemoveDead(Remove):
+    """The same for a machine that is gone, with all its copies."""
+
+    kind = "remove-dead"
+    seconds = (0.2, 5.0)
+
+    def start(self):
+        what = super().start()
+        self.victim.kill()
+        return f"killed, {what}"
 
 
 # --- network and clocks ---
@@ -247,7 +309,7 @@ class Clock(NetworkFault):
             member.set_clock(0)
 
 
-PROCESS = {fault.kind: fault for fault in (Kill, KillMost, Pause, DiskFull, Replace)}
+PROCESS = {fault.kind: fault for fault in (Kill, KillMost, KillWorker, Pause, DiskFull, Replace, Remove, RemoveDead)}
 NETWORK = {fault.kind: fault for fault in (Partition, OneWay, Loss, Delay, Clock)}
 LANES = {"processes": PROCESS, "network": NETWORK}
 KINDS = [*PROCESS, *NETWORK]

@@ -15,7 +15,7 @@ import struct
 import subprocess
 import time
 
-DISK_MB = 192
+DISK_MB = 384
 PORT = 7000
 OPEN_SECONDS = 600  # that a member may take to serve: it waits for partitions to heal
 STOP_SECONDS_MAX = 20
@@ -213,6 +213,11 @@ class Member:
         """Takes its journal and state away; who it is it still knows. Requires: it does not run."""
         for store in ("journal", "state"):
             shutil.rmtree(os.path.join(self.data, store), ignore_errors=True)
+
+    def empty(self):
+        """Leaves nothing of it: it starts again as a new node. Requires: it does not run."""
+        shutil.rmtree(self.data)
+        self.id = ""
 
     def set_clock(self, offset_s):
         with open(self.clock, "r+b" if os.path.exists(self.clock) else "wb") as file:

@@ -6,7 +6,7 @@ meet. Each lane deals its kinds like cards: every kind once before one comes aga
 
 SHORT_SECONDS = 60.0  # of a run, for which the paces below are just quick enough to have every kind once
 LONG_SECONDS = 600.0
-SETTLE_SECONDS_MAX = 90.0
+SETTLE_SECONDS_MAX = 180.0
 
 
 def pace(seconds):
@@ -57,7 +57,7 @@ class Unsettled(Exception):
 class Lane:
     """One fault at a time: a pause, the fault, then waiting until what it did has settled.
 
-    `make(kind)` gives a fault: start() returns what it does, or None when this is no time for it; stop(); settled().
+    `make(kind)` gives a fault: ready() is asked until it may begin; start() returns what it does; stop(); settled().
     """
 
     def __init__(self, name, deck, make, random, pace, record):
@@ -69,6 +69,7 @@ class Lane:
         self.record = record  # (kind, event, what)
         self.kind = None
         self.fault = None
+        self.waiting = None  # the next fault, until it is ready
         self.stopped = False
         self.stopped_at = 0.0
         self.next_at = None
@@ -84,9 +85,15 @@ class Lane:
         """Does what is due. Without `begin` no further fault begins."""
         if self.next_at is None:
             self.next_at = now + self.random.uniform(0.3, 1.0)
-        if self.fault is None:
-            if begin and now >= self.next_at:
+        if self.waiting is not None:
+            if self.waiting.ready():
                 self._start(now)
+            elif now >= self.next_at:
+                raise Unsettled(f"{self.kind}: could not begin for {SETTLE_SECONDS_MAX:.0f} s")
+        elif self.fault is None:
+            if begin and now >= self.next_at:
+                self.kind = self.deck.deal()
+                self.waiting, self.next_at = self.make(self.kind), now + SETTLE_SECONDS_MAX
         elif not self.stopped:
             if now >= self.next_at:
                 self._stop(now)
@@ -98,14 +105,8 @@ class Lane:
             raise Unsettled(f"{self.kind}: not settled {SETTLE_SECONDS_MAX:.0f} s after its end")
 
     def _start(self, now):
-        self.kind = self.deck.deal()
-        fault = self.make(self.kind)
-        what = fault.start()
-        if what is None:
-            self.deck.put_back(self.kind)
-            self.next_at = now + 0.2
-            return
-        self.record(self.kind, "start", what)
+        fault, self.waiting = self.waiting, None
+        self.record(self.kind, "start", fault.start())
         self.fault, self.stopped = fault, False
         low, high = fault.seconds
         self.next_at = now + self.pace * self.random.uniform(low, high)
@@ -117,5 +118,8 @@ class Lane:
 
     def end(self, now):
         """Ends what is under way."""
+        if self.waiting is not None:
+            self.deck.put_back(self.kind)
+            self.waiting = None
         if self.fault is not None and not self.stopped:
             self._stop(now)

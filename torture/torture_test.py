@@ -49,12 +49,10 @@ class DeckTest(unittest.TestCase):
 class FakeFault:
     seconds = (1.0, 2.0)
 
-    def __init__(self, log, kind, ready=True, settles=True):
+    def __init__(self, log, kind, ready=lambda: True, settles=True):
         self.log, self.kind, self.ready, self.settles = log, kind, ready, settles
 
     def start(self):
-        if not self.ready:
-            return None
         self.log.append(("start", self.kind))
         return "did it"
 
@@ -83,13 +81,19 @@ class LaneTest(unittest.TestCase):
 
     def test_a_kind_for_which_it_is_no_time_waits_for_its_turn(self):
         log, ready = [], [False]
-        lane = lane_of("a", lambda kind: FakeFault(log, kind, ready=ready[0]), [])
+        lane = lane_of("a", lambda kind: FakeFault(log, kind, ready=lambda: ready[0]), [])
         for tick in range(100):
             lane.step(tick * 0.05)
         self.assertEqual(log, [])
         ready[0] = True
         lane.step(6.0)
         self.assertEqual(log, [("start", "a")])
+
+    def test_what_never_gets_ready_is_told(self):
+        lane = lane_of("a", lambda kind: FakeFault([], kind, ready=lambda: False), [])
+        with self.assertRaisesRegex(Unsettled, "a: could not begin"):
+            for tick in range(int(SETTLE_SECONDS_MAX + 10)):
+                lane.step(tick)
 
     def test_what_does_not_settle_is_told(self):
         lane = lane_of("a", lambda kind: FakeFault([], kind, settles=False), [])
