@@ -112,7 +112,7 @@ Result<int> remove(const Common& common, const RemoveArguments& arguments, bool 
   Json document = {{"node_id", id}, {"was_member", removal.was_member != 0}};
   if (arguments.force) document["losses"] = losses;
   if (common.format != Format::JSON) {
-    for (const std::string& loss : losses) fmt::print("given up: {}\n", display(loss, 0));
+    for (const std::string& loss : losses) fmt::print("accepted: {}\n", display(loss, 0));
   }
   if (!limited) deadline = Deadline(common.timeout_ns);
   if (arguments.revoke) return revoke_removed(common, node, deadline, id, std::move(document));

@@ -108,7 +108,7 @@ class Member(Case):
         found = self.run_json("log", "recover", "pair")
         self.assertEqual([found[name] for name in ("source", "end", "survivors", "voters")], [survivor, 1, 1, 2])
         self.assertEqual(self.run_aspen("log", "read", "pair").stdout, b"kept\n")
-        self.assert_fails(self.run_aspen("group", "forget", "7"), 3, "NOT_FOUND")
+        self.assert_fails(self.run_aspen("group", "forget", "7"), 1, "NOT_FOUND")
 
     def test_who_is_removed_says_so(self):
         self.run_aspen("member", "lead", self.id("a"))

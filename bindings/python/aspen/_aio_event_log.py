@@ -37,7 +37,12 @@ class EventLog(EventLogBase, AsyncHandle):
 
     @overload
     async def append(
-        self, data: Bytes, *, expected_offset: int | None = None, log_id: int | None = None, timeout: float | None = None
+        self,
+        data: Bytes,
+        *,
+        expected_offset: int | None = None,
+        log_id: int | None = None,
+        timeout: float | None = None,
     ) -> int: ...
 
     @overload

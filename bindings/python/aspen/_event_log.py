@@ -39,7 +39,12 @@ class EventLog(EventLogBase, Handle):
 
     @overload
     def append(
-        self, data: Bytes, *, expected_offset: int | None = None, log_id: int | None = None, timeout: float | None = None
+        self,
+        data: Bytes,
+        *,
+        expected_offset: int | None = None,
+        log_id: int | None = None,
+        timeout: float | None = None,
     ) -> int: ...
 
     @overload
