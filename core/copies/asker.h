@@ -26,7 +26,8 @@ class Asker {
   // Waits `time` in all. Errors: the member's own; UNSUPPORTED if its release lacks the subprotocol;
   // UNAVAILABLE.
   rt::Task<Result<Reply>> ask(rt::Cx& cx, NodeId node, Request request, DurationNs time);
-  // At the same time.
+  // At the same time. A member that is not connected, or has just kept this asker waiting in vain, gets only
+  // kDoubtTime, so that a dead one does not slow every round.
   rt::Task<Result<std::map<NodeId, Result<Reply>>>> ask_all(rt::Cx& cx, std::set<NodeId> nodes,
                                                             Request request, DurationNs time);
   // One member after the other, once. Errors: the first that cannot pass; UNSUPPORTED if those that answer
@@ -36,6 +37,7 @@ class Asker {
  private:
   const module::Context context_;
   std::optional<NodeId> answered_last_;
+  std::map<NodeId, TimeNs> doubted_until_;
 };
 
 }  // namespace aspen::copies

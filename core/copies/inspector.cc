@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/mutant.h"
 #include "core/copies/program_groups.h"
 #include "core/module/peer_table.h"
 #include "core/rt/timeout.h"
@@ -11,6 +12,7 @@ namespace {
 
 constexpr DurationNs kCensusPatience = 2 * kSecond;  // of a removal or a recovery
 constexpr DurationNs kConfirmTime = kSecond;
+constexpr DurationNs kNoticeTime = 500 * kMillisecond;
 constexpr DurationNs kSettlePause = 100 * kMillisecond;
 constexpr int kLooksMax = 4;
 
@@ -18,16 +20,26 @@ bool is_clean(const module::Shortfall& one) {
   return one.lacking.count == 0 && one.lost.count == 0;
 }
 
-std::string lack_of_quorum(const Census& census, const std::vector<raft::Member>& rest) {
+std::string lack_of_quorum(const NodeId& node, const std::vector<raft::Member>& rest,
+                           const std::set<NodeId>& alive) {
   size_t voters = 0, reachable = 0;
   for (const raft::Member& member : rest) {
     if (member.role != raft::MemberRole::voter) continue;
     ++voters;
-    reachable += census.answers.contains(member.node) || census.outdated.contains(member.node) ? 1 : 0;
+    reachable += alive.contains(member.node) || ASPEN_MUTANT("raft-change-relies-on-the-dead") ? 1 : 0;
   }
   if (2 * reachable > voters) return "";
-  return fmt::format("without {} there would be no quorum: {} of the {} other voters answer",
-                     census.departure->node.to_string(), reachable, voters);
+  return fmt::format(
+      "without {} there would be {} voters, of which {} answer, which is no majority; start the others, or "
+      "remove "
+      "one of those that are gone",
+      node.to_string(), voters, reachable);
+}
+
+std::set<NodeId> nodes_of(const raft::Config& config) {
+  std::set<NodeId> nodes;
+  for (const raft::Member& member : config.members) nodes.insert(member.node);
+  return nodes;
 }
 
 }  // namespace
@@ -94,10 +106,9 @@ rt::Task<Result<raft::Config>> Inspector::current_members(rt::Cx& cx) {
                  context_.identity.id().short_string(), current.error().message);
 }
 
-rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members, Inspect request) {
+rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
+                                                Inspect request) {
   Census census{std::move(members)};
-  std::set<NodeId> nodes;
-  for (const raft::Member& member : census.members.members) nodes.insert(member.node);
   ASPEN_CO_TRY(auto replies, co_await asker_.ask_all(cx, std::move(nodes), request, request.patience));
   for (auto& [node, reply] : replies) {
     Result<Holdings> holdings = expect<Holdings>(std::move(reply));
@@ -109,8 +120,8 @@ rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members
 }
 
 rt::Task<Result<Census>> Inspector::take_whole_census(rt::Cx& cx) {
-  ASPEN_CO_TRY(raft::Config members, co_await current_members(cx));
-  ASPEN_CO_TRY(Census census, co_await take_census(cx, std::move(members), {kCensusPatience}));
+  ASPEN_CO_TRY(const raft::Config members, co_await current_members(cx));
+  ASPEN_CO_TRY(Census census, co_await take_census(cx, members, nodes_of(members), {kCensusPatience}));
   for (const raft::Member& member : census.members.members) {
     if (census.answers.contains(member.node)) continue;
     co_return fail(Code::UNAVAILABLE, "member {} may have a copy, and {}", member.node.short_string(),
@@ -138,7 +149,7 @@ rt::Task<Result<module::Shortfalls>> Inspector::check(rt::Cx& cx, DurationNs pat
   const TimeNs until = cx.after(patience / 2);
   for (int look = 1;; ++look) {
     const raft::Config members = hosting_.store().driver().core().config();
-    ASPEN_CO_TRY(const Census census, co_await take_census(cx, members, {patience}));
+    ASPEN_CO_TRY(const Census census, co_await take_census(cx, members, nodes_of(members), {patience}));
     ASPEN_CO_TRY(module::Shortfalls found, co_await judge(cx, census));
     const bool lost = std::ranges::any_of(found, [](const auto& one) { return one.lost.count > 0; });
     const bool doubtful = (lost && look == 1) || (census.complete() && look < kLooksMax && cx.now() < until);
@@ -172,16 +183,19 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
   ASPEN_CO_TRY(const raft::Config members, co_await current_members(cx));
   ASPEN_CO_TRY(const auto rest, raft::without(members, request.node));
   if (!rest) co_return Report{};
-  Inspect inspect{kCensusPatience, request.node};
-  const Result<Reply> alive = co_await asker_.ask(
-      cx, request.node, Inspect{.leaving = request.node, .phase = request.phase}, kCensusPatience);
-  inspect.moves = alive.has_value();
-  inspect.phase = request.phase;
-  ASPEN_CO_TRY(Census census, co_await take_census(cx, members, inspect));
-  Report report{.member = true, .no_quorum = lack_of_quorum(census, *rest)};
-  if (request.phase == Phase::stay) co_return report;
-  if (inspect.moves && !census.answers.contains(request.node))
-    co_return fail(Code::UNAVAILABLE, "member {} stopped answering", request.node.short_string());
+  // All hear of it before any looks, and the census does not wait for the dead.
+  const Inspect notice{.leaving = request.node, .phase = request.phase};
+  ASPEN_CO_TRY(const auto replies, co_await asker_.ask_all(cx, nodes_of(members), notice, kNoticeTime));
+  std::set<NodeId> alive;
+  for (const auto& [node, reply] : replies) {
+    if (reply || reply.error().code == Code::UNSUPPORTED) alive.insert(node);
+  }
+  Report report{.member = true, .no_quorum = lack_of_quorum(request.node, *rest, alive)};
+  if (request.phase == Phase::stay || !report.no_quorum.empty()) co_return report;
+  const Inspect inspect{kCensusPatience, request.node, replies.at(request.node).has_value()};
+  ASPEN_CO_TRY(Census census, co_await take_census(cx, members, alive, inspect));
+  if (census.answers.size() + census.outdated.size() < alive.size())
+    co_return fail(Code::UNAVAILABLE, "a member has stopped answering");
   if (!census.outdated.empty()) {
     report.immovable =
         fmt::format("member {} runs an older release", census.outdated.begin()->short_string());

@@ -35,7 +35,8 @@ class Inspector {
   // The store's members, linearizably.
   rt::Task<Result<raft::Config>> current_members(rt::Cx& cx);
   Result<> check_change(const module::Caller& caller) const;
-  rt::Task<Result<Census>> take_census(rt::Cx& cx, raft::Config members, Inspect request);
+  rt::Task<Result<Census>> take_census(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
+                                       Inspect request);
   // Of all members, for what must not be decided on a part of them.
   rt::Task<Result<Census>> take_whole_census(rt::Cx& cx);
   rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const Census& census);

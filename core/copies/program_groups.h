@@ -42,6 +42,8 @@ class ProgramGroups final : public module::Module, private module::Custodian {
 
   // As Copies::forget_group.
   rt::Task<Result<>> forget(rt::Cx& cx, const Census& census, uint64_t group);
+  // Lists the groups that this member has a part in. That is also done every kRegisterPeriod.
+  rt::Task<Result<>> update_rows(rt::Cx& cx);
   // This member has left the group. If others remain, they list it again. A failure is retried in the
   // background.
   rt::Task<Result<>> unlist(rt::Cx& cx, uint64_t group);
@@ -55,7 +57,6 @@ class ProgramGroups final : public module::Module, private module::Custodian {
 
   rt::Task<Result<Rows>> read_rows(rt::Cx& cx, bool stale);
   rt::Task<Result<>> keep_rows(rt::Cx& cx);
-  rt::Task<Result<>> update_rows(rt::Cx& cx);
   rt::Lane& lane();
 
   const module::Context context_;

@@ -13,6 +13,7 @@ constexpr DurationNs kRoundTime = 8 * kSecond;
 constexpr DurationNs kRoundPause = 50 * kMillisecond;
 // Far less than kLeavingTime, so that the member still holds nothing when its removal commits.
 constexpr DurationNs kStoreAttemptTime = 4 * kSecond;
+constexpr DurationNs kSilenceTime = 2 * kSecond;  // before data on a silent member is taken for lost
 constexpr size_t kSentencesInError = 6;
 
 std::vector<std::string> sentences(const Report& report,
@@ -37,7 +38,7 @@ std::string in_brief(Report report, module::Shortfall::Objects module::Shortfall
 }  // namespace
 
 rt::Task<Result<Removal>> MemberRemoval::run(rt::Cx& cx) {
-  progressed_at_ = cx.now();
+  progressed_at_ = movable_at_ = cx.now();
   std::optional<Error> obstacle;
   for (TimeNs patient_until = cx.after(kRemovalPatience);;) {
     const Result<bool> removed = co_await round(cx);
@@ -78,6 +79,9 @@ rt::Task<Result<bool>> MemberRemoval::round(rt::Cx& cx) {
   outcome_.was_member = true;
   if (!report->no_quorum.empty()) co_return fail(Code::UNAVAILABLE, "{}", report->no_quorum);
   outcome_.losses = sentences(*report, &module::Shortfall::lost, "would be lost");
+  if (report->immovable.empty()) movable_at_ = cx.now();
+  if (!outcome_.losses.empty() && !report->immovable.empty() && cx.now() - movable_at_ < kSilenceTime)
+    co_return fail(Code::UNAVAILABLE, "{}", refusal(*report).message);
   if (!outcome_.losses.empty() && !force_) co_return std::unexpected(refusal(*report));
   const bool unchecked = std::ranges::any_of(report->shortfalls, &module::Shortfall::unchecked);
   if (!unchecked) note_progress(*report, cx.now());

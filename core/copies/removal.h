@@ -44,6 +44,7 @@ class MemberRemoval {
   uint64_t moved_bytes_ = 0;
   std::optional<uint64_t> received_bytes_;
   TimeNs progressed_at_ = 0;
+  TimeNs movable_at_ = 0;
   bool stalled_ = false;
 };
 

@@ -7,6 +7,7 @@ namespace aspen::eventlog {
 namespace {
 
 constexpr DurationNs kBackupCallTime = 15 * kSecond;
+constexpr DurationNs kStaleFindTime = 5 * kSecond;  // for any replica of a log
 constexpr int kCopyAttemptsMax = 5;
 
 rt::Task<Result<Reply>> bounded_call(rt::Cx& cx, Router& router, std::string name, Request request) {
@@ -17,7 +18,11 @@ rt::Task<Result<Reply>> bounded_call(rt::Cx& cx, Router& router, std::string nam
 rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, module::Backup& backup) {
   const bool stale = backup.stale();
   Export wanted{.id = entry.id(), .stale = stale, .state = true};
-  ASPEN_CO_TRY(Data encoded, expect<Data>(co_await bounded_call(cx, router, entry.name, wanted)));
+  const auto find = [&](rt::Cx& task) { return router.call(task, entry.name, wanted); };
+  Result<Reply> found = co_await rt::timeout(cx, stale ? kStaleFindTime : kBackupCallTime, find);
+  if (!found && stale && found.error().code == Code::DEADLINE_EXCEEDED)
+    found.error().message = "no replica of it answers";
+  ASPEN_CO_TRY(Data encoded, expect<Data>(std::move(found)));
   ASPEN_CO_TRY(const State state, codec::decode<State>(encoded.bytes, "state of a log"));
   ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(entry)));
   wanted = {entry.id(), stale, false, state.first_page(), state.end_page()};

@@ -153,6 +153,7 @@ rt::Task<Result<Found>> Replica::find(rt::Cx& cx, Query query) {
 rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Write& write) {
   const bool adds =
       std::ranges::any_of(write.items, [](const Item& item) { return std::holds_alternative<Append>(item); });
+  if (adds) check_space();
   using Adds = raft::Driver::Adds;
   ASPEN_CO_TRY(const Bytes reply,
                co_await propose(cx, codec::encode(write), adds ? Adds::data : Adds::nothing));
@@ -223,19 +224,11 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Export& wanted) {
   export_until_ = cx.now() + kExportPinTime;
   if (export_pin_ == nullptr) export_pin_ = storage->pin(first_page());
   if (wanted.state) co_return Data{storage->inspect([](const State& state) { return codec::encode(state); })};
-  for (;;) {
-    const Result<Pages> pages =
-        co_await host_.reads->run(cx, [&] { return storage->read_pages(wanted.page, wanted.end_page); });
-    if (pages) co_return Data{codec::encode(*pages)};
-    if (pages.error().code == Code::UNAVAILABLE && wanted.page < first_page()) {
-      co_return fail(Code::COMPACTED, "retention removed a part of {} while it was copied", title(name()));
-    }
-    if (pages.error().code != Code::CORRUPT) co_return std::unexpected(pages.error());
-    const Result<> repaired = co_await repair(cx, storage, pages.error().revision);
-    if (repaired) continue;
-    co_return fail(repaired.error().code, "{} is damaged: {}; {}; trim or delete the log", title(name()),
-                   pages.error().message, repaired.error().message);
-  }
+  const Result<Pages> pages = co_await read_pages(cx, storage, wanted.page, wanted.end_page);
+  if (pages) co_return Data{codec::encode(*pages)};
+  if (pages.error().code == Code::UNAVAILABLE && wanted.page < first_page())
+    co_return fail(Code::COMPACTED, "retention removed a part of {} while it was copied", title(name()));
+  co_return std::unexpected(pages.error());
 }
 
 rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Fetch& fetch) {

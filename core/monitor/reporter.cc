@@ -1,6 +1,7 @@
 #include "core/monitor/reporter.h"
 
 #include "core/base/mutant.h"
+#include "core/base/release.h"
 #include "core/module/peer_table.h"
 #include "core/module/series.h"
 #include "core/monitor/samples.h"
@@ -10,7 +11,7 @@
 namespace aspen::monitor {
 
 rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) {
-  Report made{.release = ASPEN_VERSION,
+  Report made{.release = fmt::format("{}+{}", release_version(), release_commit()),
               .received_at = context_.executor.env().wall_now(),
               .ticket_expiry = context_.identity.membership.not_after};
   if (host_.vitals()) {
@@ -69,7 +70,7 @@ rt::Task<Result<Vitals>> Reporter::examine(rt::Cx& cx, Ask ask) {
 std::vector<Sample> Reporter::measure(bool with_names) const {
   std::map<std::string, module::Counters> all = host_.counters();
   module::Counters& node = all["node"];
-  node[module::series("build_info", "version", ASPEN_VERSION)] = 1;
+  node[module::series("build_info", "version", release_version())] = 1;
   node["uptime_ns"] = context_.executor.now() - opened_;
   if (const WallNs expiry = context_.identity.membership.not_after)
     node["ticket_expiry_timestamp_ns"] = expiry;

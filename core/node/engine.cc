@@ -620,8 +620,15 @@ rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, 
     if (anew) ASPEN_CHECK(ProgramMachine::erase(*directory, id));
     return ProgramMachine::open(std::move(directory), id, std::move(program.queue), std::move(ways));
   };
-  co_return co_await groups->open(
-      cx, {.id = id, .make = std::move(make), .found = program.found, .log_entries_max = entries_max});
+  ASPEN_CO_CHECK(co_await groups->open(
+      cx, {.id = id, .make = std::move(make), .found = program.found, .log_entries_max = entries_max}));
+  // So that the group is missed if this member dies right away. Without the store's quorum it is listed
+  // later.
+  if (replica_->group().leader() != nullptr)
+    (void)co_await rt::timeout(cx, kSecond, [this](rt::Cx& task) {
+      return modules_->get<copies::ProgramGroups>().update_rows(task);
+    });
+  co_return Result<>();
 }
 
 rt::Task<Result<>> Engine::leave_group(rt::Cx& cx, raft::GroupId id) {

@@ -1,0 +1,114 @@
+"""A backup is one state that the cluster was in, and says what it lacks."""
+
+import json
+import os
+import subprocess
+import threading
+
+import aspen
+import pytest
+from demo_support import ASPEN
+from members_support import Members, Sum, until
+
+
+@pytest.fixture
+def members(tmp_path):
+    cluster = Members(tmp_path)
+    yield cluster
+    cluster.stop()
+
+
+def test_a_backup_under_load_is_one_moment_of_store_logs_and_groups(members, tmp_path):
+    members.add(), members.add()
+    stop, rounds = threading.Event(), [0]
+    with aspen.join(tmp_path / "program", "127.0.0.1:0", members.ticket) as node:
+        group = node.open_group(7, Sum(), found=True)
+        logs = [node.event_log(name) for name in ("a", "b")]
+
+        def work():
+            while not stop.is_set():
+                logs[0].append("x")
+                node.kv.put("count", str(rounds[0] + 1))
+                group.propose("1")
+                logs[1].append("x")
+                rounds[0] += 1
+
+        worker = threading.Thread(target=work)
+        worker.start()
+        try:
+            for number in range(4):
+                until(lambda: rounds[0] > 20 * (number + 1))  # noqa: B023
+                if number % 2:
+                    node.backup(tmp_path / f"backup{number}")
+                else:
+                    assert members.json("backup", tmp_path / f"backup{number}")["consistent"]
+        finally:
+            stop.set()
+            worker.join()
+    for number in range(4):
+        assert aspen.verify(tmp_path / f"backup{number}").ok
+        with aspen.open(tmp_path / f"restored{number}", restore_from=tmp_path / f"backup{number}") as node:
+            group = node.open_group(7, Sum())
+            first, last = (node.event_log(name).info().end for name in ("a", "b"))
+            counts = [first, int(node.kv.get("count").value), int(group.query()), last]
+            assert counts == sorted(counts, reverse=True) and first - last <= 1 and last > 20
+            assert int(group.propose("1")) == counts[2] + 1
+
+
+def test_a_closed_group_is_backed_up_with_its_saved_state(tmp_path):
+    with aspen.open(tmp_path / "data") as node:
+        with node.open_group(7, Sum(), found=True) as group:
+            group.propose("5")
+        node.backup(tmp_path / "closed")
+        node.open_group(7, Sum()).propose("2")
+        node.backup(tmp_path / "open")
+    for name, total in (("closed", b"5"), ("open", b"7")):
+        with aspen.open(tmp_path / f"from-{name}", restore_from=tmp_path / name) as node:
+            assert node.open_group(7, Sum(), found=True).query() == total
+
+
+def test_what_is_deleted_during_a_slow_backup_is_still_in_it(members, tmp_path):
+    members.add()
+    with aspen.connect(members.ticket) as node:
+        node.kv.put("filler", os.urandom(1_000_000))
+        for name in "abcdefghij":
+            node.event_log(name).append_many([os.urandom(100_000)] * 30)
+        digest = node.blobs.put(b"model")
+        command = [ASPEN, "backup", "-", "--ticket", members.ticket]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as backup:
+            archive = backup.stdout.read(1000)
+            for name in "abcde":
+                node.event_log(name).delete()
+            for name in "fghij":
+                node.event_log(name).trim(30)
+            node.blobs.unpin(digest)
+            assert node.blobs.gc().blobs == 0
+            archive += backup.stdout.read()
+        assert backup.returncode == 0
+        assert node.blobs.gc().blobs == 1
+    (tmp_path / "backup").mkdir()
+    subprocess.run(["tar", "-x", "-C", tmp_path / "backup"], input=archive, check=True)
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        assert [len(list(node.event_log(name).read())) for name in "abcdefghij"] == [30] * 10
+        assert node.blobs.get(digest) == b"model"
+
+
+def test_a_stale_backup_names_what_it_leaves_out(members, tmp_path):
+    first = members.add()
+    with aspen.connect(members.ticket) as node:
+        node.event_log("ledger").configure(replicas=1)
+        node.event_log("kept").append("x")
+        digest = node.blobs.put(b"single", 1)
+    members.add(), members.add()
+    members.wait_until_healthy()
+    first.kill()
+    made = members.run("backup", "--stale", tmp_path / "backup")
+    verified = members.run("verify", tmp_path / "backup")
+    assert (made.returncode, verified.returncode) == (0, 0), made.stderr + verified.stdout
+    for said in (made.stderr, verified.stdout):
+        assert "lacks log ledger" in said and f"lacks blob {digest}" in said and "kept" not in said
+    manifest = json.loads((tmp_path / "backup/manifest.json").read_text())
+    assert {(one["kind"], one["name"]) for one in manifest["omitted"]} == {("log", "ledger"), ("blob", digest)}
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        assert [record.data for record in node.event_log("kept").read()] == [b"x"]
+        assert digest in " ".join(node.health().problems)
