@@ -135,6 +135,7 @@ constexpr Description kDescriptions[] = {
     {"rpc_active", "Requests in progress, by service."},
     {"rpc_retries_total", "Attempts that a retry policy added."},
     {"rpc_hedges_total", "Attempts that hedging added."},
+    {"rpc_ejections_total", "Times that a provider lost its traffic because its calls kept timing out."},
     {"rpc_breaker_rejections_total", "Calls refused by an open circuit breaker."},
     {"rpc_shed_total", "Requests refused because of overload."},
     {"rpc_repeats_total", "Requests recognised as repeats of an earlier one."},

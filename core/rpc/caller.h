@@ -11,6 +11,7 @@
 #include <list>
 
 #include "core/rpc/directory.h"
+#include "core/rpc/outliers.h"
 #include "core/rpc/part_queue.h"
 #include "core/rt/cached_allocator.h"
 #include "core/rt/list.h"
@@ -129,6 +130,8 @@ class Caller {
   Link* choose(OutgoingCall& call, Directory::Route& route);
   Link* choose_best(OutgoingCall& call, Directory::Route& route);
   bool eligible(const OutgoingCall& call, const NodeId& node) const;
+  // Chosen only if no other provider can be.
+  bool is_last_resort(const OutgoingCall& call, const NodeId& node);
   // Lower is better.
   uint64_t score(const CallOptions& options, const NodeId& node);
   Link* usable_link(OutgoingCall& call, const NodeId& node);
@@ -149,6 +152,7 @@ class Caller {
   Io& io_;
   Directory& directory_;
   std::map<NodeId, Link> links_;
+  Outliers outliers_;
   Calls parked_;
   uint64_t last_id_ = 0;
   uint64_t choices_ = 0;

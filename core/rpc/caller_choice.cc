@@ -26,6 +26,10 @@ bool Caller::eligible(const OutgoingCall& call, const NodeId& node) const {
   return directory_.matches(node, *call.options) && std::ranges::count(call.refused_by_, node) == 0;
 }
 
+bool Caller::is_last_resort(const OutgoingCall& call, const NodeId& node) {
+  return directory_.suspect(node) || outliers_.ejected(node, call.target.service, io_.now());
+}
+
 Caller::Link* Caller::usable_link(OutgoingCall& call, const NodeId& node) {
   Link& link = link_to(node);
   if (link.phase <= Phase::probing) return &link;
@@ -43,7 +47,7 @@ Caller::Link* Caller::choose(OutgoingCall& call, Directory::Route& route) {
   for (const bool suspect : {false, true}) {
     for (size_t left = route.providers.size(); left > 0; --left) {
       const NodeId& node = route.providers[route.next++ % route.providers.size()];
-      if (directory_.suspect(node) != suspect || !eligible(call, node)) continue;
+      if (is_last_resort(call, node) != suspect || !eligible(call, node)) continue;
       if (Link* link = usable_link(call, node)) return link;
     }
   }
@@ -77,7 +81,7 @@ Caller::Link* Caller::choose_best(OutgoingCall& call, Directory::Route& route) {
   for (size_t position = 0; position < route.providers.size(); ++position) {
     const NodeId& node = node_at(position);
     if (!eligible(call, node)) continue;
-    candidates.push_back({directory_.suspect(node), call.tried != nullptr && call.tried->contains(node),
+    candidates.push_back({is_last_resort(call, node), call.tried != nullptr && call.tried->contains(node),
                           score(*call.options, node), route.chosen_at[node], position});
   }
   if (candidates.empty() && call.refused_by_.empty())

@@ -104,6 +104,30 @@ TEST_F(RpcCaller, ASuspectIsTheLastResort) {
   EXPECT_EQ(sent_, "abbb");
 }
 
+TEST_F(RpcCaller, AProviderThatKeepsTimingOutIsOnlyProbedUntilItReplies) {
+  provide("ab");
+  // Returns the providers of so many calls, of which those to `blocked` time out.
+  const auto run = [this](int count, char blocked) {
+    for (int i = 0; i < count; ++i) {
+      OutgoingCall& call = start();
+      if (sent_.back() == blocked) expire(call);
+      EXPECT_TRUE(caller_.receive(id(sent_.back()), frame::Reply{.id = sent_.size()}));
+    }
+    return std::ranges::count(sent_.substr(sent_.size() - count), 'a');
+  };
+  EXPECT_EQ(run(20, 'a'), 3);
+  pass(kOutlierPause);
+  EXPECT_EQ(run(20, 'a'), 1);
+  pass(kOutlierPause);
+  options_.routing = Routing::least_loaded;
+  EXPECT_EQ(run(20, 'a'), 0);
+  options_ = {.provider = id('a')};
+  EXPECT_EQ(run(1, 'a'), 1);
+  options_ = {};
+  pass(kOutlierPauseMax);
+  EXPECT_EQ(run(20, 0), 10);
+}
+
 TEST_F(RpcCaller, ASlowDialFailsOver) {
   provide("ab");
   frozen_ = 'a';

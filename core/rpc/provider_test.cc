@@ -170,6 +170,17 @@ TEST_F(RpcProvider, ARepeatRunsOnlyIfTheEarlierCallLeftNoReply) {
   EXPECT_NE(run(keyed), 0u);
 }
 
+TEST(RpcReplyCache, ARepeatHasTheSameHeadersExceptForTraceContext) {
+  const auto print = [](module::Headers headers) {
+    return ReplyCache::fingerprint({}, {.headers = std::move(headers), .idempotency_key = "k"});
+  };
+  const Hash acme = print({{"tenant", "acme"}, {"user", "ada"}});
+  EXPECT_EQ(acme, print({{"user", "ada"}, {"traceparent", "1"}, {"tenant", "acme"}, {"tracestate", "2"}}));
+  EXPECT_NE(acme, print({{"tenant", "globex"}, {"user", "ada"}}));
+  EXPECT_NE(acme, print({{"tenant", "acme"}}));
+  EXPECT_NE(print({{"ab", "c"}}), print({{"a", "bc"}}));
+}
+
 TEST(RpcReplyCache, OneTicketEvictsOnlyItsOwnReplies) {
   ReplyCache cache;
   cache.insert({0}, 2, {"small"}, 0);

@@ -3,7 +3,18 @@
 namespace aspen::rpc {
 
 Hash ReplyCache::fingerprint(const NodeId& caller, const frame::Call& call) {
-  return hash("aspen rpc repeat", {caller.view(), call.service, call.method, call.idempotency_key,
+  std::map<std::string_view, std::string_view> sorted;
+  for (const module::Header& header : call.headers) {
+    if (header.name != "traceparent" && header.name != "tracestate")
+      sorted.emplace(header.name, header.value);
+  }
+  wire::Writer writer;
+  for (const auto& [name, value] : sorted) {
+    writer.bytes(name);
+    writer.bytes(value);
+  }
+  const Bytes headers = writer.take();
+  return hash("aspen rpc repeat", {caller.view(), call.service, call.method, call.idempotency_key, headers,
                                    call.body.encoding == Encoding::json ? "json" : "raw", call.body.data});
 }
 

@@ -15,6 +15,7 @@ namespace aspen::rpc {
 class ReplyCache {
  public:
   // Covers the caller and the request too, so a key that is reused never returns another call's reply.
+  // Of the headers it leaves out the trace context, which differs between repeats.
   static Hash fingerprint(const NodeId& caller, const frame::Call& call);
 
   // Null if there is none. Valid until the next change.
