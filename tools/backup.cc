@@ -75,7 +75,9 @@ std::vector<std::string> gaps_of(const Json& backup) {
   if (const uint64_t count = backup.value("omitted_count", uint64_t{0}); count > lines.size())
     lines.push_back(fmt::format("the backup lacks {} more objects", count - lines.size()));
   if (!backup.value("consistent", true))
-    lines.emplace_back("the backup's logs or groups were copied at another moment than its store");
+    lines.emplace_back(
+        "the backup was made without a quorum or part by part: its parts may differ in age, and "
+        "lack acknowledged writes");
   return lines;
 }
 

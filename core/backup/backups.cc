@@ -3,6 +3,7 @@
 #include <atomic>
 
 #include "core/backup/module_parts.h"
+#include "core/backup/replayed_state.h"
 #include "core/backup/tar_directory.h"
 #include "core/base/buggify.h"
 #include "core/base/log.h"
@@ -195,7 +196,7 @@ rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
     if (copy.complete) co_return Result<>();
     if (cut.has_outdated_member() || (stale && (!current || cx.now() >= until))) {
       const bool doubtful = cut.settle_for_less();
-      copy.consistent = !doubtful && (current || cut.captured().empty());
+      copy.consistent = current && !doubtful;
       co_return Result<>();
     }
     const Result<> slept =
@@ -221,6 +222,11 @@ rt::Task<Result<std::shared_ptr<Backups::Source>>> Backups::open_source(rt::Cx& 
   const raft::Driver& driver = replica_->driver();
   while (driver.replacing()) ASPEN_CO_CHECK(co_await cx.sleep(kPoll));
   if (driver.failure()) co_return std::unexpected(replica_->group().stopped_here(*driver.failure()));
+  if (const raft::Log& log = driver.core().log();
+      stale && driver.leader() == raft::kNobody && log.last_index() > replica_->machine().applied()) {
+    co_return std::make_shared<Source>(*this, replayed_state(replica_->machine(), log),
+                                       BackupOrigin{network_, self_, log.last_term()});
+  }
   const raft::Term term = driver.core().snapshot_meta(replica_->machine().applied()).term;
   ASPEN_CO_TRY(auto chunks, replica_->machine().snapshot());
   co_return std::make_shared<Source>(*this, std::move(chunks), BackupOrigin{network_, self_, term});

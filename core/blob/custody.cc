@@ -42,14 +42,25 @@ rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<
   const std::shared_ptr<Scan> awaited = slot;
   while (!awaited->outcome && cx.now() < until) ASPEN_CO_CHECK(co_await wait_until(cx, awaited->done, until));
   const module::Shortfall unchecked{.kind = "blob", .unchecked = true};
-  co_return module::Shortfalls{awaited->outcome ? awaited->outcome->value_or(unchecked) : unchecked};
+  module::Shortfalls all{awaited->outcome ? awaited->outcome->value_or(unchecked) : unchecked};
+  module::Shortfall damaged{"blob", "put the blob again, or restore a backup"};
+  for (const std::string& digest : departure ? std::vector<std::string>() : keeper_.beyond_repair()) {
+    if (damaged.lost.count == module::kShortfallsNamedMax) break;
+    const Result<std::optional<Entry>> entry =
+        co_await parts_.catalog.find(cx, digest, Catalog::From::replica);
+    if (entry && *entry && !(*entry)->collectable(parts_.wall_now(), 0))
+      damaged.lost.add(digest, "is damaged, and has no intact copy");
+  }
+  if (damaged.lost.count > 0) all.push_back(std::move(damaged));
+  co_return all;
 }
 
 rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeNs settle_until) {
   (void)co_await parts_.files.load(cx);  // if that fails, this member has no copy to offer
   const auto from = basis.departure ? Catalog::From::quorum : Catalog::From::replica;
   module::Shortfall found{"blob", "put the blob again, restore a backup, or unpin it"};
-  if (basis.departure && basis.departure->node == parts_.self()) found.lacking.count = keeper_.sole_uploads;
+  if (basis.departure && basis.departure->node == parts_.self() && keeper_.sole_uploads > 0)
+    found.lacking.add("upload", "with one replica is still open on the member; commit or close its writer");
   std::vector<std::string> settling;
   Page page;
   do {
@@ -112,8 +123,8 @@ void Custody::judge_departure(const Basis& basis, const Entry& entry, module::Sh
   if (!failure || is_transient(*failure)) {
     found.lacking.add(entry.digest,
                       failure ? "cannot be copied yet: " + failure->message : "is being copied");
-  } else if (at_risk) {
-    found.lost.add(entry.digest, "has no other copy, and cannot be copied: " + failure->message);
+  } else if (at_risk || (is_self && failure->code == Code::IO && !entry.collectable(parts_.wall_now(), 0))) {
+    found.lost.add(entry.digest, "has no other intact copy, and cannot be copied: " + failure->message);
   }
 }
 

@@ -50,10 +50,23 @@ std::set<NodeId> Keeper::live_members() const {
 }
 
 View Keeper::leaving_view(const std::string& digest) const {
-  View view{parts_.self(), live_members(), parts_.wall_now(), parts_.files.has(digest), false, true};
+  View view{parts_.self(), live_members(), parts_.wall_now(),          parts_.files.has(digest),
+            false,         true,           confirmed_.contains(digest)};
   view.available.erase(parts_.self());
   for (const NodeId& node : leaving()) view.available.erase(node);
   return view;
+}
+
+std::vector<std::string> Keeper::beyond_repair() const {
+  std::vector<std::string> digests;
+  for (const auto& [digest, due] : due_) {
+    if (due.verify && due.failure && due.failure->code == Code::CORRUPT) digests.push_back(digest);
+  }
+  return digests;
+}
+
+void Keeper::trust_others(const std::string& digest) {
+  if (!check_staying()) confirmed_.insert(digest);
 }
 
 bool Keeper::has_to_hand_over(const Entry& entry) const {
@@ -119,6 +132,7 @@ void Keeper::update_members() {
   const bool leaves = !check_staying();
   if (std::exchange(available_, available) == available && was_leaving_ == leaves) return;
   was_leaving_ = leaves;
+  if (!leaves) confirmed_.clear();
   members_changed_ = true;
 }
 
@@ -246,6 +260,10 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
         break;
       case Step::spread:
         ASPEN_CO_CHECK(co_await spread(cx, *entry, Chore::copy));
+        trust_others(digest);
+        break;
+      case Step::confirm:
+        ASPEN_CO_CHECK(co_await confirm_other(cx, *entry));
         break;
       case Step::leave:
         ASPEN_CO_CHECK(co_await leave(cx, *entry));
@@ -284,6 +302,7 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   ASPEN_CO_TRY(std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
   if (!entry) co_return no_such_blob(digest);
   ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));
+  if (had) received_bytes_ += layout.size;  // verifying counts as progress too
   Reader reader(parts_, *entry, layout, true);
   const auto from_others = [&](rt::Cx& task, size_t chunk) {
     received_bytes_ += layout.length(chunk);
@@ -364,6 +383,18 @@ rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
     if (copied || cx.cancelled()) break;
   }
   co_return copied;
+}
+
+rt::Task<Result<>> Keeper::confirm_other(rt::Cx& cx, const Entry& entry) {
+  Result<> confirmed = fail(Code::UNAVAILABLE, "no other holder is available");
+  const View view = leaving_view(entry.digest);
+  for (const NodeId& node : view.available) {
+    if (!entry.holders.contains(node)) continue;
+    confirmed = co_await parts_.members.tend(cx, node, {entry.digest, Chore::copy});
+    if (confirmed || cx.cancelled()) break;
+  }
+  if (confirmed) trust_others(entry.digest);
+  co_return confirmed;
 }
 
 rt::Task<Result<>> Keeper::leave(rt::Cx& cx, const Entry& entry) {

@@ -40,6 +40,10 @@ class Keeper {
   bool has_to_hand_over(const Entry& entry) const;
   // Looks at the blob now, unless that has failed before. Returns that failure.
   std::optional<Error> expedite(const std::string& digest);
+  // Blobs of which this member has found no intact copy anywhere.
+  std::vector<std::string> beyond_repair() const;
+  // The other holders have verified the blob just now.
+  void trust_others(const std::string& digest);
   // Errors: UNAVAILABLE while this member is being removed.
   Result<> check_staying() const;
   size_t sole_uploads = 0;  // under way, and acknowledged with no other copy than this member's
@@ -76,6 +80,7 @@ class Keeper {
   rt::Task<Result<>> discard(rt::Cx& cx, std::string digest);
   rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
   rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
+  rt::Task<Result<>> confirm_other(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<>> shed(rt::Cx& cx);
 
   Parts& parts_;
@@ -86,6 +91,7 @@ class Keeper {
   std::map<NodeId, TimeNs> leaving_;  // until then
   bool members_changed_ = false;      // since the last sweep
   bool was_leaving_ = false;
+  std::set<std::string> confirmed_;  // as View::confirmed
   WallNs retain_since_ = 0;
   uint64_t received_bytes_ = 0;
   rt::Semaphore large_copies_;

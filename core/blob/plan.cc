@@ -11,7 +11,9 @@ Step next_step(const std::optional<Entry>& entry, const View& view) {
   if (view.leaving) {
     const size_t wanted = std::clamp<size_t>(view.available.size(), 1, std::max<size_t>(entry->replicas, 1));
     if (entry->holders.contains(view.self) != view.has_file) return Step::hold;
-    return view.has_file && live.size() < wanted ? Step::spread : Step::none;
+    if (!view.has_file) return Step::none;
+    if (!live.empty() && !view.confirmed) return Step::confirm;
+    return live.size() < wanted ? Step::spread : Step::none;
   }
   const bool in_charge = view.self == (live.empty() ? *view.available.begin() : live.front());
   if (entry->collectable(view.now, kCollectGrace)) return in_charge ? Step::collect : Step::none;

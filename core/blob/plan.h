@@ -15,6 +15,7 @@ struct View {
   bool hot = false;  // this node's programs read it often
   // This member is being removed, and `available` has only the others that are up and stay.
   bool leaving = false;
+  bool confirmed = false;  // since then, another holder has verified its copy
 };
 
 enum class Step : uint8_t {
@@ -25,6 +26,7 @@ enum class Step : uint8_t {
   attract,  // fetch a copy for this node's readers
   spread,   // have another member fetch a copy
   leave,    // drop a surplus copy
+  confirm,  // have another holder verify its copy, before this member is removed
 };
 
 Step next_step(const std::optional<Entry>& entry, const View& view);

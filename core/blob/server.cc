@@ -121,6 +121,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request)
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, layout.digest));
+  if (request.majority > 1) keeper_.trust_others(layout.digest);
   ASPEN_CO_CHECK(co_await draft.install(cx, layout));
   Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
   keeper_.review(layout.digest, kStragglerTime);  // by then the other holders are listed, or are missing

@@ -80,19 +80,19 @@ Standing standing_of(const Census& census, uint64_t group, const std::vector<Nod
 }
 
 module::Shortfalls merge_inspections(const Census& census) {
-  std::map<std::string, std::vector<const module::Shortfall*>> by_kind;
+  std::map<std::pair<std::string, std::string>, std::vector<const module::Shortfall*>> by_kind;
   for (const auto& [node, holdings] : census.answers) {
-    for (const module::Shortfall& one : holdings.shortfalls) by_kind[one.kind].push_back(&one);
+    for (const module::Shortfall& one : holdings.shortfalls) by_kind[{one.kind, one.remedy}].push_back(&one);
   }
   const auto lost = [](const module::Shortfall* one) { return one->lost.count; };
   const auto lacking = [](const module::Shortfall* one) { return one->lacking.count; };
   const auto both = [](const module::Shortfall* one) { return one->lost.count + one->lacking.count; };
   module::Shortfalls merged;
-  for (auto& [kind, all] : by_kind) {
+  for (auto& [key, all] : by_kind) {
     const bool unchecked = std::erase_if(all, [](const auto* one) { return one->unchecked; }) > 0;
-    module::Shortfall& sum = merged.emplace_back(module::Shortfall{.kind = kind, .unchecked = unchecked});
+    module::Shortfall& sum = merged.emplace_back(
+        module::Shortfall{.kind = key.first, .remedy = key.second, .unchecked = unchecked});
     if (all.empty()) continue;
-    sum.remedy = all.front()->remedy;
     if (census.departure) {
       sum.lost = std::ranges::max(all, {}, lost)->lost;
       sum.lacking = std::ranges::max(all, {}, lacking)->lacking;

@@ -51,8 +51,9 @@ struct Standing {
 Standing standing_of(const Census& census, uint64_t group, const std::vector<NodeId>& expected,
                      const raft::Config& founders = {});
 
-// Combines what the members' own inspections found, each for the whole network. An object is lost if all
-// agree, since one may have a copy that the others do not know of; but any one can object to a departure.
+// Combines what the members' own inspections found, each for the whole network. Findings with one kind and
+// remedy belong together. An object is lost if all that report those agree, since one may have a copy that
+// the others do not know of; but any one can object to a departure.
 module::Shortfalls merge_inspections(const Census& census);
 
 }  // namespace aspen::copies

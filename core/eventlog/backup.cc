@@ -64,19 +64,28 @@ class LogCapture final : public module::Capture {
   LogCapture(std::shared_ptr<Replica> replica, std::shared_ptr<const void> files)
       : replica_(std::move(replica)), files_(std::move(files)), storage_(replica_->storage()) {
     entry_ = codec::encode(replica_->row().entry);
-    storage_->inspect([this](const State& state) {
-      state_ = codec::encode(state);
-      page_ = state.first_page();
-      end_page_ = state.end_page();
-    });
+    State state = storage_->inspect([](const State& current) { return current; });
+    page_ = state.first_page();
+    stored_end_ = state.end_page();
     pin_ = storage_->pin(page_);
+    for (const raft::EntryPtr& entry : replica_->unapplied()) {
+      state.applied = entry->index;
+      state.term = entry->term;
+      if (entry->kind == raft::EntryKind::command) state.apply(entry->data, entry->time, replayed_);
+    }
+    state_ = codec::encode(state);
+    page_ = state.first_page();
+    end_page_ = state.end_page();
   }
 
   rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
     if (!entry_.empty()) co_return std::exchange(entry_, {});
     if (page_ >= end_page_) co_return std::exchange(state_, {});
-    ASPEN_CO_TRY(const Pages pages, co_await replica_->read_pages(cx, storage_, page_, end_page_));
-    page_ = (page_ / kChunkPages + 1) * kChunkPages;
+    const uint64_t end = std::min(end_page_, (page_ / kChunkPages + 1) * kChunkPages);
+    ASPEN_CO_TRY(Pages pages, co_await replica_->read_pages(cx, storage_, page_, std::min(end, stored_end_)));
+    for (uint64_t page = std::max(page_, stored_end_); page < end; ++page)
+      pages.bytes += *replayed_.at(page - stored_end_);
+    page_ = end;
     co_return codec::encode(pages);
   }
 
@@ -88,6 +97,8 @@ class LogCapture final : public module::Capture {
   Bytes entry_;
   Bytes state_;
   uint64_t page_ = 0;
+  uint64_t stored_end_ = 0;
+  std::vector<Page> replayed_;  // from there on
   uint64_t end_page_ = 0;
 };
 

@@ -13,7 +13,8 @@ namespace aspen::eventlog {
 
 class Replica;
 
-// Of its present state. `files` keeps them from being discarded. Requires: the replica is open.
+// Of its state at the end of its Raft log. `files` keeps them from being discarded. Requires: the replica is
+// open.
 std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
                                              std::shared_ptr<const void> files);
 

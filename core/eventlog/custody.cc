@@ -55,7 +55,10 @@ void judge_departure(const copies::Census& census, const Entry& entry, module::S
   // Replicas that are closed reopen by themselves.
   const size_t present = group.count(Voters::State::running) + group.count(Voters::State::stopped);
   if (census.departure->moves && 2 * present > group.voters.size()) {
-    found.lacking.add(entry.name, group.leads() ? "is being copied" : "has no leader");
+    found.lacking.add(entry.name, !group.leads() ? "has no leader"
+                                  : entry.places_on(node)
+                                      ? "has found no other member with enough free disk space"
+                                      : "is being copied");
   } else if (durable && !group.can_have_majority(census.going)) {
     found.lost.add(entry.name, group.voters.size() == 1
                                    ? "has no other replica"
@@ -100,6 +103,17 @@ rt::Task<Result<Rows>> Custody::list(rt::Cx& cx, bool stale) {
 rt::Task<Result<module::Shortfalls>> Custody::judge(rt::Cx& cx, const copies::Census& census) {
   ASPEN_CO_TRY(const Rows rows, co_await list(cx, !census.departure));
   co_return module::Shortfalls{judge_logs(census, host_.context.identity.network, rows)};
+}
+
+rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& /*cx*/,
+                                                      std::optional<module::Departure> departure,
+                                                      TimeNs /*until*/) {
+  module::Shortfall damaged{"log", "restore a backup, or trim or delete the log"};
+  for (const auto& [name, replica] : host_.replicas()) {
+    if (!departure && replica->is_beyond_repair())
+      damaged.lost.add(name, "has a damaged page with no intact copy");
+  }
+  co_return damaged.lost.count > 0 ? module::Shortfalls{damaged} : module::Shortfalls();
 }
 
 uint64_t Custody::received_bytes() const {
@@ -168,7 +182,7 @@ rt::Task<Result<std::vector<module::BackedGroup>>> Custody::backed_groups(rt::Cx
 std::unique_ptr<module::Capture> Custody::capture(uint64_t group) {
   const std::shared_ptr<Replica> replica = host_.find_group(group);
   if (replica == nullptr || replica->row().entry.settings.durability == Durability::memory ||
-      !replica->end_as_leader())
+      !(replica->end_as_leader() || replica->lacks_leader()))
     return nullptr;
   return capture_log(replica, host_.keep_files(replica->id()));
 }

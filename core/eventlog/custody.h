@@ -18,6 +18,8 @@ class Custody final : public module::Custodian {
   explicit Custody(Host& host) : host_(host) {}
 
   rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const copies::Census& census) override;
+  rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
+                                               TimeNs until) override;
   uint64_t received_bytes() const override;
   rt::Task<Result<bool>> recover(rt::Cx& cx, const copies::Census& census, std::string name,
                                  copies::Recovery& outcome) override;

@@ -97,6 +97,10 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
                                      const Request& request) {
   ASPEN_CO_CHECK(authorize(caller.ticket, name, request));
   if (const auto* wanted = std::get_if<List>(&request)) co_return co_await list(cx, caller, name, *wanted);
+  if (const auto* space = std::get_if<Space>(&request)) {
+    ASPEN_CO_CHECK(context.disk->check_space(space->bytes));
+    co_return Data{};
+  }
   const uint64_t id = id_in(request);
   const auto* erasure = std::get_if<Erase>(&request);
   const auto erase_entry = [&](rt::Cx& task) { return erase(task, name, id); };
@@ -211,19 +215,16 @@ bool Host::was_removed(const NodeId& node) const {
          std::ranges::count(members.removed, node, &raft::RemovedMember::node) > 0;
 }
 
-std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count) const {
+std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count,
+                                 const std::set<NodeId>& full) const {
   const auto rank = [this](const NodeId& node) {
     const auto load = load_.find(node);
     return std::tuple(context.peers.find(node) == nullptr, load != load_.end() ? load->second : 0,
                       node != self(), node);
   };
   std::erase_if(nodes, [this](const NodeId& node) { return was_removed(node); });
-  // Where every voter is leaving, the log stays.
-  const auto stays = [this](const raft::Member& one) {
-    return one.role == raft::MemberRole::voter && !hosting.groups().is_leaving(one.node);
-  };
-  const bool can_move = std::ranges::any_of(hosting.members().members, stays);
-  const auto leaves = [&](const NodeId& node) { return can_move && hosting.groups().is_leaving(node); };
+  const auto leaves = [this](const NodeId& node) { return hosting.groups().is_leaving(node); };
+  const std::vector<NodeId> before = nodes;
   std::erase_if(nodes, leaves);
   if (nodes.size() > count) {
     std::ranges::sort(nodes, {}, [&](const NodeId& node) { return std::pair(node != self(), rank(node)); });
@@ -231,13 +232,13 @@ std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count) const 
   }
   std::vector<NodeId> others;
   for (const raft::Member& member : hosting.members().members) {
-    if (member.role == raft::MemberRole::voter && !leaves(member.node) &&
+    if (member.role == raft::MemberRole::voter && !leaves(member.node) && !full.contains(member.node) &&
         std::ranges::count(nodes, member.node) == 0)
       others.push_back(member.node);
   }
   std::ranges::sort(others, {}, rank);
   for (size_t i = 0; i < others.size() && nodes.size() < count; ++i) nodes.push_back(others[i]);
-  return nodes;
+  return nodes.empty() ? before : nodes;
 }
 
 void Host::count_load(const Rows& all) {

@@ -33,8 +33,11 @@ class Host {
   // The rest is for replicas.
   const NodeId& self() const { return context.identity.id(); }
   bool was_removed(const NodeId& node) const;
-  // `nodes` without members that are removed or leaving, then shortened or filled up to `count`.
-  std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count) const;
+  // `nodes` without members that are removed or leaving, then shortened or filled up to `count`, but not
+  // with `full` ones. Leaving members stay if no other is left.
+  std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count,
+                             const std::set<NodeId>& full = {}) const;
+  const std::map<std::string, std::shared_ptr<Replica>>& replicas() const { return replicas_; }
   // Catalog::replace, after which this member and the entry's nodes act on the outcome.
   rt::Task<Result<>> publish(rt::Cx& cx, uint64_t revision, Entry entry);
   // Gives the log a new group: a log in memory begins empty, another from this member's files.

@@ -93,6 +93,8 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
       guarded != nullptr && link.stream->version() < kGuardedWriteVersion) {
     co_return co_await check_and_write(cx, node, name, *guarded, patience);
   }
+  if (std::holds_alternative<Space>(request) && link.stream->version() < kGuardedWriteVersion)
+    co_return Data{};
   const uint64_t number = ++last_call_;
   const Result<> sent = link.stream->send(codec::encode(CallView{number, name, request}));
   if (!sent) co_return not_sent(node, sent.error());

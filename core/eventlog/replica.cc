@@ -99,6 +99,26 @@ rt::Task<Result<Pages>> Replica::read_pages(rt::Cx& cx, StoragePtr storage, uint
   }
 }
 
+bool Replica::lacks_leader() {
+  node::Group* open = group();
+  return open != nullptr && open->leader() == nullptr && !open->driver().failure() &&
+         !open->driver().replacing() && open->machine().applied() > 0;
+}
+
+std::vector<raft::EntryPtr> Replica::unapplied() {
+  const raft::Log& log = group()->driver().core().log();
+  const raft::Index applied = group()->machine().applied();
+  return applied < log.last_index() ? log.slice(applied + 1, log.last_index(), SIZE_MAX)
+                                    : std::vector<raft::EntryPtr>();
+}
+
+bool Replica::is_beyond_repair() {
+  if (beyond_repair_.empty() || group() == nullptr) return false;
+  const uint64_t first = storage_->inspect([](const State& state) { return state.first_page(); });
+  return std::ranges::any_of(storage_->damaged(),
+                             [&](uint64_t page) { return page >= first && beyond_repair_.contains(page); });
+}
+
 bool Replica::has_only_pages() {
   return group() == nullptr && failure_ && failure_->code == Code::CORRUPT;
 }
@@ -269,7 +289,9 @@ rt::Task<Result<>> Replica::tend_disk(rt::Cx& cx, StoragePtr storage) {
     ++host_.counts.damage_found;
     log(LogLevel::error, "{} is damaged on this member: {}", title(name()), report);
   }
-  if (signals_->low_space) check_space();
+  const bool joins = group() != nullptr && !group()->is_voter();
+  if (signals_->low_space || joins) check_space();
+  storage->refuses_pages = joins && signals_->low_space;
   if (cx.now() >= export_until_) export_pin_ = nullptr;
   Result<> done;
   if (cx.now() >= sync_due_) {

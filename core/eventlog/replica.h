@@ -51,6 +51,13 @@ class Replica {
   // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
   rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
 
+  // It is open and has a state, but knows no leader.
+  bool lacks_leader();
+  // The entries of its Raft log that it has not applied. Requires: it is open.
+  std::vector<raft::EntryPtr> unapplied();
+  // A page that it needs has no intact copy on any replica.
+  bool is_beyond_repair();
+
   // It cannot open, because it has no Raft log.
   bool has_only_pages();
   // Opens it again at once; with a `term`, as the group's only voter (GroupSpec::seize_in).
@@ -76,6 +83,10 @@ class Replica {
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
   rt::Task<Result<>> place(rt::Cx& cx);
+  // Of the nodes that `entry` adds. One that lacks the space is avoided for a while.
+  rt::Task<Result<bool>> have_space(rt::Cx& cx, const Entry& entry);
+  // Goes on checking and repairing all pages here. True at the end.
+  rt::Task<Result<bool>> verify_pages(rt::Cx& cx);
   rt::Task<Result<bool>> is_lost(rt::Cx& cx);
 
   // In replica_requests.cc.
@@ -116,6 +127,9 @@ class Replica {
   TimeNs repair_after_ = 0;
   TimeNs scrub_after_ = 0;
   uint64_t scrub_page_ = 0;
+  uint64_t verify_page_ = 0;
+  std::set<uint64_t> beyond_repair_;
+  std::map<NodeId, TimeNs> full_until_;
   WallNs oldest_time_ = 0;  // no record that is kept is older
   Storage::Pin export_pin_;
   TimeNs export_until_ = 0;

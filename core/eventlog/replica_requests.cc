@@ -64,7 +64,7 @@ Redirect Replica::redirect() {
   } else {
     elsewhere.reason = fmt::format(
         "no quorum: {} has no leader; start a majority of its {} replicas, not counting any that lost their "
-        "data",
+        "data, or see `aspen doctor`",
         title(name()), row_.entry.nodes.size());
   }
   return elsewhere;

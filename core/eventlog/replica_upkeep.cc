@@ -1,4 +1,6 @@
 // What a replica does in the background and needs other nodes for: repair, retention and placement.
+#include <ranges>
+
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/eventlog/host.h"
@@ -12,6 +14,7 @@ constexpr DurationNs kOpeningPeriod = 10 * kMillisecond;
 constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
+constexpr DurationNs kFullTime = 2 * kSecond;  // for which a member without space is not asked again
 
 bool votes(const raft::Config& config, const NodeId& node) {
   const raft::Member* member = config.find(node);
@@ -46,6 +49,7 @@ rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
       if (repaired) continue;
       repair_after_ = cx.now() + kRepairPause;
       if (repaired.error().code != Code::CORRUPT) break;
+      if (beyond_repair_.size() < kDamagedPagesMax) beyond_repair_.insert(page);
     }
   }
   if (!leading()) co_return Result<>();
@@ -120,8 +124,12 @@ rt::Task<Result<>> Replica::place(rt::Cx& cx) {
   };
   Entry entry = row.entry;
   entry.settings = settings();
-  entry.nodes = host_.choose(entry.nodes, entry.settings.replicas);
+  std::erase_if(full_until_, [&](const auto& one) { return one.second <= cx.now(); });
+  const auto full = std::views::keys(full_until_);
+  entry.nodes = host_.choose(entry.nodes, entry.settings.replicas, {full.begin(), full.end()});
   if (entry.nodes != row.entry.nodes || entry.settings != row.entry.settings) {
+    ASPEN_CO_TRY(const bool fits, co_await have_space(cx, entry));
+    if (!fits) co_return Result<>();
     ASPEN_CO_CHECK(co_await confirm(cx));
     if (entry.settings != settings()) co_return Result<>();
     co_return co_await host_.publish(cx, row.revision, std::move(entry));
@@ -133,10 +141,47 @@ rt::Task<Result<>> Replica::place(rt::Cx& cx) {
       std::ranges::all_of(entry.nodes, [&](const NodeId& node) { return votes(config, node); });
   if (extra == config.members.end() || !complete) co_return Result<>();
   const NodeId node = extra->node;
+  // That replica may have the only intact copy of a page. If it is this one, the next leader checks.
+  if (node != host_.self() && !host_.was_removed(node)) {
+    ASPEN_CO_TRY(const bool verified, co_await verify_pages(cx));
+    if (!verified) co_return Result<>();
+  }
   ASPEN_CO_TRY(const Rows current, co_await host_.catalog.find(cx, entry.name));
   if (!current.rows.empty() && current.rows[0].revision == row.revision)
     ASPEN_CO_CHECK(co_await remove(cx, node));
   co_return Result<>();
+}
+
+rt::Task<Result<bool>> Replica::have_space(rt::Cx& cx, const Entry& entry) {
+  if (durability() == Durability::memory) co_return true;
+  const Request space = Space{
+      storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; })};
+  for (const NodeId& node : entry.nodes) {
+    if (node == host_.self() || row_.entry.places_on(node)) continue;
+    const Result<Reply> reply = co_await host_.links.ask(cx, node, entry.name, space, kPeerTime);
+    if (reply || !module::is_disk_full(reply.error())) continue;
+    full_until_[node] = cx.after(kFullTime);
+    co_return false;
+  }
+  co_return true;
+}
+
+rt::Task<Result<bool>> Replica::verify_pages(rt::Cx& cx) {
+  const StoragePtr storage = storage_;
+  for (const TimeNs until = cx.after(kUpkeepTime / 4); cx.now() < until;) {
+    const auto step = [&storage, from = verify_page_] {
+      return Result<uint64_t>(storage->scrub(from, kScrubPages));
+    };
+    ASPEN_CO_TRY(const uint64_t next, co_await host_.reads->run(cx, step));
+    for (const uint64_t page : storage->damaged()) {
+      const Result<> repaired = co_await repair(cx, storage, page);
+      if (!repaired && repaired.error().code != Code::CORRUPT) co_return std::unexpected(repaired.error());
+    }
+    verify_page_ = next;
+    if (next == 0) co_return true;
+    storage->received_bytes += kScrubPages * storage->geometry.page_bytes;  // so that a removal sees progress
+  }
+  co_return false;
 }
 
 // Whether so many replicas of a log in memory have restarted that the others can never elect a leader.
@@ -148,6 +193,13 @@ rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
     if (host_.was_removed(node)) continue;
     ASPEN_CO_TRY(standings[node],
                  expect<Standing>(co_await host_.links.ask(cx, node, entry.name, probe, kPeerTime)));
+  }
+  // The log may be moving away from a member that still has it.
+  for (const raft::Member& member : std::vector(host_.hosting.members().members)) {
+    if (entry.places_on(member.node)) continue;
+    const Result<Reply> reply = co_await host_.links.ask(cx, member.node, entry.name, probe, kPeerTime);
+    if (!reply && host_.hosting.groups().is_leaving(member.node)) co_return std::unexpected(reply.error());
+    if (Result<Standing> standing = expect<Standing>(reply)) standings[member.node] = *std::move(standing);
   }
   for (const auto& [node, standing] : standings) {
     if (standing.config.empty()) continue;

@@ -220,6 +220,7 @@ Result<> Storage::repair(uint64_t number, BytesView page) {
 }
 
 Result<> Storage::put_pages(uint64_t number, BytesView pages) {
+  if (refuses_pages) return fail(Code::OVERLOADED, "the disk is full, except for the store's reserve");
   const std::lock_guard disk(disk_mutex_);
   ASPEN_CHECK(write_recent());
   ASPEN_CHECK(files_->write_pages(geometry, number, pages));

@@ -67,6 +67,7 @@ class Storage : public std::enable_shared_from_this<Storage> {
 
   const Geometry geometry;
   std::atomic<uint64_t> received_bytes = 0;  // by put_pages()
+  std::atomic<bool> refuses_pages = false;   // makes that fail with OVERLOADED
 
  private:
   Page recent_page(uint64_t number) const;

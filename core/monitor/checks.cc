@@ -4,6 +4,7 @@
 
 #include "core/base/printable.h"
 #include "core/revocation/expiry.h"
+#include "core/store/reserve.h"
 
 namespace aspen::monitor {
 namespace {
@@ -129,6 +130,11 @@ std::string Checks::replication() {
     } else if (!vitals.trouble.empty()) {
       add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
           "free space on its disk, or replace the disk");
+    } else if (vitals.disk_bytes > 0 && vitals.free_bytes <= store::reserve_bytes(vitals.disk_bytes)) {
+      add(Verdict::warning, &member,
+          fmt::format("takes no logs or blobs: its disk is full, except for {} that the store keeps",
+                      size_text(vitals.free_bytes)),
+          "trim or delete logs, unpin and collect blobs, or enlarge the disk");
     } else if (member.lag > kLagEntriesMax) {
       add(Verdict::warning, &member, fmt::format("is {} entries behind", member.lag),
           "let it catch up; if it does not, check its disk and network");

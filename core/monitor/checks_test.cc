@@ -20,7 +20,7 @@ class ChecksTest : public testing::Test {
     const Vitals fine{.confirmed = true,
                       .election = 300 * kMillisecond,
                       .disk_bytes = 8ull << 30,
-                      .free_bytes = 1 << 30,
+                      .free_bytes = 2ull << 30,
                       .members = survey.members};
     for (size_t i = 0; i < 3; ++i) answer(i) = {Report{"1.0", kNow, kNow, 0, fine, {}}, kNow, kNow};
   }

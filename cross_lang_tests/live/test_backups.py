@@ -112,3 +112,28 @@ def test_a_stale_backup_names_what_it_leaves_out(members, tmp_path):
     with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
         assert [record.data for record in node.event_log("kept").read()] == [b"x"]
         assert digest in " ".join(node.health().problems)
+
+
+def test_a_stale_backup_of_a_survivor_that_crashed_has_what_is_in_its_journal(members, tmp_path):
+    survivor = members.add()
+    with aspen.connect(members.ticket) as node:
+        node.event_log("orders").append("first")
+    survivor.process.terminate()
+    survivor.process.wait(30)
+    ticket = survivor.start([])["ticket"]
+    members.add()
+    members.wait_until_healthy()
+    with aspen.connect(members.ticket) as node:
+        node.kv.put("key", "value")
+        node.queue("work").put("item")
+        node.event_log("orders").append_many([b"x" * 50_000] * 9)
+    for member in members.all:
+        member.kill()
+    survivor.start([])
+    members.ticket = ticket
+    made = members.run("backup", "--stale", tmp_path / "backup")
+    assert made.returncode == 0 and "without a quorum" in made.stderr, made.stderr
+    with aspen.open(tmp_path / "restored", restore_from=tmp_path / "backup") as node:
+        assert node.kv.get("key").value == b"value"
+        assert node.queue("work").info().ready == 1
+        assert [len(record.data) for record in node.event_log("orders").read()] == [5] + [50_000] * 9

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from pathlib import Path
 
 import aspen
 import pytest
@@ -128,3 +129,40 @@ def test_a_member_is_taken_out_of_programs_groups_unless_it_is_the_last(members,
     members.wait_for_report("unhealthy", "group 7")
     assert members.run("group", "forget", 7).returncode == 0
     members.wait_until_healthy()
+
+
+def damage(path, offset):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(b"damage")
+
+
+def test_the_copies_that_stay_are_verified_and_a_log_in_memory_moves_too(members):
+    old = members.add()
+    with aspen.connect(members.ticket) as node:
+        node.event_log("memory").configure(replicas=1, durability="memory")
+        node.event_log("memory").append("kept")
+        node.event_log("pages").append_many([b"x" * 100_000] * 20)
+        blobs = {node.blobs.put(data): data for data in (os.urandom(1000), os.urandom(1000))}
+    new = members.add()
+    members.wait_until_healthy()
+    folder, (damaged, missing) = Path(new.directory), blobs
+    until(lambda: any(pages.stat().st_size > 1 << 20 for pages in folder.glob("logs/*.pages")))
+    damage(next(folder.glob("logs/*.pages")), 100)
+    damage(folder / "blobs" / damaged, 100)
+    (folder / "blobs" / missing).unlink()
+    members.json("member", "remove", old.id)
+    with aspen.connect(members.ticket) as node:
+        assert {digest: node.blobs.get(digest) for digest in blobs} == blobs
+        assert len(list(node.event_log("pages").read())) == 20
+        assert [record.data for record in node.event_log("memory").read()] == [b"kept"]
+    new.process.terminate()  # after a kill, the journal would rewrite the page
+    new.process.wait(30)
+    damage(next(folder.glob("logs/*.pages")), 100)
+    damage(folder / "blobs" / damaged, 100)
+    new.start([])
+    with aspen.connect(members.ticket) as node:
+        for read in (lambda: node.blobs.get(damaged), lambda: list(node.event_log("pages").read())):
+            with pytest.raises(aspen.Corrupt):
+                read()
+    members.wait_for_report("unhealthy", f"blob {damaged} is damaged", 'log "pages" has a damaged page')

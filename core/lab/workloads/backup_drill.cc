@@ -116,6 +116,11 @@ void BackupDrill::judge(Backup& backup) {
                                            backup.path, *backup.acknowledged, content->revision));
     }
     backup.content = *content;
+    // Without a quorum it also has the member's uncommitted writes, so it is no read of the store.
+    const std::shared_ptr<Mount> mount = machine(backup.machine).disk().look();
+    const auto reader = node::BackupReader::open(*mount->open_directory(backup.path), backup.path);
+    if (!(*reader)->manifest().consistent)
+      return cluster_.history().fail(backup.operation, world_.now(), Error(Code::UNAVAILABLE, "no quorum"));
     return cluster_.history().succeed(backup.operation, world_.now(), *std::move(content));
   }
   // Nothing of it is there, or it says itself that it was interrupted.

@@ -1,0 +1,47 @@
+#include "core/backup/replayed_state.h"
+
+#include "core/coord/extension.h"
+#include "core/store/scratch.h"
+
+namespace aspen::node {
+namespace {
+
+class ReplayedState final : public raft::SnapshotSource {
+ public:
+  ReplayedState(std::unique_ptr<store::Reader> state, std::vector<raft::EntryPtr> rest)
+      : state_(std::move(state)), rest_(std::move(rest)) {}
+
+  Result<Bytes> next() override {
+    ASPEN_CHECK(replay());
+    return chunks_->next();
+  }
+  Result<uint64_t> seek(uint64_t chunk) override {
+    ASPEN_CHECK(replay());
+    return chunks_->seek(chunk);
+  }
+
+ private:
+  Result<> replay() {
+    constexpr size_t kStepEntries = 256;
+    if (chunks_ != nullptr) return {};
+    ASPEN_TRY(machine_, kv::StateMachine::open(store::open_scratch(state_), &coord::extension()));
+    for (size_t at = 0; at < rest_.size(); at += kStepEntries)
+      ASPEN_CHECK(machine_->apply(std::span(rest_).subspan(at, std::min(kStepEntries, rest_.size() - at))));
+    ASPEN_TRY(chunks_, machine_->snapshot());
+    return {};
+  }
+
+  const std::shared_ptr<const store::Reader> state_;
+  const std::vector<raft::EntryPtr> rest_;
+  std::unique_ptr<kv::StateMachine> machine_;
+  std::unique_ptr<raft::SnapshotSource> chunks_;
+};
+
+}  // namespace
+
+std::unique_ptr<raft::SnapshotSource> replayed_state(const kv::StateMachine& machine, const raft::Log& log) {
+  return std::make_unique<ReplayedState>(machine.store().snapshot(),
+                                         log.slice(machine.applied() + 1, log.last_index(), SIZE_MAX));
+}
+
+}  // namespace aspen::node
