@@ -25,20 +25,23 @@ bool off(const std::unique_ptr<Machine>& machine) {
 }  // namespace
 
 Cluster::Cluster(World& world, const ClusterOptions& options)
-    : world_(world),
-      options_(options),
-      random_(world.random("cluster")),
-      history_(options.history_max),
-      care_(options.members) {
-  for (size_t i = 0; i < options.members; ++i) {
-    members_.push_back(
-        std::make_unique<Machine>(world, i + 1, fmt::format("10.0.0.{}:7000", i + 1), options.transport));
-    members_[i]->after_turn = [this, i] { observe(i); };
-  }
+    : world_(world), options_(options), random_(world.random("cluster")), history_(options.history_max) {
+  for (size_t i = 0; i < options.members; ++i) add_machine();
   for (size_t i = 0; i < options.client_machines; ++i) {
     client_machines_.push_back(std::make_unique<Machine>(
         world, kClientMachine + i, fmt::format("10.0.1.{}:7000", i + 1), options.transport));
   }
+}
+
+void Cluster::add_machine() {
+  const size_t number = members_.size() + retired_.size() + 1;
+  Machine& machine = *members_.emplace_back(
+      std::make_unique<Machine>(world_, number, fmt::format("10.0.0.{}:7000", number), options_.transport));
+  care_.emplace_back();
+  machine.disk().capacity = options_.disk_bytes;
+  machine.after_turn = [this, &machine] {
+    if (const std::optional<size_t> i = index_of(machine)) observe(*i);
+  };
 }
 
 node::NodeOptions Cluster::member_options(size_t i) const {
@@ -139,6 +142,35 @@ uint64_t Cluster::operations() const {
   return sum;
 }
 
+Machine& Cluster::add_member() {
+  add_machine();
+  care_.back().joined = true;
+  restart(size() - 1);
+  return *members_.back();
+}
+
+void Cluster::retire(size_t i) {
+  crash(i, DiskCrash::power_cut);
+  oracles_.forget(care_[i].peer);
+  retired_.push_back(std::move(members_[i]));
+  members_.erase(members_.begin() + static_cast<ptrdiff_t>(i));
+  care_.erase(care_.begin() + static_cast<ptrdiff_t>(i));
+  if (expendable && *expendable >= i && *expendable <= size())
+    expendable = *expendable == i ? SIZE_MAX : *expendable - 1;
+}
+
+std::optional<size_t> Cluster::index_of(const Machine& machine) const {
+  for (size_t i = 0; i < size(); ++i) {
+    if (members_[i].get() == &machine) return i;
+  }
+  return std::nullopt;
+}
+
+void Cluster::renew_ticket() {
+  Machine* machine = leader();
+  if (machine != nullptr) ticket_ = machine->engine()->ticket(node::TicketOptions{}).value_or(ticket_);
+}
+
 // --- faults and their repair ---
 
 void Cluster::crash(size_t i, DiskCrash kind) {
@@ -155,7 +187,7 @@ void Cluster::restart(size_t i) {
 
 bool Cluster::endanger(size_t i) {
   auto lost = std::count_if(care_.begin(), care_.end(), [](const Care& care) { return care.lost; });
-  if (expendable && i != *expendable) return false;
+  if (expendable && i != *expendable && !care_[i].doubtful) return false;
   if (!care_[i].lost && static_cast<size_t>(lost) >= (size() - 1) / 2) return false;
   // Also one that is being replaced: what damages the new data makes it no better than the old.
   care_[i].lost = care_[i].doubtful = true;
@@ -196,7 +228,7 @@ void Cluster::look_after(size_t i) {
   // It was told so by the others: what it holds is nobody's any more.
   const bool removed = has_stopped && (*stopped)->code == Code::NOT_A_MEMBER;
   if (broken || has_stopped) crash(i, DiskCrash::process_kill);
-  if (removed) (void)lose_data(i);
+  if (removed && !care.leaving) (void)lose_data(i);
   if (machine.state() != Machine::State::off) {
     if (care.lost && !care.doubtful && machine.engine() != nullptr && replica->group().is_voter())
       care.lost = false;
@@ -205,11 +237,13 @@ void Cluster::look_after(size_t i) {
   if (std::exchange(care.starting, true)) return;
   // Stores that cannot be read any more are replaced, as far as that is safe; else it is tried again.
   bool unreadable = machine.failure() && machine.failure()->code == Code::CORRUPT;
-  world_.events().after(random_.exponential(repair_mean), [this, i, unreadable] {
-    care_[i].starting = false;
-    if (!looking_ || member(i).state() != Machine::State::off) return;
-    if (unreadable) (void)lose_data(i);
-    restart(i);
+  world_.events().after(random_.exponential(repair_mean), [this, &machine, unreadable] {
+    const std::optional<size_t> index = index_of(machine);
+    if (!index) return;
+    care_[*index].starting = false;
+    if (!looking_ || machine.state() != Machine::State::off) return;
+    if (unreadable) (void)lose_data(*index);
+    restart(*index);
   });
 }
 
@@ -258,8 +292,9 @@ void Cluster::note_role(size_t i, const raft::Core& core) {
 
 // To what the member says, as far as others could hear it: a ghost says it to nobody.
 void Cluster::listen(size_t i) {
-  member(i).replica()->group().transport().on_send = [this, i](const raft::Message& message) {
-    Host* host = member(i).host();
+  member(i).replica()->group().transport().on_send = [this,
+                                                      &machine = member(i)](const raft::Message& message) {
+    Host* host = machine.host();
     if (host == nullptr || host->dead()) return;
     oracles_.sent(message);
     report_oracles();
@@ -292,7 +327,7 @@ std::string Cluster::describe() {
   std::string text;
   for (size_t i = 0; i < size(); ++i) {
     constexpr const char* kStates[] = {"off", "opening", "serving", "closing"};
-    text += fmt::format("member {}: {}{}", i + 1, kStates[static_cast<size_t>(member(i).state())],
+    text += fmt::format("member {}: {}{}", member(i).index(), kStates[static_cast<size_t>(member(i).state())],
                         care_[i].lost ? ", without its data" : "");
     if (member(i).failure()) text += ", last open failed: " + member(i).failure()->to_string();
     if (node::Replica* replica = member(i).replica()) {

@@ -35,6 +35,7 @@ struct ClusterOptions {
   kv::CompactionPolicy::Options history = node::NodeOptions{}.history;
   Machine::Transport transport = Machine::Transport::simulated;
   size_t blob_chunk_bytes = 0;
+  uint64_t disk_bytes = 0;                     // of each member, as Disk::capacity
   size_t history_max = kHistoryOperationsMax;  // clients stop when it is full
 };
 
@@ -64,6 +65,17 @@ class Cluster {
   // A member that serves and says that it leads, or null.
   Machine* leader();
 
+  // A new machine starts and joins as the last member. Requires: formed.
+  Machine& add_member();
+  // The member is about to be removed: once it is, it does not come back as a new learner.
+  void expect_removal(size_t i) { care_[i].leaving = true; }
+  // The member's machine is off for good, with its disk. Later members move up by one.
+  void retire(size_t i);
+  // Nothing once it is retired.
+  std::optional<size_t> index_of(const Machine& machine) const;
+  // Nodes that start from now on get a ticket with the members that the leader knows, if there is one.
+  void renew_ticket();
+
   // Faults that need care; they do nothing when they would be unfair now.
   void crash(size_t i, DiskCrash kind);
   void restart(size_t i);
@@ -72,7 +84,7 @@ class Cluster {
   // Something may cost member `i` its data; lose_data() has to follow. False when that would be unsafe now.
   bool endanger(size_t i);
   // If set, only this member may be endangered: for loads whose data takes longer to come back than the
-  // store's.
+  // store's. An index that no member has protects them all.
   std::optional<size_t> expendable;
   // It has been endangered, and not lost its data since.
   bool doubtful(size_t i) const { return care_[i].doubtful; }
@@ -98,11 +110,13 @@ class Cluster {
     bool doubtful = false;              // its data may be damaged, until it is replaced
     bool lost = false;                  // without good data, until it is a voter that has caught up
     bool starting = false;              // a restart is scheduled
+    bool leaving = false;               // the operator removes it
     raft::PeerId peer = raft::kNobody;  // as the oracles know it
     raft::Role role = raft::Role::follower;
     raft::Term term = 0;
   };
 
+  void add_machine();
   node::NodeOptions member_options(size_t i) const;
   void start_client(Machine& machine);
   void look_after();
@@ -125,6 +139,7 @@ class Cluster {
 
   std::vector<std::unique_ptr<Machine>> members_;
   std::vector<Care> care_;
+  std::vector<std::unique_ptr<Machine>> retired_;  // events and clients may still name them
   std::vector<std::unique_ptr<Machine>> client_machines_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::string ticket_;

@@ -111,7 +111,7 @@ void FaultInjector::base_network(Random& random) {
 void FaultInjector::schedule(Fault fault) {
   world_.events().after(random_of(fault).exponential(interval_mean_), [this, fault] {
     if (!running_) return;
-    inject(fault);
+    if (!held_) inject(fault);
     schedule(fault);
   });
 }
@@ -254,8 +254,9 @@ bool FaultInjector::inject_disk(Fault fault, Random& random) {
       auto where = disk.flip_bit(random.chance(0.5) ? "node/journal" : "node/state");
       if (where) world_.note(machine.index(), "flip", "{}", *where);
       // What the member does not find by itself in a while, the operator will.
-      world_.events().after(random.exponential(lasts_mean_), [&cluster = cluster_, i] {
-        if (cluster.doubtful(i)) (void)cluster.lose_data(i);
+      world_.events().after(random.exponential(lasts_mean_), [&cluster = cluster_, &machine] {
+        const std::optional<size_t> index = cluster.index_of(machine);
+        if (index && cluster.doubtful(*index)) (void)cluster.lose_data(*index);
       });
       return true;
     }

@@ -80,6 +80,8 @@ class FaultInjector {
   void start();
   // No new faults; those that last end with Cluster::settle().
   void stop() { running_ = false; }
+  // While held, faults that are due are left out.
+  void hold(bool held) { held_ = held; }
   // The kinds this run has.
   const FaultSet& chosen() const { return chosen_; }
   uint64_t count() const { return count_; }
@@ -105,6 +107,7 @@ class FaultInjector {
   DurationNs interval_mean_;  // of each kind
   DurationNs lasts_mean_;
   bool running_ = false;
+  bool held_ = false;
   uint64_t count_ = 0;
 };
 

@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/lab/exploration/cancel_injection.h"
+#include "core/lab/operations/operator.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/backup_drill.h"
 #include "core/lab/workloads/blob_load.h"
@@ -60,6 +61,8 @@ struct Scenario {
   bool backs_up = false;  // about as often somebody makes a backup, and one is restored (backup_drill.h)
   // Beside the clients; about as often it has a visit.
   std::function<std::unique_ptr<Load>(World&, Cluster&)> load = {};
+  // An operator takes as long as the steps need, with faults for `duration` of it (operations/operator.h).
+  bool operates = false;
   // Instead of clients and faults: one cancel, at the point the seed chooses (cancel_injection.h).
   bool injects_cancel = false;
   // At the end, of what is left and what was recorded.
@@ -422,6 +425,18 @@ const std::vector<Scenario>& table() {
        .every = 120 * kMillisecond,
        .happens = isolate_machine,
        .load = load<ChannelLoad>},
+      {.info = {"operations",
+                "members are replaced, backups restored and disks filled under one application"},
+       .clients = 1,
+       .duration = 9 * kSecond,
+       .cluster = {.clients_fail = true,
+                   .log_entries_max = 100,
+                   .history = {.keep_revisions = 400},
+                   .blob_chunk_bytes = operations::kChunkBytes,
+                   .disk_bytes = operations::kDiskBytes},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .operates = true},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
@@ -556,11 +571,13 @@ uint64_t run(World& world, Cluster& cluster, const Scenario& scenario, const Run
     happen_again(world, scenario.every, std::make_shared<Random>(world.random("backups")),
                  world.now() + duration, [&](Random& random) { drill.begin(random); });
   }
-  world.run_for(duration);
+  std::optional<operations::Operator> op;
+  scenario.operates ? op.emplace(world, cluster, injector).run(duration) : world.run_for(duration);
   injector.stop();
   if (load) load->stop();
   if (!world.violation() && cluster.settle()) {
     if (load) load->finish();
+    if (op) op->audit();
     read_everything(world, cluster);
     drill.collect();
     check_history(world, cluster.history());
@@ -568,6 +585,7 @@ uint64_t run(World& world, Cluster& cluster, const Scenario& scenario, const Run
     drill.restore();
     if (options.oracle) options.oracle(world, cluster);
     if (!world.violation()) cluster.close();
+    if (op) op->restore_backups();
   }
   return injector.count();
 }

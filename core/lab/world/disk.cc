@@ -163,7 +163,7 @@ journal::Fault Disk::directory_fault(journal::Operation operation, const std::st
   bool syncs = operation == Operation::sync || operation == Operation::sync_directory;
   ++(syncs ? counters_.syncs : counters_.writes);
   uint64_t others = bytes_used() - directory.bytes_used();
-  directory.bytes_max = faults_.bytes_max - std::min(faults_.bytes_max, others);
+  directory.bytes_max = bytes_max() - std::min(bytes_max(), others);
   const char* what = syncs ? "sync" : "write";
   if (dies_now()) {
     note(what, path, "the machine dies");
@@ -183,6 +183,21 @@ uint64_t Disk::bytes_used() const {
   uint64_t used = bytes_used_;
   for (const auto& [path, directory] : directories_) used += directory.bytes_used();
   return used;
+}
+
+// What stores have written does not count against the capacity: their files are rewritten whole, so at this
+// scale they would need more space than RocksDB's reserve.
+uint64_t Disk::bytes_max() const {
+  return capacity > 0 ? std::min(capacity + bytes_used_, faults_.bytes_max) : faults_.bytes_max;
+}
+
+uint64_t Disk::bytes_free() const {
+  return bytes_max() - std::min(bytes_max(), bytes_used());
+}
+
+std::map<std::string, Bytes> Disk::files_in(const std::string& directory) const {
+  const auto found = directories_.find(directory);
+  return found != directories_.end() ? found->second.files() : std::map<std::string, Bytes>();
 }
 
 DurationNs Disk::latency(DiskWork work) {
@@ -278,11 +293,11 @@ Result<> Disk::remove(const std::string& path) {
 }
 
 Result<> Disk::check_space(const std::string& path, size_t bytes) {
-  if (bytes_used() + bytes <= faults_.bytes_max) return {};
+  if (bytes_used() + bytes <= bytes_max()) return {};
   ++counters_.faults;
   note("write", path, "no space");
   return fail(Code::IO, "cannot write {} bytes to {}: no space left, {} of {} bytes are used; free some",
-              bytes, path, bytes_used(), faults_.bytes_max);
+              bytes, path, bytes_used(), bytes_max());
 }
 
 Result<> Disk::check_read(const std::string& path) {

@@ -34,6 +34,10 @@
 
 namespace aspen::lab {
 
+// The engine's reserves are made for disks of gigabytes. It is told sizes that are this many times too large,
+// so that a run can fill a disk with a few megabytes.
+inline constexpr uint64_t kDiskScale = 512;
+
 struct DiskFaults {
   double write_fails = 0;      // some of the bytes may be written all the same
   double sync_fails = 0;       // what was not synced may still become durable, but no later sync makes it so
@@ -101,7 +105,14 @@ class Disk {
   std::shared_ptr<Mount> look() { return mounted() ? mount_ : mount(); }
   const DiskCounters& counters() const { return counters_; }
   uint64_t bytes_used() const;
+  // Up to the capacity, or to DiskFaults::bytes_max.
+  uint64_t bytes_free() const;
   const std::map<std::string, DiskFile>& files() const { return files_; }
+  // What a directory holds, also while the machine is off.
+  std::map<std::string, Bytes> files_in(const std::string& directory) const;
+
+  // The size of the disk. 0: it has no end, and tells nobody its size.
+  uint64_t capacity = 0;
 
   // Called for every operation: what it was, on which file, and its outcome in words when it was not
   // ordinary.
@@ -110,6 +121,7 @@ class Disk {
  private:
   friend class Mount;
 
+  uint64_t bytes_max() const;
   Result<> append(const std::string& path, BytesView bytes);
   Result<> sync(const std::string& path);
   Result<> replace(const std::string& path, BytesView bytes);

@@ -16,8 +16,9 @@ constexpr const char* kEventLogs = "/logs";
 
 class DiskHome final : public node::Home {
  public:
-  static Result<std::unique_ptr<node::Home>> open(std::shared_ptr<Mount> mount, const std::string& path) {
-    std::unique_ptr<DiskHome> home(new DiskHome(std::move(mount), path));
+  static Result<std::unique_ptr<node::Home>> open(const Disk& disk, std::shared_ptr<Mount> mount,
+                                                  const std::string& path) {
+    std::unique_ptr<DiskHome> home(new DiskHome(disk, std::move(mount), path));
     ASPEN_TRY(std::optional<Bytes> bytes, home->mount_->read_file(home->file_));
     if (bytes) {
       ASPEN_TRY(home->node_, node::decode_node_file(*bytes, home->file_));
@@ -43,11 +44,14 @@ class DiskHome final : public node::Home {
   Result<std::unique_ptr<store::Store>> open_state(size_t) override {
     return mount_->open_store(path_ + kState, false);
   }
+  uint64_t disk_bytes() const override { return disk_.capacity * kDiskScale; }
+  uint64_t free_bytes() const override { return disk_.capacity > 0 ? disk_.bytes_free() * kDiskScale : 0; }
 
  private:
-  DiskHome(std::shared_ptr<Mount> mount, const std::string& path)
-      : mount_(std::move(mount)), path_(path), file_(path + "/node") {}
+  DiskHome(const Disk& disk, std::shared_ptr<Mount> mount, const std::string& path)
+      : disk_(disk), mount_(std::move(mount)), path_(path), file_(path + "/node") {}
 
+  const Disk& disk_;
   std::shared_ptr<Mount> mount_;
   std::string path_;
   std::string file_;
@@ -85,7 +89,7 @@ class Machine::Incarnation final : public node::Platform {
 
   rt::Executor& executor() override { return host_.executor(); }
   Result<std::unique_ptr<node::Home>> open_home(const std::string& dir) override {
-    return DiskHome::open(mount_, dir);
+    return DiskHome::open(machine_.disk_, mount_, dir);
   }
   Result<std::unique_ptr<journal::Directory>> open_folder(const std::string& path, bool) override {
     return mount_->open_directory(path);

@@ -1,0 +1,85 @@
+// An item is a pinned blob. Every pin in the catalog, whoever made it, must have its bytes.
+#include "core/blob/blobs.h"
+
+#include "core/blob/digest.h"
+#include "core/lab/operations/part.h"
+
+namespace aspen::lab::operations {
+namespace {
+
+constexpr BytesView kItemPins = "item/";
+
+std::string item_pin(Item item) {
+  return fmt::format("{}{}", kItemPins, item);
+}
+
+Bytes item_blob(Item item) {
+  return blob_content(item_pin(item), item % 8 == 0 ? 5000 : 100);
+}
+
+rt::Task<Result<>> add_blob(rt::Cx& cx, Visit at, Item item) {
+  const blob::PutOptions options{.replicas = blob_replicas_of(*at.world), .pin = item_pin(item)};
+  ASPEN_CO_CHECK(co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), options));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> remove_blob(rt::Cx& cx, Visit at, Item item) {
+  auto& blobs = module_at<blob::Blobs>(at);
+  ASPEN_CO_CHECK(co_await blobs.unpin(cx, blob_digest(item_blob(item)), item_pin(item)));
+  if (at.random.chance(0.3)) std::ignore = co_await blobs.collect(cx, 0);
+  co_return Result<>();
+}
+
+rt::Task<Result<Items>> audit_blobs(rt::Cx& cx, Visit at) {
+  auto& blobs = module_at<blob::Blobs>(at);
+  Items items;
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const std::vector<blob::Info> page, co_await blobs.list(cx, after));
+    if (page.empty()) co_return items;
+    after = page.back().digest;
+    for (const blob::Info& info : page) {
+      if (info.pins.empty()) continue;
+      ASPEN_CO_TRY(const Bytes bytes, co_await blobs.get(cx, info.digest, 0, 0));
+      if (bytes != blob_content(info.pins[0], info.size))
+        co_return fail(Code::INTERNAL, "the blob with pin {} has other bytes", info.pins[0]);
+      if (info.pins[0].starts_with(kItemPins))
+        items.push_back(std::stoull(info.pins[0].substr(kItemPins.size())));
+    }
+  }
+}
+
+rt::Task<Result<>> check_blob_copies(rt::Cx&, Visit at, Cluster& cluster, Items items) {
+  std::map<std::string, size_t> copies;
+  for (size_t i = 0; i < cluster.size(); ++i) {
+    for (const auto& [name, bytes] : cluster.member(i).disk().files_in("node/blobs")) ++copies[name];
+  }
+  for (const Item item : items) {
+    const std::string digest = blob_digest(item_blob(item));
+    if (copies[digest] < std::min<size_t>(replicas_of(*at.world), cluster.size()))
+      co_return fail(Code::INTERNAL, "blob {} is on {} of {} members", digest, copies[digest],
+                     cluster.size());
+  }
+  co_return Result<>();
+}
+
+}  // namespace
+
+const Part kBlobsPart{.name = "blobs",
+                      .add = add_blob,
+                      .remove = remove_blob,
+                      .audit = audit_blobs,
+                      .check_copies = check_blob_copies};
+
+Bytes blob_content(const std::string& name, size_t size) {
+  Bytes bytes(size, '\0');
+  Random(0).fork(name).fill(bytes.data(), size);
+  return bytes;
+}
+
+std::string blob_digest(BytesView content) {
+  blob::Hasher hasher;
+  hasher.add(content);
+  return hasher.digest();
+}
+
+}  // namespace aspen::lab::operations
