@@ -45,8 +45,14 @@ void judge_departure(const copies::Census& census, const Entry& entry, module::S
   const NodeId& node = census.departure->node;
   const Voters group = voters_of(census, entry);
   const bool has_newest = group.newest != nullptr && group.holder == node;
-  if (!entry.places_on(node) && group.config.find(node) == nullptr && !has_newest) return;
   const bool durable = entry.settings.durability != Durability::memory;
+  // An entry names a log's next members before they have a copy, and a silent member cannot say that it has
+  // one.
+  if (durable && group.newest == nullptr && !census.answers.contains(node) && !entry.places_on(node) &&
+      group.count(Voters::State::away) == 0) {
+    return found.lost.add(entry.name, "has no replica on the other members");
+  }
+  if (!entry.places_on(node) && group.config.find(node) == nullptr && !has_newest) return;
   if (!group.can_have_majority()) {
     if (durable && has_newest)
       found.lost.add(entry.name, "has lost its majority, and should be recovered first");
