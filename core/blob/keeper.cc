@@ -76,8 +76,11 @@ bool Keeper::has_to_hand_over(const Entry& entry) const {
 std::optional<Error> Keeper::expedite(const std::string& digest) {
   const auto found = due_.find(digest);
   // A failure from before the removal began says nothing about it.
-  if (found != due_.end() && found->second.failure && !leaving().empty() && !members_changed_)
+  if (found != due_.end() && found->second.failure && !leaving().empty() && !members_changed_) {
+    // The removal waits for this blob, and would give up during a long back-off.
+    if (is_transient(*found->second.failure)) review(digest, kSecond);
     return found->second.failure;
+  }
   if (!leaving().empty()) review(digest, 0);
   return std::nullopt;
 }
