@@ -306,7 +306,11 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   if (!entry) co_return no_such_blob(digest);
   ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));
   if (had) received_bytes_ += layout.size;  // verifying counts as progress too
-  Reader reader(parts_, *entry, layout, true);
+  // A removed holder is not waited for.
+  Entry sources = *entry;
+  const std::vector<NodeId> members = parts_.members.all();
+  std::erase_if(sources.holders, [&](const NodeId& node) { return std::ranges::count(members, node) == 0; });
+  Reader reader(parts_, std::move(sources), layout, true);
   const auto from_others = [&](rt::Cx& task, size_t chunk) {
     received_bytes_ += layout.length(chunk);
     return reader.chunk(task, chunk, had ? chunk : SIZE_MAX);

@@ -155,11 +155,15 @@ void Group::remove(const NodeId& node, std::move_only_function<void(Result<Membe
       return done(fail(quorum.error().code, "without {} {}", node.to_string(), quorum.error().message));
     }
     if (node == options_.node) return remove_itself(std::move(done));
-    driver_->change_members(std::move(rest), [node, done = std::move(done)](Result<> changed) mutable {
-      if (!changed) return done(std::unexpected(changed.error()));
-      log(LogLevel::warn, "{} was removed from the members", node.short_string());
-      done(MemberRemoved{.was_member = true});
-    });
+    driver_->change_members(
+        std::move(rest), [node, group = id(), done = std::move(done)](Result<> changed) mutable {
+          if (!changed) return done(std::unexpected(changed.error()));
+          if (group == kStoreGroup)
+            log(LogLevel::warn, "{} was removed from the members", node.short_string());
+          if (group != kStoreGroup)
+            log(LogLevel::info, "{} was taken out of group {}", node.short_string(), group);
+          done(MemberRemoved{.was_member = true});
+        });
   });
 }
 

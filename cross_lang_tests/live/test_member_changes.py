@@ -152,6 +152,7 @@ def test_the_copies_that_stay_are_verified_and_a_log_in_memory_moves_too(members
     damage(folder / "blobs" / damaged, 100)
     (folder / "blobs" / missing).unlink()
     members.json("member", "remove", old.id)
+    old.process.wait(30)
     with aspen.connect(members.ticket) as node:
         assert {digest: node.blobs.get(digest) for digest in blobs} == blobs
         assert len(list(node.event_log("pages").read())) == 20
