@@ -25,7 +25,9 @@ Voters voters_of(const copies::Census& census, const Entry& entry) {
 
 void judge_replicas(const copies::Census& census, const Entry& entry, module::Shortfall& found) {
   const Voters group = voters_of(census, entry);
-  if (!group.can_have_majority() && entry.settings.durability != Durability::memory) {
+  // A silent member may have been handing the log over.
+  const bool known = group.newest != nullptr || census.complete();
+  if (known && !group.can_have_majority() && entry.settings.durability != Durability::memory) {
     return found.lost.add(entry.name, group.count(Voters::State::gone) == group.voters.size() && !group.newest
                                           ? "has no replica left"
                                           : "has lost its majority for good, with " + group.survivors());

@@ -10,7 +10,9 @@ namespace {
 constexpr const char* kFullDisk = "a full disk";
 constexpr const char* kFiller = "filler";  // the log's name, and the start of pins
 constexpr size_t kFillerBlobBytes = 64u << 10;
-constexpr size_t kFillerRecordBytes = 4u << 10;
+// The engine's limit on a Raft log's bytes is not scaled with the disk. Larger records would let this log's
+// entries alone outgrow the reserve.
+constexpr size_t kFillerRecordBytes = 1u << 10;
 constexpr size_t kProbeWrites = 16;
 constexpr size_t kProbeBytes = 1u << 10;
 
