@@ -46,7 +46,7 @@ rt::Task<Result<Removal>> MemberRemoval::run(rt::Cx& cx) {
     if (removed) {
       patient_until = cx.after(kRemovalPatience);
       obstacle.reset();
-    } else if (!cx.cancelled() || removed.error().applied == Applied::MAYBE) {
+    } else if (!cx.cancelled() || applied_ == Applied::MAYBE) {
       obstacle = removed.error();
     }
     if (!removed && !cx.cancelled() && (stalled_ || !may_pass(*obstacle) || cx.now() >= patient_until)) {
