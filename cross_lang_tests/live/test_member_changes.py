@@ -1,6 +1,7 @@
 """Members are replaced, removed and lost; logs, blobs and programs' groups follow, or are reported."""
 
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -43,6 +44,8 @@ def test_the_last_copies_on_a_dead_member_are_given_up_only_by_force(members):
     members.wait_until_healthy()
     first.kill()
     members.wait_for_report("degraded", 'log "single"', digest)
+    lacking = r'aspen_copies_lacking_object\{.*object="log single"\} 1'
+    until(lambda: re.search(lacking, members.run("metrics", "--members").stdout))
     refused = members.run("member", "remove", first.id, "--timeout", "60s")
     assert refused.returncode != 0
     assert all(word in refused.stderr for word in ('log "single"', digest, "--force")), refused.stderr

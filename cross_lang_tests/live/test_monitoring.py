@@ -44,7 +44,9 @@ def test_rules_and_dashboard_use_exported_metrics(cluster, metrics, tmp_path):
     run("promtool", "check", "rules", DEPLOY / "alerts.yml", tmp_path / "panels.yml")
     used = set(re.findall(r"aspen_\w+", " ".join(queries) + (DEPLOY / "alerts.yml").read_text()))
     exported = set(re.findall(r"aspen_\w+", run("aspen", "metrics", ASPEN_TICKET=cluster.ticket)))
-    assert used - exported == {"aspen_node_ticket_expiry_timestamp_seconds"}  # no ticket here expires
+    # No ticket here expires, and no object lacks copies.
+    absent = {"aspen_node_ticket_expiry_timestamp_seconds", "aspen_copies_lost_object", "aspen_copies_lacking_object"}
+    assert used - exported == absent
 
 
 def test_top_prints_once_without_a_terminal(cluster, metrics):
