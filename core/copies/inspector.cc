@@ -112,8 +112,8 @@ rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members
   ASPEN_CO_TRY(auto replies, co_await asker_.ask_all(cx, std::move(nodes), request, request.patience));
   for (auto& [node, reply] : replies) {
     Result<Holdings> holdings = expect<Holdings>(std::move(reply));
-    if (holdings) census.answers.emplace(node, *std::move(holdings));
     if (!holdings && holdings.error().code == Code::UNSUPPORTED) census.outdated.insert(node);
+    if (holdings) census.answers.emplace(node, *std::move(holdings));
   }
   if (request.leaving) census.departure = {*request.leaving, request.moves};
   co_return census;

@@ -49,8 +49,9 @@ void Operator::run(DurationNs faulty) {
   for (int backups = console_.random.chance(0.25) ? 2 : 1; backups > 0; --backups) {
     insert([this] {
       std::optional<MadeBackup> backup = back_up(console_);
-      if (backup) backups_.push_back(*std::move(backup));
-      return backup.has_value();
+      if (!backup) return false;
+      backups_.push_back(*std::move(backup));
+      return true;
     });
   }
   console_.faults_mean = faulty / static_cast<DurationNs>(steps.size());
