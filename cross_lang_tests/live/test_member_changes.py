@@ -56,12 +56,14 @@ def test_the_last_copies_on_a_dead_member_are_given_up_only_by_force(members):
     narrow = members.run("ticket", "create", "--role", "client", "--prefix", "team/").stdout.strip()
     with aspen.connect(narrow) as node:
         health = node.health()
-        assert health.state == "unhealthy" and "single" not in str(health.problems) and digest not in str(health.problems)
+        assert health.state == "unhealthy"
+        assert "single" not in str(health.problems) and digest not in str(health.problems)
         for action in (node.event_log("team/a").recover, lambda: node.remove_member(members.all[1].id, force=True)):
             with pytest.raises(aspen.PermissionDenied):
                 action()
     with aspen.connect(members.ticket) as node:
-        assert [digest in entry.detail for entry in node.admin.audit() if entry.action == "member-remove-force"] == [True]
+        [forced] = [entry for entry in node.admin.audit() if entry.action == "member-remove-force"]
+        assert digest in forced.detail
         with pytest.raises(aspen.Corrupt, match="no replica left"):
             node.event_log("single").recover()
         node.event_log("single").delete(timeout=60)
