@@ -36,7 +36,7 @@ def copies() -> Row:
             valid("reply", "captured", {"message": 21, "parts": [part]}),
             valid("reply", "listed", {"message": 22, "groups": [{"id": 7, "title": "group 7"}]}),
             valid("reply", "record", {"message": 23, "bytes": b"abc"}),
-            valid("reply", "members", {"message": 24, "members": [{"node": NODE, "address": "a:1"}]}),
+            valid("reply", "members", {"message": 24, "members": [{"node": NODE, "address": b"a:1"}]}),
             valid("row", "row", {"message": 1, "group": 7, "voters": [NODE]}),
             valid("saved", "start", start),
             valid("saved", "state", {"message": 2, "bytes": b"abc"}),
