@@ -45,6 +45,7 @@ TEST(RarePaths, AreTakenByRunsThatPass) {
   constexpr const char* kScenarios[] = {
       "kv-mixed", "snapshot-catchup", "membership", "transport-loss", "watch", "index", "quotas", "backup"};
   constexpr uint64_t kSeeds = 64;
+  constexpr uint64_t kChannelSeeds = 12;  // for the site that no scenario of the store reaches
   FaultSet faults;
   faults.add(Fault::buggify);
   std::set<std::string> fired;
@@ -52,8 +53,8 @@ TEST(RarePaths, AreTakenByRunsThatPass) {
   Result<> all = run_all(
       2,
       [&]() -> std::optional<RunOptions> {
-        if (++seed > kSeeds) return std::nullopt;
-        return RunOptions{.scenario = kScenarios[seed % std::size(kScenarios)],
+        if (++seed > kSeeds + kChannelSeeds) return std::nullopt;
+        return RunOptions{.scenario = seed > kSeeds ? "channel" : kScenarios[seed % std::size(kScenarios)],
                           .seed = seed,
                           .duration = 4 * kSecond,
                           .faults = faults};
