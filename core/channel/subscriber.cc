@@ -95,7 +95,16 @@ rt::Task<Result<>> Subscriber::fetch_retained(rt::Cx& cx, uint64_t id) {
                     codec::encode(HistoryRequest{subscription->offer.name, own_record().tags}));
     if (const std::optional<Bytes>& answer = query->poll(cx.now())) {
       ASPEN_CO_TRY(History history, codec::decode<History>(*answer, "retained messages"));
-      const Terms& terms = subscription->inbox.terms();
+      const Terms terms = subscription->inbox.terms();
+      // The tags of a publisher that has left are in a record that only peers() fetches.
+      const auto unknown = [this](const Message& message) {
+        return mesh_.peer(message.publisher) == nullptr;
+      };
+      if (!terms.publisher_tags.empty() && std::ranges::any_of(history.messages, unknown)) {
+        ASPEN_CO_CHECK(co_await mesh_.peers(cx));
+        subscription = find(id);
+        if (subscription == nullptr) break;
+      }
       std::erase_if(history.messages, [&](const Message& message) {
         if (terms.publisher && terms.publisher != message.publisher) return true;
         const mesh::Peer* peer = mesh_.peer(message.publisher);
@@ -168,6 +177,7 @@ rt::Task<Result<>> Subscriber::barrier(rt::Cx& cx, uint64_t id) {
   }
   std::optional<uint64_t> last_arrival;
   const TimeNs began = cx.now();
+  TimeNs request_dials_at = cx.after(kProgressInterval);
   while (const Subscription* subscription = find(id)) {
     const Inbox& inbox = subscription->inbox;
     for (auto it = probes.begin(); it != probes.end();) {
@@ -176,6 +186,10 @@ rt::Task<Result<>> Subscriber::barrier(rt::Cx& cx, uint64_t id) {
       const bool gone = peer == nullptr || !peer->live() || peer->record.session != origin.session;
       const bool arrived = gone || inbox.position(origin) >= tail_position(probe, cx.now());
       it = arrived ? probes.erase(it) : std::next(it);
+    }
+    if (cx.now() >= request_dials_at) {
+      request_dials_at = cx.after(kRedialDelayMax);
+      for (const auto& [origin, probe] : probes) mesh_.request_dial(origin.node);
     }
     if (probes.empty() && !last_arrival) last_arrival = inbox.arrivals();
     if (last_arrival && inbox.has_read(*last_arrival)) co_return Result<>();

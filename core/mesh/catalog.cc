@@ -212,6 +212,7 @@ Catalog::Merge Catalog::merge_newer(const Entry& entry, TimeNs now, WallNs wall)
   row.signature = std::move(signature);
   row.since = peer->live() ? now : now - entry.age;
   replace(row, *std::move(peer), changed);
+  if (known == nullptr && is_long_gone(entry)) news_.erase(heard.node);
   return Merge::changed;
 }
 
@@ -226,7 +227,8 @@ void Catalog::replace(Row& row, Peer peer, const std::vector<Offer>& changed) {
   others_checksum_ += checksum_of(peer) - checksum_of(row.peer);
   row.peer = std::move(peer);
   absent_.erase(row.peer.id());
-  if (row.peer.state != State::alive) absent_.insert(row.peer.id());
+  alive_.erase(row.peer.id());
+  (row.peer.state == State::alive ? alive_ : absent_).insert(row.peer.id());
   if (!continues) row.log = OfferLog(row.peer.record.version);
   for (const Offer& offer : changed) {
     const bool added = offers.insert(offer).second;
@@ -245,6 +247,7 @@ void Catalog::set_state(Row& row, State state, TimeNs now) {
   others_checksum_ -= checksum_of(row.peer);
   row.peer.state = state;
   others_checksum_ += checksum_of(row.peer);
+  alive_.erase(row.peer.id());
   absent_.insert(row.peer.id());
   row.since = now;
   Change change{row.peer, {}, {}};
@@ -356,11 +359,11 @@ std::vector<const Peer*> Catalog::providers(OfferKind kind, const std::string& n
 }
 
 const Peer* Catalog::successor(const NodeId& from, State state) const {
-  if (state != State::alive && absent_.empty()) return nullptr;
-  auto row = rows_.upper_bound(from);
-  for (size_t left = rows_.size(); left > 0; --left, ++row) {
-    if (row == rows_.end()) row = rows_.begin();
-    if (row->second.peer.state == state && &row->second != self_) return &row->second.peer;
+  const std::set<NodeId>& ring = state == State::alive ? alive_ : absent_;
+  auto node = ring.upper_bound(from);
+  for (size_t left = ring.size(); left > 0; --left, ++node) {
+    if (node == ring.end()) node = ring.begin();
+    if (const Peer* peer = find(*node); peer->state == state) return peer;
   }
   return nullptr;
 }

@@ -16,6 +16,12 @@
 
 namespace aspen::mesh {
 
+// Whether the entry is of a node that failed or left a while ago. A catalog that never had that node gains
+// nothing by fetching it or passing it on.
+inline bool is_long_gone(const Entry& entry) {
+  return entry.status.state >= State::failed && entry.age > kRepairPeriod;
+}
+
 class Catalog {
  public:
   struct Listener {
@@ -97,6 +103,7 @@ class Catalog {
   std::map<std::pair<OfferKind, std::string>, std::map<NodeId, size_t>> providers_;
   std::map<std::string, std::vector<std::string>> addresses_;  // by source
   std::set<NodeId> news_;
+  std::set<NodeId> alive_;   // other nodes that are alive
   std::set<NodeId> absent_;  // other nodes that are not alive
   uint64_t others_checksum_ = 0;
   TimeNs overtake_at_ = 0;

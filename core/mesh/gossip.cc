@@ -1,4 +1,4 @@
-// The part of Gossip that moves records: flooding, sync and push.
+// The part of Gossip that moves records: flooding and sync.
 #include "core/mesh/gossip.h"
 
 namespace aspen::mesh {
@@ -10,7 +10,22 @@ size_t entry_bytes(const Entry& entry) {
   return bytes;
 }
 
+bool has_offer(const Peer& peer, OfferKind kind) {
+  const auto first = peer.record.offers.lower_bound({kind, ""});
+  return first != peer.record.offers.end() && first->kind == kind;
+}
+
+bool in_scope(const Peer& peer, Scope scope) {
+  if (peer.live() || scope == Scope::all) return true;
+  return scope == Scope::routed && has_offer(peer, OfferKind::subscription);
+}
+
 }  // namespace
+
+// A member keeps failed subscribers for the publishers that ask it.
+Scope Gossip::own_scope() const {
+  return is_member_ || has_offer(catalog_.self(), OfferKind::publication) ? Scope::routed : Scope::live;
+}
 
 void Gossip::send(const NodeId& to, const Frame& frame) {
   sends_.push_back({to, codec::encode(frame)});
@@ -56,6 +71,8 @@ void Gossip::merge(const NodeId& from, const std::vector<Entry>& entries) {
   for (const Entry& entry : entries) {
     const Catalog::Merge outcome = catalog_.merge(entry, now_, wall_);
     if (outcome == Catalog::Merge::record_needed) {
+      const bool may_be_routed = entry.status.state == State::failed && own_scope() == Scope::routed;
+      if (is_long_gone(entry) && !may_be_routed && catalog_.find(entry.status.node) == nullptr) continue;
       const bool whole = entry.base != 0 || entry.status.node == self();
       want.nodes.push_back(whole ? Status{entry.status.node} : catalog_.status(entry.status.node));
     }
@@ -67,6 +84,7 @@ void Gossip::merge(const NodeId& from, const std::vector<Entry>& entries) {
 
 void Gossip::handle(const NodeId& from, const Update& message) {
   merge(from, message.entries);
+  for (const Entry& entry : message.entries) confirm_relayed_pushes(from, entry.status);
 }
 
 void Gossip::handle(const NodeId& from, const Want& message) {
@@ -88,15 +106,27 @@ void Gossip::spread() {
   for (const NodeId& node : targets) sends_.push_back({node, frame});
 }
 
-void Gossip::sync(const NodeId& node) {
+void Gossip::sync(const NodeId& node, bool whole) {
   Contact& other = contact(node);
+  other.whole = whole || (other.whole && other.exchange == Exchange::pending);
+  other.disputed.clear();
+  send_sync(node);
+}
+
+void Gossip::send_sync(const NodeId& node) {
+  Contact& other = contact(node);
+  const Scope scope = other.whole ? Scope::all : own_scope();
+  // Version 1 would answer with the record of every node that is not listed.
+  const Scope listed = version_of_(node) >= kVersion ? scope : Scope::all;
   other.exchange = Exchange::pending;
-  other.sync_id = ++last_id_;
+  other.sync_id = ++last_id_ | static_cast<uint64_t>(scope) << Sync::kScopeShift;
   other.corrections = corrections_;
   other.delta_version = 0;
   Sync message{.id = other.sync_id};
   for (const Peer* peer : catalog_.all()) {
-    if (!shareable(peer->id())) continue;
+    const bool due =
+        in_scope(*peer, listed) || peer == &catalog_.self() || other.disputed.contains(peer->id());
+    if (!due || !shareable(peer->id())) continue;
     const size_t bytes_max = peer->id() == self() ? kRecordBytesMax : 0;
     message.entries.push_back(catalog_.entry(peer->id(), bytes_max, now_, other.confirmed));
     if (message.entries.back().base != 0) other.delta_version = peer->record.version;
@@ -116,6 +146,7 @@ void Gossip::answer_sync(const NodeId& from, const std::string& address, const S
   SyncReply reply{.id = message.id, .observed = address, .known = catalog_.status(from).version};
   size_t bytes = 0;
   for (const Peer* peer : catalog_.all()) {
+    if (!in_scope(*peer, message.scope()) && peer->id() != from && !theirs.contains(peer->id())) continue;
     const Status& known = theirs[peer->id()];
     const bool newer = peer->record.version > known.version;
     const bool worse = peer->record.version == known.version && peer->state > known.state;
@@ -142,7 +173,13 @@ void Gossip::handle(const NodeId& from, const SyncReply& message) {
       message.more && std::ranges::any_of(message.entries, [this](const Entry& entry) {
         return !entry.record.empty() && catalog_.status(entry.status.node).version >= entry.status.version;
       });
-  if (more || delta_failed || other.corrections != corrections_) sync(from);
+  const size_t disputed = other.disputed.size();
+  for (const Entry& entry : message.entries) {
+    const Status here = catalog_.status(entry.status.node);
+    if (entry.status.state < State::failed && here.state >= State::failed) other.disputed.insert(here.node);
+  }
+  if (more || delta_failed || other.corrections != corrections_ || other.disputed.size() > disputed)
+    send_sync(from);
 }
 
 void Gossip::observe(const NodeId& member, const std::string& address) {
@@ -156,17 +193,6 @@ void Gossip::observe(const NodeId& member, const std::string& address) {
       addresses.push_back(seen);
   }
   if (catalog_.set_addresses(std::move(addresses))) ++corrections_;
-}
-
-bool Gossip::push(const NodeId& node, uint64_t version) {
-  Contact& other = contact(node);
-  if (node == self() || other.confirmed >= version) return true;
-  if (other.pushed >= version && now_ - other.pushed_at < kProbePeriod) return false;
-  other.pushed = catalog_.self().record.version;
-  other.pushed_at = now_;
-  send(node, update({Status{self(), other.confirmed}}, kRecordBytesMax));
-  ping(node);
-  return false;
 }
 
 // `belief` is what `from` believes about this node.

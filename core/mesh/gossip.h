@@ -8,6 +8,8 @@
 //   Probes   follow SWIM (Das et al. 2002): a ping, then pings through others, then a suspicion.
 //   Repair   An ack carries a checksum of the catalog; a difference starts a sync. Failed nodes are pinged
 //            until they are forgotten and members for ever, so the sides of a partition find each other.
+//            A sync leaves out the failed and departed nodes that its sender has no use for (Scope).
+//   Pushes   also go through members, which are connected even to nodes that nobody can dial.
 //
 // Any message may be lost. Thread safety: none.
 #pragma once
@@ -24,7 +26,11 @@ class Gossip {
   };
   enum class Exchange : uint8_t { pending, done, failed };
 
-  explicit Gossip(Catalog& catalog) : catalog_(catalog) {}
+  // The protocol version of the connection to a node; 0 without one.
+  using VersionOf = std::function<uint32_t(const NodeId&)>;
+
+  Gossip(Catalog& catalog, bool is_member, VersionOf version_of)
+      : catalog_(catalog), is_member_(is_member), version_of_(std::move(version_of)) {}
 
   // Without this call the node advertises the addresses that members observe.
   void advertise(const std::string& address) {
@@ -44,12 +50,13 @@ class Gossip {
   void lost(const NodeId& node, bool was_connected);
   std::vector<Send> take_sends() { return std::exchange(sends_, {}); }
 
-  // Starts to exchange catalogs with `node`, in place of an earlier exchange.
-  void sync(const NodeId& node);
+  // Starts to exchange catalogs with `node`, in place of an earlier exchange. `whole`: with Scope::all.
+  void sync(const NodeId& node, bool whole = false);
   Exchange exchange(const NodeId& node) const;
   // Whether `node` has confirmed `version` of this node's record, or a later one. If not, it is sent, unless
   // it just was.
   bool push(const NodeId& node, uint64_t version);
+  void request_dial(const NodeId& node);
 
   std::vector<NodeId> neighbours() const;
   uint64_t records_refused() const { return records_refused_; }
@@ -66,6 +73,8 @@ class Gossip {
     uint64_t sync_id = 0;
     uint64_t delta_version = 0;  // of this node's record, if the Sync carried only a delta
     uint64_t corrections = 0;    // corrections_ when the Sync left
+    bool whole = false;
+    std::set<NodeId> disputed;  // live there and not here, so this exchange lists them in any scope
   };
   struct Probe {
     Status target;
@@ -77,6 +86,11 @@ class Gossip {
     uint64_t id = 0;
     TimeNs started = 0;
   };
+  struct RelayedPush {
+    Status requester;
+    uint64_t ping_id = 0;
+    TimeNs started = 0;
+  };
 
   void handle(const NodeId& from, const Ping& message);
   void handle(const NodeId& from, const Ack& message);
@@ -84,6 +98,15 @@ class Gossip {
   void handle(const NodeId& from, const Update& message);
   void handle(const NodeId& from, const Want& message);
   void handle(const NodeId& from, const SyncReply& message);
+  void handle(const NodeId& from, const PushRequest& message);
+  void handle(const NodeId& from, const Pushed& message);
+  void handle(const NodeId& from, const DialRequest& message);
+  // The connected nodes that are asked to reach `target`.
+  std::vector<NodeId> go_betweens(const NodeId& target) const;
+  void check_relayed_pushes(const NodeId& target, uint64_t ping_id);
+  void confirm_relayed_pushes(const NodeId& target, const Status& known);
+  Scope own_scope() const;
+  void send_sync(const NodeId& node);
   void answer_sync(const NodeId& from, const std::string& address, const Sync& message);
   void merge(const NodeId& from, const std::vector<Entry>& entries);
   void correct(const NodeId& from, const Status& belief);
@@ -104,6 +127,8 @@ class Gossip {
   const NodeId& self() const { return catalog_.self().id(); }
 
   Catalog& catalog_;
+  const bool is_member_;
+  const VersionOf version_of_;
   bool observes_ = true;
   TimeNs now_ = 0;
   WallNs wall_ = 0;
@@ -112,6 +137,7 @@ class Gossip {
   std::map<NodeId, Contact> contacts_;
   std::map<uint64_t, Probe> probes_;
   std::map<uint64_t, RelayedProbe> relayed_;
+  std::multimap<NodeId, RelayedPush> relayed_pushes_;  // by target
   std::set<NodeId> disconnected_;
   std::vector<Send> sends_;
   uint64_t last_id_ = 0;

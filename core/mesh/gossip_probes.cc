@@ -107,6 +107,8 @@ void Gossip::advance_probes() {
   auto over = [this](const auto& one) { return now_ - one.second.started >= kProbeTime; };
   std::erase_if(probes_, over);
   std::erase_if(relayed_, over);
+  std::erase_if(relayed_pushes_,
+                [this](const auto& one) { return now_ - one.second.started >= kExchangeTime; });
 }
 
 void Gossip::handle(const NodeId& from, const Ping& message) {
@@ -124,6 +126,7 @@ void Gossip::handle(const NodeId& from, const PingRequest& message) {
 void Gossip::handle(const NodeId& from, const Ack& message) {
   correct(from, message.receiver);
   probes_.erase(message.id);
+  check_relayed_pushes(from, message.id);
   if (auto relayed = relayed_.extract(message.id)) ack(relayed.mapped().requester, relayed.mapped().id);
   if (now_ < repair_at_ || message.checksum == catalog_.checksum() || !catalog_.self().live()) return;
   // A sync lists the whole catalog, and in a large mesh some change is nearly always under way.

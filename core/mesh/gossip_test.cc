@@ -14,16 +14,18 @@ namespace {
 class GossipTest : public testing::Test {
  protected:
   struct Core {
-    Core(const crypto::KeyPair& key, const NetworkId& network, Record record)
-        : catalog(key, network, {.record = std::move(record)}, {}) {}
+    Core(const crypto::KeyPair& key, const NetworkId& network, Record record, bool is_member,
+         Gossip::VersionOf version_of)
+        : catalog(key, network, {.record = std::move(record)}, {}),
+          gossip(catalog, is_member, std::move(version_of)) {}
     Catalog catalog;
-    Gossip gossip{catalog};
+    Gossip gossip;
     std::string address;
   };
 
   static crypto::KeyPair key_of(size_t i) {
     crypto::initialize();
-    return crypto::KeyPair::from_seed({static_cast<uint8_t>(i)});
+    return crypto::KeyPair::from_seed({static_cast<uint8_t>(i), static_cast<uint8_t>(i >> 8)});
   }
   const NodeId& id(size_t i) { return keys_[i].id(); }
   Catalog& catalog(size_t i) { return cores_[i]->catalog; }
@@ -31,11 +33,13 @@ class GossipTest : public testing::Test {
 
   void boot(size_t i, uint64_t version, const std::string& address) {
     auto grant = crypto::issue(root_.id(), {}, root_, {.subject = id(i), .roles = crypto::kRolesAll});
-    cores_[i] = std::make_unique<Core>(keys_[i], root_.id(),
-                                       Record{.node = id(i),
-                                              .version = version,
-                                              .session = std::hash<std::string>()(address),
-                                              .chain = {*grant}});
+    cores_[i] = std::make_unique<Core>(
+        keys_[i], root_.id(),
+        Record{.node = id(i),
+               .version = version,
+               .session = std::hash<std::string>()(address),
+               .chain = {*grant}},
+        i == 0, [this, i](const NodeId& node) { return is_cut(i, places_.at(node)) ? 0 : version_; });
     cores_[i]->address = address;
     gossip(i).set_time(now_, 0);
     if (i == 0) return gossip(i).advertise(address);
@@ -54,12 +58,13 @@ class GossipTest : public testing::Test {
     add(count);
     run(3 * kSecond);
   }
+  bool is_cut(size_t a, size_t b) { return b >= cores_.size() || cut_(a, b) || cut_(b, a); }
   void deliver() {
     for (bool busy = true; std::exchange(busy, false);) {
       for (size_t from = 0; from < cores_.size(); ++from) {
         for (const Gossip::Send& send : gossip(from).take_sends()) {
           const size_t to = places_.at(send.to);
-          if (cut_(from, to) || cut_(to, from)) continue;
+          if (is_cut(from, to)) continue;
           gossip(to).receive(id(from), cores_[from]->address,
                              codec::decode<Frame>(send.frame, "test").value());
           bytes_sent_ += send.frame.size();
@@ -78,6 +83,26 @@ class GossipTest : public testing::Test {
       }
     }
   }
+  // Gives node 0 the record of a node that left, or failed, a while ago.
+  NodeId add_gone(State state, std::set<Offer> offers = {}) {
+    const crypto::KeyPair key = key_of(1000 + places_.size());
+    places_[key.id()] = SIZE_MAX;
+    auto grant = crypto::issue(root_.id(), {}, root_, {.subject = key.id(), .roles = crypto::kRolesAll});
+    const Record record{.node = key.id(),
+                        .version = 1,
+                        .left = state == State::left,
+                        .chain = {*grant},
+                        .offers = std::move(offers)};
+    const Entry entry{{key.id(), 1, state}, 5 * kSecond, sign_record(record, root_.id(), key)};
+    EXPECT_EQ(catalog(0).merge(entry, now_, 0), Catalog::Merge::changed);
+    return key.id();
+  }
+  size_t bytes_of(const std::function<void()>& action) {
+    bytes_sent_ = 0;
+    action();
+    deliver();
+    return bytes_sent_;
+  }
   // How many nodes have node `i` in that state.
   size_t seen(size_t i, State state) {
     return std::ranges::count_if(cores_, [&](const auto& core) {
@@ -86,11 +111,12 @@ class GossipTest : public testing::Test {
     });
   }
 
-  crypto::KeyPair root_ = key_of(255);
+  crypto::KeyPair root_ = key_of(65'535);
   std::deque<crypto::KeyPair> keys_;
   std::map<NodeId, size_t> places_;
   std::vector<std::unique_ptr<Core>> cores_;
   std::function<bool(size_t, size_t)> cut_ = [](size_t, size_t) { return false; };
+  uint32_t version_ = kVersion;  // of every connection
   TimeNs now_ = kSecond;
   size_t bytes_sent_ = 0;
 };
@@ -187,6 +213,90 @@ TEST_F(GossipTest, APushIsConfirmedAndOffersAreCounted) {
   EXPECT_EQ(catalog(2).providers(offer.kind, offer.name).size(), 1u);
   catalog(1).withdraw(offer);
   EXPECT_TRUE(catalog(1).providers(offer.kind, offer.name).empty());
+}
+
+TEST_F(GossipTest, APushGoesThroughTheMemberToNodesWithoutAConnection) {
+  form(5);
+  cut_ = [](size_t a, size_t b) { return a != 0 && b != 0; };
+  for (const size_t detail_bytes : {size_t{0}, kOfferDetailBytesMax}) {
+    const Offer offer{OfferKind::subscription, std::to_string(detail_bytes), Bytes(detail_bytes, 'x')};
+    ASSERT_TRUE(catalog(1).offer(offer));
+    const uint64_t version = catalog(1).self().record.version;
+    for (size_t i = 2; i < 5; ++i) EXPECT_FALSE(gossip(1).push(id(i), version));
+    deliver();
+    for (size_t i = 2; i < 5; ++i) {
+      EXPECT_TRUE(gossip(1).push(id(i), version));
+      EXPECT_EQ(catalog(i).providers(offer.kind, offer.name).size(), 1u);
+    }
+  }
+}
+
+TEST_F(GossipTest, TheMemberDoesNotConfirmAPushThatItCannotDeliver) {
+  form(3);
+  cut_ = [](size_t a, size_t) { return a == 2; };
+  ASSERT_TRUE(catalog(1).offer({OfferKind::subscription, "a"}));
+  const uint64_t version = catalog(1).self().record.version;
+  EXPECT_FALSE(gossip(1).push(id(2), version));
+  deliver();
+  gossip(0).receive(id(2), "", Update{{catalog(2).entry(id(1), 0, now_)}});
+  deliver();
+  EXPECT_FALSE(gossip(1).push(id(2), version));
+}
+
+TEST_F(GossipTest, APeerOfVersionOneGetsNoNewMessagesAndAWholeList) {
+  form(3);
+  add_gone(State::left);
+  gossip(1).sync(id(0), true);
+  deliver();
+  version_ = 1;
+  cut_ = [](size_t a, size_t b) { return a == 1 && b == 2; };
+  gossip(1).push(id(2), UINT64_MAX);
+  gossip(1).request_dial(id(2));
+  for (const Gossip::Send& send : gossip(1).take_sends()) EXPECT_EQ(send.to, id(2));
+  gossip(1).sync(id(0));
+  EXPECT_EQ(codec::decode<Sync>(gossip(1).take_sends().at(0).frame, "test")->entries.size(), 4u);
+}
+
+TEST_F(GossipTest, NodesThatAreGoneAddNoBytesToAJoinOrASync) {
+  form(2);
+  const size_t join_bytes = bytes_of([&] { add(1); });
+  const size_t sync_bytes = bytes_of([&] { gossip(2).sync(id(0)); });
+  for (int i = 0; i < 100; ++i) {
+    add_gone(State::left);
+    add_gone(State::failed, {{OfferKind::subscription, "a"}});
+  }
+  gossip(2).sync(id(0), true);
+  deliver();
+  EXPECT_EQ(catalog(2).size(), 203u);
+  EXPECT_EQ(bytes_of([&] { gossip(2).sync(id(0)); }), sync_bytes);
+  EXPECT_LT(bytes_of([&] { add(1); }), 2 * join_bytes);
+  gossip(2).sync(id(3), true);
+  gossip(0).sync(id(3));
+  run(3 * kSecond);
+  EXPECT_EQ(catalog(3).size(), 4u);
+}
+
+TEST_F(GossipTest, APublisherLearnsOfFailedSubscribers) {
+  form(2);
+  const NodeId subscriber = add_gone(State::failed, {{OfferKind::subscription, "a"}});
+  add_gone(State::failed, {{OfferKind::service, "math"}});
+  ASSERT_TRUE(catalog(1).offer({OfferKind::publication, ""}));
+  gossip(1).sync(id(0));
+  deliver();
+  EXPECT_EQ(catalog(1).status(subscriber).state, State::failed);
+  EXPECT_EQ(catalog(1).size(), 3u);
+}
+
+TEST_F(GossipTest, ASyncStillBringsADepartureToANodeThatMissedIt) {
+  form(4);
+  catalog(3).leave();
+  gossip(1).receive(id(3), "", Update{{catalog(3).entry(id(3), kRecordBytesMax, now_)}});
+  gossip(1).sync(id(0));
+  deliver();
+  EXPECT_EQ(catalog(0).status(id(3)).state, State::left);
+  gossip(2).sync(id(0));
+  deliver();
+  EXPECT_EQ(catalog(2).status(id(3)).state, State::left);
 }
 
 TEST_F(GossipTest, ALargeRecordTravelsAsDeltasUnlessThePeerLacksItsBase) {

@@ -57,7 +57,8 @@ inline constexpr size_t kRelayedProbesMax = 1024;
 inline constexpr DurationNs kExchangeTime = 5 * kSecond;
 // How long sync() waits for a connection to a member when another member has answered.
 inline constexpr DurationNs kDialGrace = 250 * kMillisecond;
-inline constexpr size_t kFallbackPeers = 8;  // asked when no member answers
+inline constexpr size_t kRelayedPushesMax = 8192;  // under way for others; further ones are asked for again
+inline constexpr size_t kFallbackPeers = 8;        // asked when no member answers
 inline constexpr DurationNs kDepartureTime = 250 * kMillisecond;
 
 }  // namespace aspen::mesh

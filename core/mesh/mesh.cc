@@ -21,7 +21,10 @@ class MeshDriver final : public Mesh {
         is_member_(is_member),
         catalog_(context.identity.key, context.identity.network, std::move(self),
                  {[this](const Change& change, bool visible) { changed(change, visible); },
-                  [this](const NodeId& node) { context_.peers.set_addresses(node, {}); }}),
+                  [this](const NodeId& node) {
+                    context_.peers.set_addresses(node, {});
+                    undialable_.erase(node);
+                  }}),
         links_(context.peers,
                [this](const NodeId& node, bool was_connected) {
                  gossip_.lost(node, was_connected);
@@ -36,24 +39,32 @@ class MeshDriver final : public Mesh {
   const char* name() const override { return "mesh"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kMesh,
+             .version_max = kVersion,
              .required_roles = crypto::kRoleClient,
              .on_stream = [this](net::Stream& stream) { accept(stream); }}};
   }
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
-  void on_connected(net::Connection& connection) override { links_.dial_ended(connection.peer()); }
+  void on_connected(net::Connection& connection) override {
+    undialable_.erase(connection.peer());
+    links_.dial_ended(connection.peer());
+  }
   void on_disconnected(net::Connection& connection, const Error& /*why*/) override {
     links_.dial_ended(connection.peer());
   }
 
-  rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override { return finder_.peers(cx); }
+  rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override {
+    whole_wanted_ = true;
+    return finder_.peers(cx);
+  }
   rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
                                                  FindOptions options) override {
     return finder_.select(cx, std::move(tags), std::move(options));
   }
   rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx& cx, std::vector<std::string> tags,
                                                  FindOptions options) override {
+    whole_wanted_ |= !options.cached;
     return finder_.explain(cx, std::move(tags), std::move(options));
   }
   module::Ordered<> set_capabilities(std::string json) override;
@@ -90,6 +101,10 @@ class MeshDriver final : public Mesh {
   rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) override {
     return push_within(cx, std::move(nodes), kExchangeTime);
   }
+  void request_dial(const NodeId& node) override {
+    gossip().request_dial(node);
+    flush();
+  }
 
   const Peer* peer(const NodeId& node) const override { return catalog_.find(node); }
   std::vector<const Peer*> catalog() const override { return catalog_.all(); }
@@ -116,7 +131,7 @@ class MeshDriver final : public Mesh {
   std::vector<NodeId> refresh_members();
   void request_round();
   rt::Task<Result<>> run_rounds(rt::Cx& cx);
-  rt::Task<Result<bool>> exchange(rt::Cx& cx, std::vector<NodeId> nodes);
+  rt::Task<Result<bool>> exchange(rt::Cx& cx, std::vector<NodeId> nodes, bool whole);
   rt::Task<Result<>> push_within(rt::Cx& cx, std::vector<NodeId> nodes, DurationNs time);
 
   const module::Context context_;
@@ -124,7 +139,10 @@ class MeshDriver final : public Mesh {
   const bool is_member_;
   Phase phase_ = Phase::outside;
   Catalog catalog_;
-  Gossip gossip_{catalog_};
+  Gossip gossip_{catalog_, is_member_, [this](const NodeId& node) {
+                   const net::Connection* connection = context_.peers.find(node);
+                   return connection != nullptr ? connection->version(module::kMesh).value_or(0) : 0;
+                 }};
   Links links_;
   UnusedConnections unused_{context_.peers};
   Watches watches_;
@@ -143,7 +161,9 @@ class MeshDriver final : public Mesh {
   uint64_t rounds_started_ = 0;
   uint64_t rounds_finished_ = 0;
   bool answered_once_ = false;
-  Result<> supported_;  // whether the last round met a member that runs the mesh
+  bool whole_wanted_ = is_member_;  // in the next round; a member is asked for the whole catalog by others
+  std::set<NodeId> undialable_;     // nodes that had their kDialGrace, and have not been connected since
+  Result<> supported_;              // whether the last round met a member that runs the mesh
 };
 
 rt::Task<Result<>> MeshDriver::start(rt::Cx& cx) {
@@ -262,7 +282,8 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
   while (rounds_started_ < rounds_wanted_) {
     ++rounds_started_;
     const std::vector<NodeId> members = refresh_members();
-    ASPEN_CO_TRY(bool answered, co_await exchange(cx, members));
+    const bool whole = std::exchange(whole_wanted_, false);
+    ASPEN_CO_TRY(bool answered, co_await exchange(cx, members, whole));
     if (!answered && !is_member_) {
       // Every node picks the same ones, so two nodes that sync still meet.
       std::vector<NodeId> others;
@@ -272,8 +293,9 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
           others.push_back(other->id());
         }
       }
-      ASPEN_CO_TRY(answered, co_await exchange(cx, std::move(others)));
+      ASPEN_CO_TRY(answered, co_await exchange(cx, std::move(others), whole));
     }
+    whole_wanted_ |= whole && !answered;
     supported_ = {};
     for (const NodeId& member : members) {
       const net::Connection* connection = context_.peers.find(member);
@@ -295,9 +317,9 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
 }
 
 // True when at least one of `nodes` answered.
-rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> nodes) {
+rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> nodes, bool whole) {
   const TimeNs started = cx.now();
-  for (const NodeId& node : nodes) gossip().sync(node);
+  for (const NodeId& node : nodes) gossip().sync(node, whole);
   flush();
   for (;;) {
     const bool answered = std::ranges::any_of(
@@ -309,7 +331,10 @@ rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> node
       // A node that was given up on and is connected again has probably returned.
       if (catalog_.status(node).state != State::alive) return connected && waited < kDialGrace;
       if (connected || !(answered || is_member_)) return waited < kExchangeTime;
-      return waited < kDialGrace && (!answered || catalog_.find(node) != nullptr);
+      if (!answered) return waited < kDialGrace;
+      if (catalog_.find(node) == nullptr) return false;
+      if (waited >= kDialGrace) undialable_.insert(node);
+      return !undialable_.contains(node);
     });
     if (!waiting) co_return answered;
     ASPEN_CO_CHECK(co_await progress_.wait(cx));

@@ -26,7 +26,7 @@ class Mesh : public module::Module {
   // Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED (tags, capabilities), PERMISSION_DENIED (tags).
   static Result<std::unique_ptr<Mesh>> make(const module::Context& context, const Options& options);
 
-  // For programs. Their answers include this node.
+  // For programs. Their answers include this node. peers() also fetches the records that sync() leaves out.
   virtual rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) = 0;
   // The live peers that have all of `tags` and meet `options`.
   virtual rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
@@ -59,13 +59,16 @@ class Mesh : public module::Module {
   // Exchanges records with the members in reach (if none is, with other peers): they get this node's current
   // record, and this node gets what they know. Of two nodes that sync, the later one sees the earlier.
   // Concurrent calls share a round. An unreachable node delays it for a bounded time and does not fail it.
-  // The first sync of a storeless node waits until it gets an answer.
+  // The first sync of a storeless node waits until it gets an answer. It brings no nodes that have left, and
+  // failed ones only if they have subscriptions and this node is a publisher or a member.
   virtual rt::Task<Result<>> sync(rt::Cx& cx) = 0;
   // sync(), unless one has completed before.
   virtual rt::Task<Result<>> enter(rt::Cx& cx) = 0;
   // Returns when each of `nodes` has this node's current record and has run its listeners, or is not alive;
-  // at the latest after kExchangeTime.
+  // at the latest after kExchangeTime. Nodes without a connection to this one get it through the members.
   virtual rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) = 0;
+  // Unless `node` is connected, asks it through the members to dial this node. The request may be lost.
+  virtual void request_dial(const NodeId& node) = 0;
 
   // Pointers are valid until the caller suspends. Null: unknown.
   virtual const Peer* peer(const NodeId& node) const = 0;

@@ -13,7 +13,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   crypto::initialize();
   static const crypto::KeyPair key = crypto::KeyPair::from_seed({});
   Catalog catalog(key, {}, {.record = {.node = key.id(), .version = 1}}, {});
-  Gossip gossip(catalog);
+  Gossip gossip(catalog, false, [](const NodeId&) { return kVersion; });
   gossip.set_members({NodeId()});
   gossip.receive({}, "10.0.0.1:1", *frame);
   gossip.tick();

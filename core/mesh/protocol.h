@@ -8,6 +8,9 @@
 
 namespace aspen::mesh {
 
+// Version 2 adds Scope, PushRequest, Pushed and DialRequest.
+inline constexpr uint32_t kVersion = 2;
+
 // What the sender believes about a node. Version 0: it has no record of it.
 struct Status {
   NodeId node;
@@ -88,11 +91,18 @@ struct Want {
   static void fields(auto& self, auto& field) { field("nodes", self.nodes, {.count = kPeersMax}); }
 };
 
+// Which nodes a SyncReply brings besides those that the Sync lists. `routed`: the live ones, and failed ones
+// with subscriptions, for which a publisher keeps messages.
+enum class Scope : uint8_t { all = 0, routed = 1, live = 2 };
+
 struct Sync {
   static constexpr uint64_t kKind = 6;
+  // The scope is in the id, which version 1 only echoes: a first Sync is queued before versions are known.
+  static constexpr int kScopeShift = 62;
   uint64_t id = 0;
-  std::vector<Entry> entries;  // the sender's whole catalog; only its own entry may carry a record
+  std::vector<Entry> entries;  // the sender's catalog within the scope; only its own entry may carry a record
 
+  Scope scope() const { return std::min(static_cast<Scope>(id >> kScopeShift), Scope::live); }
   static void fields(auto& self, auto& field) {
     field("id", self.id);
     field("entries", self.entries, {.count = kPeersMax});
@@ -116,6 +126,34 @@ struct SyncReply {
   }
 };
 
-using Frame = std::variant<Ping, Ack, PingRequest, Update, Want, Sync, SyncReply>;
+// Asks the receiver to send the sender's record to `target`, and to answer Pushed once that has it.
+struct PushRequest {
+  static constexpr uint64_t kKind = 8;
+  NodeId target;
+
+  static void fields(auto& self, auto& field) { field("target", self.target); }
+};
+
+struct Pushed {
+  static constexpr uint64_t kKind = 9;
+  NodeId target;
+  uint64_t version = 0;  // of the receiver's record, which `target` has
+
+  static void fields(auto& self, auto& field) {
+    field("target", self.target);
+    field("version", self.version);
+  }
+};
+
+// Asks the receiver to make `target` ping the sender, and so connect to it.
+struct DialRequest {
+  static constexpr uint64_t kKind = 10;
+  NodeId target;
+
+  static void fields(auto& self, auto& field) { field("target", self.target); }
+};
+
+using Frame =
+    std::variant<Ping, Ack, PingRequest, Update, Want, Sync, SyncReply, PushRequest, Pushed, DialRequest>;
 
 }  // namespace aspen::mesh

@@ -1,0 +1,141 @@
+// Nodes that cannot be dialed, or have gone, delay nobody. All times are virtual.
+#include <gtest/gtest.h>
+
+#include "core/channel/channels.h"
+#include "core/lab/workloads/visit.h"
+#include "core/mesh/mesh.h"
+
+namespace aspen::lab {
+namespace {
+
+class UnreachableTest : public testing::Test {
+ protected:
+  using Channels = channel::Channels;
+  enum Dialable : bool { kHidden = false, kDialable = true };
+
+  // Well below a retry of a push, and below the grace for a dial.
+  static constexpr DurationNs kPrompt = 200 * kMillisecond;
+
+  void SetUp() override { ASSERT_TRUE(cluster_.form()); }
+
+  Machine& join(Dialable dialable, const std::string& tag = "any") {
+    const size_t number = nodes_.size() + 1;
+    Machine& machine = nodes_.emplace_back(world_, 5000 + number, fmt::format("10.0.2.{}:7000", number));
+    node::NodeOptions options{.mode = node::Mode::client,
+                              .ticket = cluster_.member(0).engine()->ticket(node::TicketOptions{}).value()};
+    options.tags = {tag};
+    if (!dialable) options.advertise = fmt::format("10.0.3.{}:7000", number);
+    machine.start(std::move(options));
+    EXPECT_TRUE(world_.run_until([&] { return machine.engine() != nullptr; }, 10 * kSecond));
+    return machine;
+  }
+  // So many that most are not neighbours of a given node, and so have no connection to it.
+  std::vector<Machine*> hidden_publishers() {
+    std::vector<Machine*> publishers;
+    for (int i = 0; i < 12; ++i) {
+      join(kDialable);
+      publish(*publishers.emplace_back(&join(kHidden)), "early");
+    }
+    world_.run_for(5 * kSecond);
+    return publishers;
+  }
+
+  // Runs `task(module, cx)` on the machine, and notes the time that it takes.
+  template <typename M, typename T = void, typename F>
+  Result<T> with(Machine& machine, F task) {
+    std::optional<Result<T>> result;
+    const TimeNs began = world_.now();
+    visit(world_, cluster_, machine, Random(1), 20 * kSecond, "test",
+          [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+            result = co_await task(at.engine->modules().template get<M>(), cx);
+            co_return Result<>();
+          });
+    world_.run_until([&] { return result.has_value(); }, 30 * kSecond);
+    took_ = world_.now() - began;
+    return result.value();
+  }
+  void publish(Machine& at, const Bytes& data) {
+    EXPECT_TRUE(with<Channels>(at, [&](Channels& channels, rt::Cx& cx) -> rt::Task<Result<>> {
+      module::Ordered<> published = channels.publish("news", {data});
+      co_return co_await published(cx);
+    }));
+  }
+  uint64_t subscribe(Machine& at, const channel::SubscribeOptions& options = {}) {
+    const auto task = [&](Channels& channels, rt::Cx& cx) {
+      return channels.subscribe_with(cx, "news", options);
+    };
+    return with<Channels, uint64_t>(at, task).value();
+  }
+  Bytes read(Machine& at, uint64_t id) {
+    const auto task = [&](Channels& channels, rt::Cx& cx) { return channels.next(cx, id, 1); };
+    return with<Channels, std::vector<channel::Message>>(at, task).value().at(0).data;
+  }
+  Result<> retain(Machine& at) {
+    return with<Channels>(
+        at, [](Channels& channels, rt::Cx& cx) { return channels.set_policy(cx, "news", {.retain = 1}); });
+  }
+  static mesh::Mesh& mesh_of(Machine& machine) { return machine.engine()->modules().get<mesh::Mesh>(); }
+
+  World world_{{.seed = 3}};
+  Cluster cluster_{world_, {.members = 3, .client_machines = 0}};
+  std::deque<Machine> nodes_;
+  DurationNs took_ = 0;
+};
+
+TEST_F(UnreachableTest, HiddenPublishersHaveASubscriptionWhenItReturns) {
+  const std::vector<Machine*> publishers = hidden_publishers();
+  for (const Dialable dialable : {kHidden, kDialable}) {
+    Machine& reader = join(dialable);
+    const uint64_t id = subscribe(reader);
+    EXPECT_LT(took_, kPrompt);
+    for (Machine* publisher : publishers)
+      EXPECT_FALSE(mesh_of(*publisher).peer(reader.engine()->id())->record.offers.empty());
+    if (!dialable) continue;
+    for (Machine* publisher : publishers) {
+      publish(*publisher, publisher->address());
+      EXPECT_EQ(read(reader, id), publisher->address());
+    }
+  }
+}
+
+TEST_F(UnreachableTest, HiddenPublishersDelayNeitherABarrierNorAPolicy) {
+  hidden_publishers();
+  Machine& reader = join(kDialable);
+  const uint64_t id = subscribe(reader);
+  EXPECT_TRUE(
+      with<Channels>(reader, [&](Channels& channels, rt::Cx& cx) { return channels.barrier(cx, id); }));
+  EXPECT_LT(took_, kPrompt);
+  EXPECT_TRUE(retain(join(kDialable)));
+  EXPECT_LT(took_, kPrompt);
+}
+
+TEST_F(UnreachableTest, AMemberOutOfReachDelaysOnlyTheFirstSync) {
+  world_.network().partition({"10.0.2.1:7000"}, {cluster_.member(2).address()});
+  Machine& client = join(kDialable);
+  world_.run_for(5 * kSecond);
+  ASSERT_EQ(mesh_of(client).status().at("alive"), 4u);
+  EXPECT_TRUE(with<mesh::Mesh>(client, [](mesh::Mesh& mesh, rt::Cx& cx) { return mesh.sync(cx); }));
+  EXPECT_LT(took_, kPrompt);
+}
+
+TEST_F(UnreachableTest, ANewcomerFetchesDepartedNodesOnlyWhenItNeedsThem) {
+  Machine& writer = join(kDialable, "sensor");
+  ASSERT_TRUE(retain(writer));
+  publish(writer, "last");
+  writer.stop();
+  join(kDialable).crash(DiskCrash::process_kill);
+  world_.run_for(10 * kSecond);
+
+  Machine& lister = join(kDialable);
+  Machine& reader = join(kDialable);
+  world_.run_for(5 * kSecond);
+  EXPECT_EQ(mesh_of(lister).catalog().size(), 5u);
+  const auto peers = [](mesh::Mesh& mesh, rt::Cx& cx) { return mesh.peers(cx); };
+  EXPECT_EQ((with<mesh::Mesh, std::vector<mesh::PeerInfo>>(lister, peers).value().size()), 7u);
+  world_.run_for(5 * kSecond);
+  EXPECT_EQ(mesh_of(reader).catalog().size(), 5u);
+  EXPECT_EQ(read(reader, subscribe(reader, {.publisher_tags = {"sensor"}})), "last");
+}
+
+}  // namespace
+}  // namespace aspen::lab
