@@ -19,7 +19,7 @@ type DaemonInfo struct {
 	Kind           string
 	Host           string // a node id; empty while the daemon waits for a host
 	Epoch          uint64 // rises with every migration and restart
-	Phase          string // "running", "recovering", "exited", or the phase of a migration
+	Phase          string // "running", "recovering", "exited", "stuck", "diverged", "failing", or the phase of a migration
 	Subscriptions  []string
 	Target         string // the node that it is migrating to
 	Volatile       bool
@@ -27,13 +27,15 @@ type DaemonInfo struct {
 	ExitReason     string // why it last exited or crashed
 	Parent         string // the daemon whose state it began with
 	ParentPosition uint64 // the parent's last event in that state
+	Version        uint32 // of the code that ran it last
+	Problem        string // what is wrong with it and what to do, or empty
 }
 
 func toDaemonInfo(i apiDaemonInfo) DaemonInfo {
 	return DaemonInfo{
 		Name: i.name, Kind: i.kind, Host: i.host, Epoch: i.epoch, Phase: i.phase, Subscriptions: i.subscriptions,
 		Target: i.target, Volatile: i.isVolatile, Group: i.group, ExitReason: i.exitReason,
-		Parent: i.parent, ParentPosition: i.parentPosition,
+		Parent: i.parent, ParentPosition: i.parentPosition, Version: i.version, Problem: i.problem,
 	}
 }
 
@@ -41,12 +43,12 @@ func toDaemonInfo(i apiDaemonInfo) DaemonInfo {
 type SpawnOption func(*spawnOptions)
 
 type spawnOptions struct {
-	on, parent, spread, where                string
-	volatile, rejectWhenFull, restartOnError bool
-	mailbox, attemptsMax                     uint32
-	checkpointInterval                       time.Duration
-	snapshot                                 [][]byte
-	tags                                     []string
+	on, parent, spread, where                      string
+	volatile, rejectWhenFull, restartOnError, wait bool
+	mailbox, attemptsMax                           uint32
+	checkpointInterval                             time.Duration
+	snapshot                                       [][]byte
+	tags                                           []string
 }
 
 // OnNode chooses the daemon's first host by node id.
@@ -91,6 +93,9 @@ func RequireMatch(predicate string) SpawnOption { return func(o *spawnOptions) {
 // SpreadOver spreads the kind over the values of the hosts' tags key=VALUE.
 func SpreadOver(key string) SpawnOption { return func(o *spawnOptions) { o.spread = key } }
 
+// WaitForHost waits until the deadline for a host that fits, instead of failing with ErrNotFound.
+func WaitForHost() SpawnOption { return func(o *spawnOptions) { o.wait = true } }
+
 // Spawn starts a daemon on a host of kind. Errors: ErrNotFound (no host), ErrAlreadyExists, ErrRemote.
 func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...SpawnOption) (*DaemonHandle, error) {
 	var given spawnOptions
@@ -99,7 +104,7 @@ func (d *Daemons) Spawn(ctx context.Context, kind, name string, options ...Spawn
 	}
 	_, err := apiDaemonSpawn(ctx, d.node, kind, name, given.on, given.volatile, given.mailbox, given.rejectWhenFull,
 		given.restartOnError, given.attemptsMax, given.checkpointInterval, given.snapshot, given.parent, given.tags,
-		given.spread, given.where)
+		given.spread, given.where, given.wait)
 	if err != nil {
 		return nil, err
 	}
@@ -141,12 +146,12 @@ func (h *DaemonHandle) Name() string { return h.name }
 // Call sends an event and returns the reply. A node's events apply in order, acknowledged ones exactly once. Errors:
 // ErrRemote, ErrNotFound, ErrLimitExceeded.
 func (h *DaemonHandle) Call(ctx context.Context, data []byte) ([]byte, error) {
-	return apiDaemonCall(ctx, h.node, h.name, data)
+	return apiDaemonCall(ctx, h.node, h.name, data, replayer(ctx))
 }
 
 // Send sends an event and returns when it is durable.
 func (h *DaemonHandle) Send(ctx context.Context, data []byte) error {
-	return apiDaemonSend(ctx, h.node, h.name, data)
+	return apiDaemonSend(ctx, h.node, h.name, data, replayer(ctx))
 }
 
 // Subscribe delivers the messages of the matching channels to the daemon as events.

@@ -40,6 +40,8 @@ type DaemonEvent struct {
 	Source   string    // the name of the timer, or of the daemon that sent the event or exited
 	Cause    []byte    // for Daemons.Verify; empty unless the event is a daemon's output
 	Time     time.Time // when the host took the event; the same in a replay
+	// Replaying says that the event has been processed before. The reply, state and effects must not depend on it.
+	Replaying bool
 
 	open *openDaemonEvent
 }
@@ -54,7 +56,7 @@ func toDaemonEvent(work apiDaemonWork, open *openDaemonEvent) DaemonEvent {
 	return DaemonEvent{
 		Daemon: work.name, Data: work.data, Channel: work.channel, Position: work.position, Missed: work.missed,
 		Kind: daemonEventKinds[work.event], Source: work.source, Cause: work.cause, Time: time.Unix(0, int64(work.time)),
-		open: open,
+		Replaying: work.replaying, open: open,
 	}
 }
 
@@ -86,6 +88,19 @@ func (e DaemonEvent) emit(effect int32, name string, data []byte, delay, period 
 		return localError(ErrInvalidArgument, "an event can have effects only while Process or OnExit handles it")
 	}
 	return apiDaemonHostEmit(e.open.host, e.open.work, effect, name, data, delay, period)
+}
+
+// The context of a replayed event has that event under this key.
+type replayKey struct{}
+
+// replayer is the name of the daemon whose replayed event is running with ctx, or empty.
+func replayer(ctx context.Context) string {
+	if ctx != nil {
+		if event, ok := ctx.Value(replayKey{}).(DaemonEvent); ok && !event.open.ended.Load() {
+			return event.Daemon
+		}
+	}
+	return ""
 }
 
 type inDaemonKey struct{}

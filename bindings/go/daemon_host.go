@@ -20,6 +20,12 @@ type Daemon interface {
 	Restore(state []byte) error
 }
 
+// A VersionedDaemon is a Daemon that can restore the snapshots of other versions of its kind.
+type VersionedDaemon interface {
+	// SetRestoredVersion is called before Restore or RestoreFrom, with the version of the code that took the snapshot.
+	SetRestoredVersion(version uint32)
+}
+
 // An ExitHandler is a Daemon that monitors others or traps their exits.
 type ExitHandler interface {
 	// OnExit reports that event.Source exited with the reason in event.Data. It is replayed like Process.
@@ -42,10 +48,17 @@ type DaemonHost struct {
 // Register hosts kind until the registration or the node is closed; ctx applies only to announcing it. The function
 // create returns a new instance, and may be called concurrently.
 func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemon) (*DaemonHost, error) {
+	return d.RegisterVersion(ctx, kind, 0, create)
+}
+
+// RegisterVersion is Register with a version, to be raised whenever the code changes. A daemon then stops as "diverged"
+// if a replay differs from the first run in a reply or an output. With version 0 it stops only if one of them fails and
+// the other does not.
+func (d *Daemons) RegisterVersion(ctx context.Context, kind string, version uint32, create func() Daemon) (*DaemonHost, error) {
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, version)
 	if err != nil {
 		return nil, err
 	}
@@ -142,11 +155,15 @@ func (i *daemonInstance) drain() {
 func (i *daemonInstance) process(work apiDaemonWork) ([]byte, error) {
 	event := toDaemonEvent(work, &openDaemonEvent{host: i.host.handle, work: work.id})
 	defer event.open.ended.Store(true)
+	ctx := i.ctx
+	if work.replaying {
+		ctx = context.WithValue(ctx, replayKey{}, event)
+	}
 	if work.event <= apiDaemonEventTimer {
-		return i.daemon.Process(i.ctx, event)
+		return i.daemon.Process(ctx, event)
 	}
 	if handler, ok := i.daemon.(ExitHandler); ok {
-		return nil, handler.OnExit(i.ctx, event)
+		return nil, handler.OnExit(ctx, event)
 	}
 	return nil, nil
 }

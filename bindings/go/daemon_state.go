@@ -65,6 +65,9 @@ func (i *daemonInstance) snapshot(work apiDaemonWork) ([]byte, error) {
 }
 
 func (i *daemonInstance) restore(work apiDaemonWork) error {
+	if versioned, ok := i.daemon.(VersionedDaemon); ok {
+		versioned.SetRestoredVersion(work.version)
+	}
 	stream := &stateStream{instance: i, work: work.id, unread: work.data}
 	if streamer, ok := i.daemon.(StateStreamer); ok {
 		return streamer.RestoreFrom(stream)

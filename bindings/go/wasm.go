@@ -59,11 +59,12 @@ type WasmDeployment struct {
 	WasmGrant
 	Methods []string // of a service
 	Hosts   int      // the live hosts of the pool that have seen it
+	Version uint32   // of a daemon kind
 }
 
 func toWasmDeployment(d apiWasmDeployment) WasmDeployment {
 	grant := WasmGrant{d.pool, d.allow, d.memoryBytes, d.fuel, d.children, d.timeLimit}
-	return WasmDeployment{d.name, WasmRole(d.role), d.digest, grant, d.methods, int(d.hosts)}
+	return WasmDeployment{d.name, WasmRole(d.role), d.digest, grant, d.methods, int(d.hosts), d.version}
 }
 
 // Wasm runs sandboxed WebAssembly guests. A code argument is a module's bytes, or the text of its blob's digest.
@@ -122,7 +123,15 @@ func (w *Wasm) Run(ctx context.Context, code []byte, input any, o WasmRunOptions
 // Deploy has the pool's hosts provide a module as the job kind, service or daemon kind name. It needs admin.
 func (w *Wasm) Deploy(ctx context.Context, name string, code []byte, role WasmRole, g WasmGrant) (WasmDeployment, error) {
 	d, err := apiWasmDeploy(ctx, w.node, name, code, string(role), g.Pool, g.Allow, g.MemoryBytes, g.Fuel, g.Children,
-		g.TimeLimit)
+		g.TimeLimit, 0)
+	return toWasmDeployment(d), err
+}
+
+// DeployDaemon is Deploy for a daemon kind with a version, as in Daemons.RegisterVersion. Another module needs another
+// version.
+func (w *Wasm) DeployDaemon(ctx context.Context, name string, code []byte, version uint32, g WasmGrant) (WasmDeployment, error) {
+	d, err := apiWasmDeploy(ctx, w.node, name, code, string(WasmDaemon), g.Pool, g.Allow, g.MemoryBytes, g.Fuel,
+		g.Children, g.TimeLimit, version)
 	return toWasmDeployment(d), err
 }
 

@@ -3,10 +3,10 @@
 
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text, uint64 } = require('./call.js');
-const { EVENT_KINDS } = require('./daemon_event.js');
+const { EVENT_KINDS, replayer } = require('./daemon_event.js');
 const { DaemonHost } = require('./daemon_host.js');
 const { AspenError } = require('./error.js');
-const { invoke, knownOptions, tagList } = require('./operation.js');
+const { invoke, kindVersion, knownOptions, tagList } = require('./operation.js');
 const { Supervised, Supervising } = require('./supervision.js');
 
 /** @import * as aspen from './index.js' */
@@ -24,6 +24,7 @@ const toInfo = ({ isVolatile, ...info }) => ({
   group: info.group || null,
   exitReason: info.exitReason || null,
   parent: info.parent || null,
+  problem: info.problem || null,
 });
 
 /** @type {(raw: api.DaemonStats) => aspen.DaemonStatistics} */
@@ -61,7 +62,7 @@ const setting = (value, what) => Math.min(count(value, what) ?? 0, 2 ** 32 - 1);
 const REQUIRED_METHODS = [['process'], ['snapshot', 'snapshotParts'], ['restore', 'restoreFrom']];
 const SPAWN_OPTIONS = [
   'on', 'volatile', 'mailbox', 'rejectWhenFull', 'restartOnError', 'attemptsMax', 'checkpointIntervalMs', 'snapshot',
-  'parent', 'tags', 'spread', 'where',
+  'parent', 'tags', 'spread', 'where', 'wait',
 ];
 
 /** @implements {aspen.DaemonHandle} */
@@ -85,12 +86,12 @@ class DaemonHandle extends Supervised {
 
   /** @type {aspen.DaemonHandle['call']} */
   async call(data, options) {
-    return invoke(api.daemonCall, this.#node, options, this.name, bytes(data, 'an event'));
+    return invoke(api.daemonCall, this.#node, options, this.name, bytes(data, 'an event'), replayer());
   }
 
   /** @type {aspen.DaemonHandle['send']} */
   async send(data, options) {
-    await invoke(api.daemonSend, this.#node, options, this.name, bytes(data, 'an event'));
+    await invoke(api.daemonSend, this.#node, options, this.name, bytes(data, 'an event'), replayer());
   }
 
   /** @type {aspen.DaemonHandle['subscribe']} */
@@ -180,7 +181,10 @@ class Daemons extends Supervising {
     if (missing.length > 0) {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
     }
-    const handle = await invoke(api.daemonRegister, this.#owner.handle, options, text(kind, 'kind'), true);
+    const { version, ...call } = knownOptions(options, 'version');
+    const handle = await invoke(
+      api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version),
+    );
     this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);
   }
@@ -206,6 +210,7 @@ class Daemons extends Supervising {
       tagList(given.tags),
       text(given.spread ?? '', 'spread'),
       text(given.where ?? '', 'where'),
+      Boolean(given.wait),
     );
     return new DaemonHandle(this.#owner, name);
   }

@@ -13,8 +13,13 @@ const { knownOptions } = require('./operation.js');
 /** @type {aspen.DaemonEventKind[]} */
 const EVENT_KINDS = ['message', 'timer', 'exit', 'down', 'drain', 'shutdown', 'backpressure_on', 'backpressure_off'];
 
-/** @type {AsyncLocalStorage<boolean>} */
+/**
+ * `replayer` is the daemon's name while it replays an event, or else empty.
+ * @type {AsyncLocalStorage<{ replayer: string }>}
+ */
 const inDaemon = new AsyncLocalStorage();
+
+const replayer = () => inDaemon.getStore()?.replayer ?? '';
 
 /** Guards operator commands, which every replay would issue again. */
 function refuseInDaemon() {
@@ -42,6 +47,7 @@ class DaemonEvent {
     this.source = work.source || null;
     this.cause = work.cause;
     this.timeMs = work.timeNs / 1e6;
+    this.replaying = work.replaying;
     this.#id = work.id;
     this.#open = open;
   }
@@ -83,4 +89,4 @@ class DaemonEvent {
   }
 }
 
-module.exports = { DaemonEvent, EVENT_KINDS, inDaemon, refuseInDaemon };
+module.exports = { DaemonEvent, EVENT_KINDS, inDaemon, refuseInDaemon, replayer };

@@ -11,10 +11,32 @@ const { invoke } = require('./operation.js');
 
 /**
  * A hosted daemon. Control events go ahead of its other work.
- * @typedef {{ daemon?: aspen.Daemon, controls: api.DaemonWork[], queue: api.DaemonWork[], busy: boolean }} Instance
+ * @typedef {{
+ *   daemon?: aspen.Daemon, controls: api.DaemonWork[], queue: api.DaemonWork[], busy: boolean, replayer: string,
+ * }} Instance
  */
 
 const EMPTY = new Uint8Array();
+
+/** @type {WeakMap<object, number>} */
+const restoredVersions = new WeakMap();
+
+/**
+ * Gives a class `restoredVersion`. It is not a field, which a snapshot would include and a frozen object would refuse.
+ * @param {object} prototype
+ */
+function defineRestoredVersion(prototype) {
+  if ('restoredVersion' in prototype) return;
+  Reflect.defineProperty(prototype, 'restoredVersion', {
+    configurable: true,
+    get() {
+      return restoredVersions.get(this);
+    },
+    set(value) {  // the class has its own field of this name
+      Object.defineProperty(this, 'restoredVersion', { value, configurable: true, enumerable: true, writable: true });
+    },
+  });
+}
 
 /** @implements {aspen.DaemonHost} */
 class DaemonHost {
@@ -36,6 +58,7 @@ class DaemonHost {
     this.#owner = owner;
     this.#handle = handle;
     this.#Class = Class;
+    defineRestoredVersion(Class.prototype);
     const fetch = () => invoke(api.daemonHostNext, handle, {});
     void receive(owner, `host of ${kind}`, fetch, (work) => this.#enqueue(work)).then(() => this.#end());
   }
@@ -61,10 +84,10 @@ class DaemonHost {
       this.#instances.delete(work.instance);
       return;
     }
-    const instance = this.#instances.get(work.instance) ?? { controls: [], queue: [], busy: false };
+    const instance = this.#instances.get(work.instance) ?? { controls: [], queue: [], busy: false, replayer: '' };
     this.#instances.set(work.instance, instance);
     (work.kind === api.WORK_KIND_CONTROL ? instance.controls : instance.queue).push(work);
-    if (!instance.busy) void inDaemon.run(true, () => this.#workOff(instance));
+    if (!instance.busy) void inDaemon.run(instance, () => this.#workOff(instance));
   }
 
   /** @param {Instance} instance */
@@ -72,12 +95,14 @@ class DaemonHost {
     instance.busy = true;
     for (let work; (work = instance.controls.shift() ?? instance.queue.shift()); ) {
       if (this.#closed || this.#owner.closed || !this.#instances.has(work.instance)) return;
+      instance.replayer = work.replaying ? work.name : '';
       try {
         api.daemonHostAnswer(this.#handle, work.id, await this.#perform(instance, work));
       } catch (error) {
         api.daemonHostFail(this.#handle, work.id, describe(error));
       }
     }
+    instance.replayer = '';
     instance.busy = false;
   }
 
@@ -125,6 +150,7 @@ class DaemonHost {
 
   /** @type {(daemon: aspen.Daemon, work: api.DaemonWork) => Promise<void>} */
   async #restore(daemon, work) {
+    restoredVersions.set(daemon, work.version);
     if (daemon.restoreFrom) return daemon.restoreFrom(this.#stateParts(work));
     const state = Buffer.alloc(Number(work.size));
     let offset = 0;

@@ -44,6 +44,13 @@ function invoke(operation, handle, options, ...args) {
   return run((/** @type {number} */ tag) => operation(handle, tag, timeoutNs, ...args), signal);
 }
 
+/** @type {(version?: unknown) => number} */
+function kindVersion(version = 0) {
+  if (typeof version !== 'number') throw new TypeError('version must be a number');
+  if (version !== version >>> 0) throw new RangeError(`version is ${version}; it must be whole, from 0 to 2^32-1`);
+  return version;
+}
+
 /**
  * @param {unknown} tags
  * @returns {string[]}
@@ -65,4 +72,4 @@ function headerList(headers) {
   return Object.entries(headers).flatMap(([name, value]) => [text(name, 'a header name'), text(value, `header ${name}`)]);
 }
 
-module.exports = { headerList, invoke, knownOptions, tagList };
+module.exports = { headerList, invoke, kindVersion, knownOptions, tagList };

@@ -4,7 +4,7 @@
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text } = require('./call.js');
 const { decodeValue, encodeValue } = require('./job_worker.js');
-const { invoke, knownOptions } = require('./operation.js');
+const { invoke, kindVersion, knownOptions } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -72,9 +72,9 @@ class Wasm {
 
   /** @type {aspen.Wasm['deploy']} */
   async deploy(name, code, role, options) {
-    const given = knownOptions(options, ...GRANT);
+    const given = knownOptions(options, ...GRANT, 'version');
     return toDeployment(await invoke(api.wasmDeploy, this.#owner.handle, callOptions(given), text(name, 'name'),
-      bytes(code, 'code'), text(role, 'role'), ...grant(given)));
+      bytes(code, 'code'), text(role, 'role'), ...grant(given), kindVersion(given.version)));
   }
 
   /** @type {aspen.Wasm['remove']} */

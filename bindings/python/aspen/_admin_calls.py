@@ -14,7 +14,7 @@ from ._coord_calls import to_integer
 from ._daemon_event import refuse_in_daemon
 from ._lifetime import NodeBase
 
-Action = Literal["evict", "restart", "cutover", "abort", "freeze", "thaw", "operators"]
+Action = Literal["evict", "restart", "cutover", "abort", "accept", "freeze", "thaw", "operators"]
 
 
 class ForceOptions(TypedDict, total=False):

@@ -155,9 +155,12 @@ class Daemons(Supervising):
         self._node = node
 
     @opening
-    async def register(self, kind: str, factory: Factory, *, timeout: float | None = None) -> Registration:
+    async def register(
+        self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None
+    ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
-        return Registration(await run(_daemon_host.register(self._node, kind, factory, get_running_loop(), timeout)))
+        call = _daemon_host.register(self._node, kind, factory, version, get_running_loop(), timeout)
+        return Registration(await run(call))
 
     @opening
     async def spawn(

@@ -43,10 +43,17 @@ class Wasm(WasmBase):
         return await run(self._run(code, data, entry, local, timeout, grant))
 
     async def deploy(
-        self, name: str, code: Code, role: WasmRole, *, timeout: float | None = None, **grant: Unpack[WasmGrant]
+        self,
+        name: str,
+        code: Code,
+        role: WasmRole,
+        *,
+        version: int = 0,
+        timeout: float | None = None,
+        **grant: Unpack[WasmGrant],
     ) -> WasmDeployment:
         """As `aspen.Wasm.deploy`."""
-        return await run(self._deploy(name, code, role, timeout, grant))
+        return await run(self._deploy(name, code, role, version, timeout, grant))
 
     async def remove(self, name: str, *, timeout: float | None = None) -> bool:
         """As `aspen.Wasm.remove`."""

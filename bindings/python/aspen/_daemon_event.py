@@ -21,7 +21,32 @@ PART_BYTES = 1 << 20
 
 Effect = tuple[int, str, bytes, int, int]  # the arguments of daemon_host_emit
 
-in_daemon = ContextVar("aspen.in_daemon", default=False)
+
+@dataclass(slots=True)
+class Running:
+    """What code that runs inside a daemon's methods can find out about it."""
+
+    event: DaemonEvent | None = None  # that is being processed
+    restored_version: int | None = None
+
+
+in_daemon: ContextVar[Running | None] = ContextVar("aspen.in_daemon", default=None)
+
+
+class RestoredVersion:
+    """The version of the code that took the snapshot that this daemon restored, or None. Read it in `restore`."""
+
+    # Not a field, which snapshots would include; not a property, which would refuse a class's own field of this name.
+    def __get__(self, daemon: object, owner: type | None = None) -> int | None:
+        running = in_daemon.get()
+        return None if running is None else running.restored_version
+
+
+def replayer() -> str:
+    """The name of the daemon whose replayed event is running this code, or empty."""
+    running = in_daemon.get()
+    event = None if running is None else running.event
+    return event.daemon if event is not None and event.replaying else ""
 
 
 def refuse_in_daemon() -> None:
@@ -56,6 +81,8 @@ class DaemonEvent:
     time: float = 0.0
     """When the host took the event, in seconds since 1970. The same in a replay."""
     _effects: list[Effect] | None = field(default_factory=list, repr=False, compare=False)
+    replaying: bool = False
+    """Whether the event has been processed before. The reply, the state and the effects must not depend on it."""
 
     def publish(self, channel: str, data: Bytes = b"") -> None:
         """Publishes an output on a channel."""

@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Awaitable, Callable
 from concurrent.futures import CancelledError, Future
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, BinaryIO, NamedTuple
@@ -17,7 +18,18 @@ from typing import Any, BinaryIO, NamedTuple
 from . import _native
 from ._arguments import to_name
 from ._calls import Call, to_nanoseconds
-from ._daemon_event import EVENT_KINDS, PART_BYTES, DaemonEvent, Effect, StateReader, StateWriter, in_daemon
+from ._coord_calls import to_integer
+from ._daemon_event import (
+    EVENT_KINDS,
+    PART_BYTES,
+    DaemonEvent,
+    Effect,
+    RestoredVersion,
+    Running,
+    StateReader,
+    StateWriter,
+    in_daemon,
+)
 from ._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from ._intake import Intake
 from ._keys import to_bytes
@@ -38,6 +50,8 @@ class Daemon(ABC):
     replayed after a crash and during a migration, so `process` must be deterministic, and its side effects can repeat.
     """
 
+    restored_version = RestoredVersion()
+
     @abstractmethod
     def process(self, event: DaemonEvent) -> Bytes | None | Awaitable[Bytes | None]:
         """Handles a message or a timer and returns the reply.
@@ -50,7 +64,7 @@ class Daemon(ABC):
         raise NotImplementedError
 
     def restore(self, state: bytes) -> None | Awaitable[None]:
-        """Loads a snapshot into a new instance."""
+        """Loads a snapshot into a new instance. `self.restored_version` is the version of the code that took it."""
         raise NotImplementedError
 
     def snapshot_to(self, file: BinaryIO) -> None:
@@ -93,14 +107,15 @@ class _Work(NamedTuple):
     cause: bytes
     time_ns: int
     size: int
+    replaying: bool
+    version: int
 
 
 @dataclass(slots=True)
-class _Instance:
+class _Instance(Running):
     daemon: Daemon | None = None
     queue: deque[_Work] = field(default_factory=deque)
     controls: int = 0  # at the front of the queue
-    event: DaemonEvent | None = None  # that is being processed
     scheduled: bool = False  # a job in the pool will empty the queue
     destroyed: bool = False
     warned: bool = False
@@ -177,10 +192,11 @@ class Host(Dispatcher):
         return bool(batch)
 
     def _work(self, first: _Instance) -> None:
-        in_daemon.set(True)
         pid, kept = os.getpid(), [first]
         while kept:
+            entered = in_daemon.set(kept[-1])
             self._work_off(kept.pop())
+            in_daemon.reset(entered)  # an idle thread must not keep a daemon alive
             # After a fork in a handler, the work is the parent's.
             if self._intake is None or os.getpid() != pid or not self._lingering.acquire(blocking=False):
                 return
@@ -229,11 +245,13 @@ class Host(Dispatcher):
         if instance.daemon is None:
             raise RuntimeError("the daemon's constructor failed")
         if work.kind == _native.WORK_KIND_RESTORE:
+            instance.restored_version = work.version
             return self._restore(instance.daemon, work)
         if work.kind == _native.WORK_KIND_SNAPSHOT:
             return self._snapshot(instance.daemon, work)
         details = EVENT_KINDS[work.event], work.source or None, work.cause, work.time_ns / 1e9
         event = DaemonEvent(work.data, work.channel or None, work.position, work.missed, work.name, *details)
+        event.replaying = work.replaying
         if work.kind == _native.WORK_KIND_CONTROL:
             event._effects = None
             return instance.daemon.on_control(event) if _defines(instance.daemon, "on_control") else None
@@ -243,6 +261,9 @@ class Host(Dispatcher):
         return instance.daemon.on_exit(event) if _defines(instance.daemon, "on_exit") else None
 
     def _restore(self, daemon: Daemon, work: _Work) -> object:
+        if not hasattr(type(daemon), "restored_version"):  # it is not derived from Daemon
+            with suppress(TypeError, AttributeError):  # an immutable class
+                type(daemon).restored_version = RestoredVersion()
         with io.BufferedReader(StateReader(self._handle, work.id, work.data, work.size)) as file:
             if not _defines(daemon, "restore_from"):
                 return daemon.restore(file.read(work.size))
@@ -295,13 +316,16 @@ class Host(Dispatcher):
         _native.daemon_host_fail(self._handle, work.id, message)
 
 
-def register(node: NodeBase, kind: str, factory: Factory, loop: Loop, timeout: float | None) -> Call[Host]:
+def register(
+    node: NodeBase, kind: str, factory: Factory, version: int, loop: Loop, timeout: float | None
+) -> Call[Host]:
     if isinstance(factory, Daemon):
         raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")
     check_function(factory, "the daemon factory", loop)
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__, loop)
+    arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_nanoseconds(timeout)
     return Call(
-        partial(_native.daemon_register, node._native, to_name(kind, "kind"), True, to_nanoseconds(timeout)),
+        partial(_native.daemon_register, node._native, *arguments),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )

@@ -10,7 +10,7 @@ from typing import Protocol, TypedDict
 from . import _native
 from ._arguments import to_name, to_tags
 from ._calls import Call, Pages, _nothing, to_nanoseconds, to_number
-from ._daemon_event import EVENT_KINDS
+from ._daemon_event import EVENT_KINDS, replayer
 from ._keys import to_bytes
 from ._lifetime import NodeBase
 from ._types import Bytes
@@ -28,7 +28,7 @@ class DaemonInfo:
     epoch: int
     """Rises with every migration and restart."""
     phase: str
-    """One of "running", "recovering" and "exited", or the phase of a migration."""
+    """One of "running", "recovering", "exited", "stuck", "diverged" and "failing", or the phase of a migration."""
     subscriptions: list[str]
     target: str = ""
     """The node that it is migrating to."""
@@ -41,6 +41,10 @@ class DaemonInfo:
     """The daemon whose state it began with."""
     parent_position: int = 0
     """The parent's last event in that state."""
+    version: int = 0
+    """Of the code that ran it last."""
+    problem: str = ""
+    """What is wrong with it and what to do, or empty."""
 
 
 class SpawnOptions(TypedDict, total=False):
@@ -68,6 +72,8 @@ class SpawnOptions(TypedDict, total=False):
     """KEY: spreads the kind over the values of the hosts' tags KEY=VALUE."""
     where: str | None
     """A predicate that its host must match."""
+    wait: bool
+    """Waits until the timeout for a host that fits, instead of raising NotFound."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,6 +204,7 @@ def spawn(
         to_tags(options.get("tags")),
         to_name(options.get("spread") or "", "spread"),
         to_name(options.get("where") or "", "where"),
+        bool(options.get("wait")),
         to_nanoseconds(timeout),
     )
     return Call(partial(_native.daemon_spawn, node._native, *arguments), _info)
@@ -208,12 +215,12 @@ def info(node: NodeBase, name: str, timeout: float | None) -> Call[DaemonInfo]:
 
 
 def call(node: NodeBase, name: str, data: Bytes, timeout: float | None) -> Call[bytes]:
-    arguments = name, to_bytes(data, "event"), to_nanoseconds(timeout)
+    arguments = name, to_bytes(data, "event"), replayer(), to_nanoseconds(timeout)
     return Call(partial(_native.daemon_call, node._native, *arguments), _native.Op.reply)
 
 
 def send(node: NodeBase, name: str, data: Bytes, timeout: float | None) -> Call[None]:
-    arguments = name, to_bytes(data, "event"), to_nanoseconds(timeout)
+    arguments = name, to_bytes(data, "event"), replayer(), to_nanoseconds(timeout)
     return Call(partial(_native.daemon_send, node._native, *arguments), _nothing)
 
 

@@ -160,12 +160,15 @@ class Daemons(Supervising):
     def __init__(self, node: NodeBase) -> None:
         self._node = node
 
-    def register(self, kind: str, factory: Factory, *, timeout: float | None = None) -> Registration:
+    def register(self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None) -> Registration:
         """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
+
+        Raise `version` whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first
+        run in a reply or an output. With version 0 it stops only if one of them raises and the other does not.
 
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        return Registration(run(_daemon_host.register(self._node, kind, factory, None, timeout)))
+        return Registration(run(_daemon_host.register(self._node, kind, factory, version, None, timeout)))
 
     def spawn(
         self,

@@ -44,10 +44,20 @@ class Wasm(WasmBase):
         return run(self._run(code, data, entry, local, timeout, grant))
 
     def deploy(
-        self, name: str, code: Code, role: WasmRole, *, timeout: float | None = None, **grant: Unpack[WasmGrant]
+        self,
+        name: str,
+        code: Code,
+        role: WasmRole,
+        *,
+        version: int = 0,
+        timeout: float | None = None,
+        **grant: Unpack[WasmGrant],
     ) -> WasmDeployment:
-        """Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. Needs `admin`."""
-        return run(self._deploy(name, code, role, timeout, grant))
+        """Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. Needs `admin`.
+
+        `version` is that of a daemon kind, as in `Daemons.register`; another module needs another version.
+        """
+        return run(self._deploy(name, code, role, version, timeout, grant))
 
     def remove(self, name: str, *, timeout: float | None = None) -> bool:
         """Removes a deployment, and returns whether it existed."""

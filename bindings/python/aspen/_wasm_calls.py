@@ -12,6 +12,7 @@ from typing import Any, Literal, NamedTuple, TypedDict
 from . import _native
 from ._arguments import require_list, to_name
 from ._calls import Call, to_nanoseconds, to_number, to_text
+from ._coord_calls import to_integer
 from ._job_calls import decode, encode
 from ._lifetime import NodeBase
 from ._queue_calls import _positive
@@ -66,9 +67,13 @@ class WasmDeployment(NamedTuple):
     """Of a service."""
     hosts: int
     """The live hosts of the pool that have seen it."""
+    version: int = 0
+    """Of a daemon kind."""
 
 
-def _to_deployment(row: tuple[str, str, str, str, list[str], int, int, int, int, list[str], int]) -> WasmDeployment:
+def _to_deployment(
+    row: tuple[str, str, str, str, list[str], int, int, int, int, list[str], int, int],
+) -> WasmDeployment:
     return WasmDeployment(*row[:5], row[5] or None, row[6] or None, row[7], row[8] / 1e9 or None, *row[9:])
 
 
@@ -140,10 +145,11 @@ class WasmBase:
         return Call(partial(_native.wasm_run, self._node._native, *arguments, to_nanoseconds(timeout)), _result)
 
     def _deploy(
-        self, name: str, code: Code, role: str, timeout: float | None, grant: WasmGrant
+        self, name: str, code: Code, role: str, version: int, timeout: float | None, grant: WasmGrant
     ) -> Call[WasmDeployment]:
         arguments = to_name(name, "name"), _code(code), to_name(role, "role"), *_grant(grant)
-        submit = partial(_native.wasm_deploy, self._node._native, *arguments, to_nanoseconds(timeout))
+        version = to_integer(version, "version", low=0)
+        submit = partial(_native.wasm_deploy, self._node._native, *arguments, version, to_nanoseconds(timeout))
         return Call(submit, lambda op: _to_deployment(_native.read_wasm_deployment(op)))
 
     def _remove(self, name: str, timeout: float | None) -> Call[bool]:

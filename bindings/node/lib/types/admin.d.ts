@@ -6,7 +6,7 @@ export interface DryRunOptions extends CallOptions {
 }
 
 export interface ForceOptions extends DryRunOptions {
-  /** evict, restart, cutover and abort: the daemon's name. */
+  /** evict, restart, cutover, abort and accept: the daemon's name. */
   target?: string | undefined;
   /** evict: the new host; by default the best one. */
   to?: string | undefined;
@@ -58,7 +58,8 @@ export interface AuditEntry {
 export interface Admin {
   /** If signatures are required, pass `dryRun`, have the result's `request` signed, and `submit` it. */
   force(
-    action: 'evict' | 'restart' | 'cutover' | 'abort' | 'freeze' | 'thaw' | 'operators', options?: ForceOptions,
+    action: 'evict' | 'restart' | 'cutover' | 'abort' | 'accept' | 'freeze' | 'thaw' | 'operators',
+    options?: ForceOptions,
   ): Promise<ForcedAction>;
   /** Carries out a signed request. Fails with ALREADY_EXISTS if it has been carried out before. */
   submit(request: string, signatures: readonly string[], options?: DryRunOptions): Promise<ForcedAction>;

@@ -27,6 +27,8 @@ export interface DaemonEvent {
   readonly cause: Buffer;
   /** When the host took the event, like Date.now(). The same in a replay. */
   readonly timeMs: number;
+  /** Whether the event has been processed before. The reply, the state and the effects must not depend on it. */
+  readonly replaying: boolean;
   /** Publishes an output on a channel. */
   publish(channel: string, data?: Bytes): void;
   /** Sends an output to the daemon of that name. */
@@ -40,6 +42,8 @@ export interface DaemonEvent {
 
 /** A stateful event processor. The methods of one instance run one at a time, also when they are async. */
 export abstract class Daemon {
+  /** The version of the code that took the snapshot that this daemon restored, if any. Read it in `restore`. */
+  readonly restoredVersion?: number | undefined;
   /**
    * Handles an event and returns the reply. It must be deterministic, because events are replayed after a crash. An
    * exception reaches the caller as a RemoteError, and the daemon keeps running.
@@ -64,6 +68,14 @@ type DaemonWith<Method extends keyof Daemon> = Required<Pick<Daemon, Method>>;
 export type CompleteDaemon = Daemon &
   (DaemonWith<'snapshot'> | DaemonWith<'snapshotParts'>) &
   (DaemonWith<'restore'> | DaemonWith<'restoreFrom'>);
+
+export interface RegisterOptions extends CallOptions {
+  /**
+   * Raise it whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first run in a
+   * reply or an output. With 0, the default, it stops only if one of them throws and the other does not.
+   */
+  version?: number | undefined;
+}
 
 export interface SpawnOptions extends CallOptions {
   /** The first host's node id. */
@@ -90,6 +102,8 @@ export interface SpawnOptions extends CallOptions {
   where?: string | undefined;
   /** KEY: spreads the kind over the values of the hosts' tags KEY=VALUE. */
   spread?: string | undefined;
+  /** Waits until the timeout for a host that fits, instead of failing with NOT_FOUND. */
+  wait?: boolean | undefined;
 }
 
 /** What a daemon's host reports. Running totals start again with each epoch. */
@@ -156,7 +170,7 @@ export interface DaemonInfo {
   readonly host: string | null;
   /** Rises with every migration and restart. */
   readonly epoch: bigint;
-  /** "running", "recovering", "exited", or the phase of a migration. */
+  /** "running", "recovering", "exited", "stuck", "diverged", "failing", or the phase of a migration. */
   readonly phase: string;
   readonly subscriptions: readonly string[];
   /** The node that it is migrating to. */
@@ -169,6 +183,10 @@ export interface DaemonInfo {
   /** The daemon whose state it began with, and the parent's last event in that state. */
   readonly parent: string | null;
   readonly parentPosition: bigint;
+  /** Of the code that ran it last. */
+  readonly version: number;
+  /** What is wrong with it and what to do. */
+  readonly problem: string | null;
 }
 
 /** A completed migration. */
@@ -213,7 +231,7 @@ export interface DaemonHost extends Handle {
 /** The daemons of a network. */
 export interface Daemons extends Supervising {
   /** Hosts `kind`, and keeps the process running, until the registration or the node is closed. */
-  register(kind: string, Class: new () => CompleteDaemon, options?: CallOptions): Promise<DaemonHost>;
+  register(kind: string, Class: new () => CompleteDaemon, options?: RegisterOptions): Promise<DaemonHost>;
   /** Starts a daemon on the node `on`, or on any host. Fails with NOT_FOUND (no host), ALREADY_EXISTS, REMOTE_ERROR. */
   spawn(kind: string, name: string, options?: SpawnOptions): Promise<DaemonHandle>;
   /** Looks up a daemon. Fails with NOT_FOUND. */

@@ -33,6 +33,11 @@ export interface WasmRunOptions extends WasmGrant {
   local?: boolean | undefined;
 }
 
+export interface WasmDeployOptions extends WasmGrant {
+  /** Of a daemon kind, as in `Daemons.register`. Another module needs another version. */
+  version?: number | undefined;
+}
+
 /** What a guest wrote. */
 export interface WasmResult {
   /** A Buffer, or the decoded value if the guest marked it as JSON. */
@@ -60,6 +65,8 @@ export interface WasmDeployment {
   readonly methods: string[];
   /** The live hosts of the pool that have seen it. */
   readonly hosts: number;
+  /** Of a daemon kind. */
+  readonly version: number;
 }
 
 /** Sandboxed WebAssembly guests. `code` is a module's bytes, or its blob's digest. */
@@ -72,7 +79,7 @@ export interface Wasm {
    */
   run(code: Uint8Array | string, input?: unknown, options?: WasmRunOptions): Promise<WasmResult>;
   /** Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. Needs `admin`. */
-  deploy(name: string, code: Uint8Array | string, role: WasmRole, options?: WasmGrant): Promise<WasmDeployment>;
+  deploy(name: string, code: Uint8Array | string, role: WasmRole, options?: WasmDeployOptions): Promise<WasmDeployment>;
   /** Removes a deployment, and gives whether it existed. */
   remove(name: string, options?: CallOptions): Promise<boolean>;
   /** The deployments of all pools, by name. */
