@@ -26,12 +26,13 @@ test('a deployment is listed and removed', async (t) => {
   const made = await node.wasm.deploy('echo', echo, 'service', { pool: 'p', allow: ['call:a'], timeLimitMs: 2000 });
   assert.deepEqual(made, {
     name: 'echo', role: 'service', digest: made.digest, pool: 'p', allow: ['call:a'], memoryBytes: null, fuel: null,
-    children: 0, timeLimitMs: 2000, methods: ['run'], hosts: 1,
+    children: 0, timeLimitMs: 2000, methods: ['run'], hosts: 1, version: 0,
   });
   assert.deepEqual(await node.wasm.deployments(), [made]);
   assert.equal(String(await node.call('echo.run', Buffer.from('hi'))), 'hi');
   assert.equal((await node.wasm.run(made.digest, 1, { pool: 'p', local: true })).job, null);
   assert.deepEqual([await node.wasm.remove('echo'), await node.wasm.remove('echo')], [true, false]);
+  await rejects(node.wasm.deploy('echo', echo, 'service', { version: 2 }), { message: /only a daemon kind has a version/ });
   host.close();
   await rejects(node.wasm.run(echo, 1, { pool: 'p', local: true }), { code: 'NOT_FOUND' });
 });

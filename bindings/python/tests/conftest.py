@@ -15,7 +15,7 @@ from aspen._handles import AsyncHandle
 from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
 
 ADAPTED = (aio.Node, aio.KeyValue, aio.Batch, aio.Blobs, aio.Branch, aio.Group, aio.Mesh, aio.Daemons, AsyncHandle)
-ADAPTED += (aio.Job, aio.Jobs, aio.Wasm)
+ADAPTED += (aio.Job, aio.Jobs, aio.Wasm, aio.Admin)
 ADAPTED += (aio.QueueItem, aio.Registry)
 
 

@@ -23,7 +23,7 @@ def test_outputs_form_a_chain_through_two_daemons_and_a_replay(node):
                 received[event.position] = event
                 event.publish("totals", event.data)
 
-    host = node.daemons.register("relay", Relay)
+    node.daemons.register("relay", Relay)
     first = node.daemons.spawn("relay", "first")
     node.daemons.spawn("relay", "second")
     messages = []
@@ -31,8 +31,8 @@ def test_outputs_form_a_chain_through_two_daemons_and_a_replay(node):
         for _ in range(3):
             first.call("1")
             messages.append(totals.next(timeout=WAIT))
-            host.close()
-            host = node.daemons.register("relay", Relay)
+            for name in ("first", "second"):
+                node.admin.force("restart", name)
     assert [message.data for message in messages] == [b"1", b"2", b"3"]
     assert received[1].source == "first"
     causes = node.daemons.verify(received.values())
