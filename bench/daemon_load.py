@@ -1,4 +1,7 @@
-"""The hosts and callers of bench/daemons. usage: daemon_load.py host | pause MIB | calls SECONDS | idle COUNT"""
+"""The hosts and callers of bench/daemons.
+
+usage: daemon_load.py host VERSION | pause MIB | calls SECONDS | durable SECONDS | versioned SECONDS | idle COUNT
+"""
 
 import asyncio
 import json
@@ -39,8 +42,9 @@ class Counter(aspen.Daemon):
 
 
 @contextmanager
-def host() -> Iterator[int]:
-    with subprocess.Popen([sys.executable, __file__, "host"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+def host(version: int = 0) -> Iterator[int]:
+    command = [sys.executable, __file__, "host", str(version)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
         try:
             process.stdout.readline()
@@ -76,7 +80,7 @@ def pause(node: aspen.Node, large_mib: int) -> Figures:
     return figures
 
 
-def calls(node: aspen.Node, seconds: float) -> Figures:
+def calls(node: aspen.Node, part: str, seconds: float) -> Figures:
     async def pipelined() -> float:
         async with await aio.connect() as other:
             counter = await other.daemons.get("calls")
@@ -92,14 +96,14 @@ def calls(node: aspen.Node, seconds: float) -> Figures:
             began = time.perf_counter()
             return sum(await asyncio.gather(*(caller() for _ in range(128)))) / (time.perf_counter() - began)
 
-    with host():
-        daemon = node.daemons.spawn("counter", "calls", volatile=True)
+    with host(version=int(part == "versioned")):
+        daemon = node.daemons.spawn("counter", "calls", volatile=part == "calls")
         daemon.call(EVENT)
         count, began = 0, time.perf_counter()
         while (elapsed := time.perf_counter() - began) < seconds:
             daemon.call(EVENT)
             count += 1
-        return {"calls_per_s_1": count / elapsed, "calls_per_s_128": asyncio.run(pipelined())}
+        return {f"{part}_per_s_1": count / elapsed, f"{part}_per_s_128": asyncio.run(pipelined())}
 
 
 def usage(pid: int) -> tuple[int, float]:
@@ -127,11 +131,14 @@ def idle(node: aspen.Node, count: int) -> Figures:
 def main(part: str, size: str = "") -> None:
     with aspen.connect() as node:
         if part == "host":
-            node.daemons.register("counter", Counter)
+            if int(size):
+                node.daemons.register("counter", Counter, version=int(size))
+            else:  # also with an earlier release's package
+                node.daemons.register("counter", Counter)
             print(flush=True)
             sys.stdin.read()
-        elif part == "calls":
-            print(json.dumps(calls(node, float(size))))
+        elif part in ("calls", "durable", "versioned"):
+            print(json.dumps(calls(node, part, float(size))))
         else:
             print(json.dumps({"pause": pause, "idle": idle}[part](node, int(size))))
 
