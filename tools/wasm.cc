@@ -12,7 +12,7 @@ struct WasmArguments {
   std::string name, module, input, entry, pool, library, role;
   std::vector<std::string> allow;
   uint64_t memory_bytes = 0, fuel = 0;
-  uint32_t children = 0, concurrency = 0, instances = 0;
+  uint32_t children = 0, concurrency = 0, instances = 0, version = 0;
   int64_t time_limit_ns = 0;
   std::vector<const char*> allow_pointers;
 
@@ -51,7 +51,8 @@ Json deployment_json(const aspen_wasm_deployment_t& row) {
           {"fuel", or_null(row.fuel)},
           {"children", row.children},
           {"time_limit_ms", or_null(row.time_limit_ns / 1'000'000)},
-          {"methods", texts(row.methods, row.methods_count)}};
+          {"methods", texts(row.methods, row.methods_count)},
+          {"version", row.version}};
 }
 
 Result<int> wasm_host(const Common& common, WasmArguments& arguments) {
@@ -95,10 +96,10 @@ Result<int> wasm_run(const Common& common, WasmArguments& arguments) {
 Result<int> wasm_deploy(const Common& common, WasmArguments& arguments) {
   TOOLS_TRY(const std::string code, arguments.code());
   MeshClient client(common);
-  TOOLS_TRY(const Op op,
-            client.run(Kind::WRITE, aspen_wasm_deploy,
-                       arguments.grant(client.options(aspen_wasm_deploy_options_init)),
-                       arguments.name.c_str(), code.data(), code.size(), arguments.role.c_str()));
+  aspen_wasm_deploy_options_t options = arguments.grant(client.options(aspen_wasm_deploy_options_init));
+  options.version = arguments.version;
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_wasm_deploy, options, arguments.name.c_str(),
+                                    code.data(), code.size(), arguments.role.c_str()));
   const aspen_wasm_deployment_t& row = *aspen_op_wasm_deployment(op.get());
   if (common.format == Format::JSON) {
     print_json(deployment_json(row));
@@ -130,7 +131,8 @@ Result<int> wasm_list(const Common& common, WasmArguments& /*arguments*/) {
   Json rows = Json::array();
   for (const aspen_wasm_deployment_t* row : records(aspen_op_wasm_deployment_list, op))
     rows.push_back(deployment_json(*row));
-  print_rows(common.format, "deployments", rows, {"name", "role", "pool", "hosts", "allow", "digest"});
+  print_rows(common.format, "deployments", rows,
+             {"name", "role", "pool", "hosts", "allow", "digest", "version"});
   return kExitOk;
 }
 
@@ -188,7 +190,7 @@ void add_wasm(Program& program) {
       add("run", "run a module once and print its output", wasm_run,
           "aspen wasm run greet.wasm Ada\n  aspen wasm run sum.wasm @numbers.bin --allow kv-write:sums/");
   CLI::App* deploy = add("deploy", "provide a module as a job kind, a service or a daemon kind", wasm_deploy,
-                         "aspen wasm deploy counter counter.wasm --as daemon");
+                         "aspen wasm deploy counter counter.wasm --as daemon --version 2");
   CLI::App* remove = add("remove", "remove a deployment", wasm_remove, "aspen wasm remove counter");
   add("list", "show the deployments", wasm_list, "aspen wasm list");
   for (CLI::App* command : {deploy, remove})
@@ -200,6 +202,9 @@ void add_wasm(Program& program) {
   word(run, "INPUT", arguments->input, "text, @FILE, or - for standard input; default: empty");
   run->add_option("--entry", arguments->entry, "the exported function; default: run")->option_text("NAME");
   deploy->add_option("--as", arguments->role, "job, service or daemon")->option_text("ROLE")->required();
+  deploy->add_option("--version", arguments->version, "of a daemon kind; another module needs another one")
+      ->transform(Program::whole_number())
+      ->option_text("N");
 }
 
 }  // namespace aspen::tools

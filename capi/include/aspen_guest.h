@@ -45,7 +45,10 @@ enum {
   GUEST_TAG,     /* of that message */
   GUEST_HANDLE,  /* that came with it, or 0 */
   GUEST_TIME_MS, /* since 1970; in a daemon, the event's time */
-  GUEST_POSITION /* of a daemon's event, from 1. A daemon has only this and the time */
+  /* A daemon has only the time and these: */
+  GUEST_POSITION,        /* of the event, from 1 */
+  GUEST_REPLAYING,       /* 1 if the event has been processed before, else 0 */
+  GUEST_RESTORED_VERSION /* in `restore`: of the deployment that took the snapshot */
 };
 ASPEN_IMPORT(info)(int64_t fact);
 
@@ -94,7 +97,10 @@ ASPEN_IMPORT(blob_open)(const char* digest, size_t digest_size);
 ASPEN_IMPORT(blob_read)(int64_t blob, int64_t offset, int64_t length);
 ASPEN_IMPORT(close)(int64_t handle);
 
-/* ---- Daemons ---- */
+/* ---- Daemons ----
+ *
+ * A daemon's state is its memory, unless it exports both `snapshot`, which writes the state with guest_write,
+ * and `restore`, whose input is that state. Only then can another module take over its daemons. */
 
 /* Returns the name of the event's channel, timer or daemon; empty for a program's call. */
 ASPEN_IMPORT(source)(void);

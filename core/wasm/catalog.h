@@ -13,6 +13,13 @@ inline Bytes deployment_key(std::string_view name) {
   return module::system_key(module::Area::wasm, name);
 }
 
+// A versioned kind is stored without a pool, and `methods` holds its pool, version and form of state. So
+// nodes that know no versions can read the catalog, but never run such a kind, whose log they would not
+// check.
+Bytes encode_deployment(Deployment deployment);
+// Errors: PROTOCOL.
+Result<Deployment> decode_deployment(BytesView bytes);
+
 struct Catalog {
   std::map<std::string, Deployment> deployments = {};
   std::map<std::string, uint64_t> changed_at = {};  // revisions, by name
@@ -25,9 +32,9 @@ rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store);
 mesh::Offer host_offer(const std::string& pool, uint64_t revision);
 
 struct Rollout {
-  uint32_t hosts = 0;    // of the pool, that are live
+  uint32_t hosts = 0;    // of the pool, that are live and can provide it
   uint32_t current = 0;  // those at the revision or later
 };
-Rollout rollout(const mesh::Mesh& mesh, const std::string& pool, uint64_t revision);
+Rollout rollout(const mesh::Mesh& mesh, const Deployment& deployment, uint64_t revision);
 
 }  // namespace aspen::wasm

@@ -51,6 +51,10 @@ class Resident {
   rt::Task<Result<Bytes>> perform(rt::Cx& cx) {
     if (work_.kind == WorkKind::create) co_return co_await create(cx);
     if (!guest_) co_return fail(Code::UNAVAILABLE, "the guest did not start");
+    if (kind_.deployment.portable && (work_.kind == WorkKind::snapshot || work_.kind == WorkKind::restore)) {
+      co_return co_await call(cx, work_.kind == WorkKind::snapshot ? "snapshot" : "restore",
+                              std::max<size_t>(grant_.memory_bytes, kDataBytesMax));
+    }
     if (work_.kind == WorkKind::snapshot)
       co_return co_await sandbox_.offload(cx, [this] { return Result<Bytes>(guest_->save()); });
     if (work_.kind == WorkKind::restore)
@@ -73,8 +77,8 @@ class Resident {
     co_return started;
   }
 
-  rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string entry) {
-    guest_->begin(std::move(entry), std::move(work_.data), grant_.fuel);
+  rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string entry, size_t data_max = kDataBytesMax) {
+    guest_->begin(std::move(entry), std::move(work_.data), grant_.fuel, data_max);
     Sandbox::Tank tank{grant_.fuel};
     GuestLog log(work_.name);
     const Sandbox::Answer answers = [&](rt::Cx&, HostCall asked) -> rt::Task<Result<HostReply>> {
@@ -96,8 +100,9 @@ class Resident {
         if (number == std::to_underlying(Fact::time_ms)) return HostReply{work_.time / kMillisecond};
         if (number == std::to_underlying(Fact::position))
           return HostReply{static_cast<int64_t>(work_.position)};
-        return HostReply{-std::to_underlying(Code::INVALID_ARGUMENT),
-                         "a daemon has only a time and a position"};
+        if (number == std::to_underlying(Fact::replaying)) return HostReply{work_.replaying ? 1 : 0};
+        if (number == std::to_underlying(Fact::restored_version)) return HostReply{work_.version};
+        return HostReply{-std::to_underlying(Code::INVALID_ARGUMENT), "a daemon has no such fact"};
       case Import::source:
         return HostReply::of(work_.channel.empty() ? work_.source : work_.channel);
       case Import::publish:

@@ -129,7 +129,8 @@ rt::Task<Result<>> Host::provide(rt::Cx& cx, rt::Region& region, const std::stri
     withdraw = [&rpc, service] { rpc.close_service(service); };
   } else {
     daemon::Daemons& daemons = facilities_.modules.get<daemon::Daemons>();
-    ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_kind(cx, name));
+    ASPEN_CO_TRY(const uint64_t registration,
+                 co_await daemons.register_host(cx, name, false, deployment.version));
     region.spawn("wasm daemons", [=, this](rt::Cx& own) {
       return serve_daemons(own, facilities_, registration, name, deployment);
     });

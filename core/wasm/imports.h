@@ -56,7 +56,17 @@ inline constexpr Signature kImports[] = {
 };
 
 // What `info` returns.
-enum class Fact : uint8_t { self, parent, sender, tag, handle, time_ms, position };
+enum class Fact : uint8_t {
+  self,
+  parent,
+  sender,
+  tag,
+  handle,
+  time_ms,
+  position,
+  replaying,
+  restored_version
+};
 
 // The arguments are in the order of their kind.
 struct HostCall {

@@ -31,11 +31,12 @@ void Instance::become_current() {
   current_instance = this;
 }
 
-void Instance::begin(std::string entry, Bytes input, uint64_t fuel) {
+void Instance::begin(std::string entry, Bytes input, uint64_t fuel, size_t data_max) {
   if (stage_ == Stage::end) stage_ = Stage::enter;
   entry_ = std::move(entry);
   buffer_ = std::move(input);
   output_ = {};
+  data_max_ = data_max;
   fuel_ = fuel;
   fuel_used_ = 0;
   fueled_ = false;
@@ -209,6 +210,8 @@ Result<> Instance::import(const Signature& function, wt::Context* context, const
   HostCall call{&function};
   size_t span_count = 0, number_count = 0;
   uint64_t cost = kHostCallFuel;
+  const bool is_data = function.import == Import::read || function.import == Import::write;
+  const size_t size_max = is_data ? data_max_ : kDataBytesMax;
   for (const char letter : function.parameters) {
     if (letter == 'n') {
       call.numbers[number_count++] = static_cast<int64_t>(arguments++->words[0]);
@@ -221,9 +224,9 @@ Result<> Instance::import(const Signature& function, wt::Context* context, const
                   size, address, function.name);
     }
     if (letter == 'o') size = std::min<uint64_t>(size, buffer_.size());
-    if (size > kDataBytesMax) {
+    if (size > size_max) {
       return fail(Code::LIMIT_EXCEEDED, "the guest passed {} bytes to `{}`; at most {}", size, function.name,
-                  kDataBytesMax);
+                  size_max);
     }
     if (size > 0) spans[span_count] = {memory_->data() + address, size};
     ++span_count;
@@ -242,8 +245,8 @@ Result<> Instance::import(const Signature& function, wt::Context* context, const
       value_ = static_cast<int64_t>(buffer_.size());
       return {};
     case Import::write:
-      if (output_.data.size() + first.size() > kDataBytesMax)
-        return fail(Code::LIMIT_EXCEEDED, "the guest's output is over {} bytes; use a blob", kDataBytesMax);
+      if (output_.data.size() + first.size() > data_max_)
+        return fail(Code::LIMIT_EXCEEDED, "the guest's output is over {} bytes; use a blob", data_max_);
       output_.data += first;
       return {};
     case Import::json:

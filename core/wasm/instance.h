@@ -31,7 +31,8 @@ class Instance {
   Instance& operator=(const Instance&) = delete;
 
   // The first call also instantiates the module and runs `_initialize`. An empty `entry` does only that.
-  void begin(std::string entry, Bytes input, uint64_t fuel);
+  // `data_max` limits its output and each `read`.
+  void begin(std::string entry, Bytes input, uint64_t fuel, size_t data_max = kDataBytesMax);
   // An error ends the call. Errors: REMOTE_ERROR (a trap or `fail`), LIMIT_EXCEEDED, INVALID_ARGUMENT.
   Result<Stop> resume();
   // After Stop::called: take the call, then answer() or abandon() it.
@@ -98,6 +99,7 @@ class Instance {
   uint64_t fuel_used_ = 0;
   uint64_t slice_began_ = 0;  // fuel_used_ then
 
+  size_t data_max_ = 0;
   Bytes buffer_;
   Output output_;
   HostCall call_;

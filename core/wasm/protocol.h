@@ -52,9 +52,14 @@ struct Deployment {
   Terms terms = {};
   std::vector<std::string> methods = {};
   std::string pin = {};  // of the blob; each deploy has its own, so that concurrent ones cannot unpin it
+  // Of a daemon kind. encode_deployment() stores them.
+  uint32_t version = 0;
+  bool portable = false;  // its state is what the guest's `snapshot` writes, not an Image
 
+  bool is_versioned() const { return version != 0 || portable; }
   bool same_as(const Deployment& other) const {
-    return pool == other.pool && role == other.role && digest == other.digest && terms == other.terms;
+    return pool == other.pool && role == other.role && digest == other.digest && terms == other.terms &&
+           version == other.version && portable == other.portable;
   }
   static void fields(auto& self, auto& field) {
     field("pool", self.pool, kNameBounds);

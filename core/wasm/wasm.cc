@@ -49,6 +49,7 @@ Result<> fit_role(Deployment& deployment, const Outline& outline) {
     // Not each host's own default, or an event could fail on one and succeed in its replay on another.
     if (terms.memory_bytes == 0) terms.memory_bytes = kMemoryBytesDefault;
     if (terms.fuel == 0) terms.fuel = kFuelDefault;
+    deployment.portable = outline.exports("snapshot") && outline.exports("restore");
     return check_export(outline, "process");
   }
   for (const std::string& function : outline.functions) {
@@ -61,6 +62,28 @@ Result<> fit_role(Deployment& deployment, const Outline& outline) {
       "the module exports {} functions that can be methods; a service has 1 to {}, whose names do not "
       "start with _",
       deployment.methods.size(), kMethodsMax);
+}
+
+// Whether `next` can take over the daemons of the kind `before`.
+Result<> check_successor(const std::string& name, const Deployment& before, const Deployment& next) {
+  if (!before.portable) {
+    return fail(
+        Code::ALREADY_EXISTS,
+        "{} is a daemon kind whose states are its module's memory, and only a module that exports "
+        "`snapshot` and `restore` can be replaced; deploy under another name, or stop its daemons and "
+        "remove it first",
+        name);
+  }
+  if (!next.portable) {
+    return fail(Code::ALREADY_EXISTS,
+                "{} is a daemon kind with portable states; replace it with a daemon kind that exports "
+                "`snapshot` and `restore`, or stop its daemons and remove it first",
+                name);
+  }
+  if (next.version != before.version) return {};
+  return fail(Code::ALREADY_EXISTS,
+              "{} is a daemon kind whose version {} has another module, grant or pool; give another version",
+              name, before.version);
 }
 
 class WasmModule final : public Wasm {
@@ -155,6 +178,10 @@ class WasmModule final : public Wasm {
     Deployment deployment{options.pool, static_cast<Role>(known - kRoleNames.begin())};
     if (deployment.role == Role::job && name == options.pool)
       co_return fail(Code::INVALID_ARGUMENT, "the job kind {} is the pool's own; choose another name", name);
+    if (options.version != 0 && deployment.role != Role::daemon)
+      co_return fail(Code::INVALID_ARGUMENT, "only a daemon kind has a version; deploy the {} without one",
+                     role);
+    deployment.version = options.version;
     ASPEN_CO_TRY(deployment.terms, check_terms(terms_of(options)));
     if (names_blob(code)) {
       ASPEN_CO_TRY(code, co_await blobs_.get(cx, code, 0, kModuleBytesMax + 1));
@@ -168,7 +195,7 @@ class WasmModule final : public Wasm {
     const Result<uint64_t> revision = co_await record(cx, name, deployment);
     if (!revision && revision.error().applied == Applied::NO) co_await unpin(cx, deployment);
     ASPEN_CO_CHECK(revision);
-    co_return describe(name, deployment, co_await await_rollout(cx, deployment.pool, *revision));
+    co_return describe(name, deployment, co_await await_rollout(cx, deployment, *revision));
   }
 
   rt::Task<Result<Removed>> remove(rt::Cx& cx, std::string name) override {
@@ -181,8 +208,8 @@ class WasmModule final : public Wasm {
     ASPEN_CO_TRY(const kv::WriteReply written, co_await context_.store->write(cx, std::move(erase)));
     const std::optional<kv::Record>& row = written.results.at(0).record;
     if (!row) co_return Removed{false};
-    ASPEN_CO_TRY(const Deployment removed, codec::decode<Deployment>(row->value, "deployment"));
-    co_await await_rollout(cx, removed.pool, written.revision);
+    ASPEN_CO_TRY(const Deployment removed, decode_deployment(row->value));
+    co_await await_rollout(cx, removed, written.revision);
     co_await unpin(cx, removed);
     co_return Removed{true};
   }
@@ -193,7 +220,7 @@ class WasmModule final : public Wasm {
     std::vector<DeploymentInfo> all;
     for (const auto& [name, deployment] : catalog.deployments)
       all.push_back(
-          describe(name, deployment, rollout(mesh_, deployment.pool, catalog.changed_at.at(name)).current));
+          describe(name, deployment, rollout(mesh_, deployment, catalog.changed_at.at(name)).current));
     co_return all;
   }
 
@@ -215,7 +242,8 @@ class WasmModule final : public Wasm {
             terms.children,
             terms.time_limit,
             deployment.methods,
-            hosts};
+            hosts,
+            deployment.version};
   }
 
   std::shared_ptr<Host> find_host(std::string_view pool) const {
@@ -295,24 +323,23 @@ class WasmModule final : public Wasm {
   }
 
   // Returns the revision.
-  rt::Task<Result<uint64_t>> record(rt::Cx& cx, const std::string& name, const Deployment& deployment) {
+  rt::Task<Result<uint64_t>> record(rt::Cx& cx, const std::string& name, Deployment& deployment) {
     for (;;) {
       ASPEN_CO_TRY(Catalog catalog, co_await read_catalog(cx, *context_.store));
       const auto before = catalog.deployments.extract(name);
       if (catalog.deployments.size() >= kDeploymentsMax)
         co_return fail(Code::LIMIT_EXCEEDED, "there are {} deployments; remove some", kDeploymentsMax);
-      if (before && before.mapped().role == Role::daemon && !before.mapped().same_as(deployment)) {
-        co_return fail(
-            Code::ALREADY_EXISTS,
-            "{} is a daemon kind, whose states depend on its module and its grant; deploy under another "
-            "name, or stop its daemons and remove it first",
-            name);
-      }
-      if (deployment.role == Role::daemon && !(before && before.mapped().same_as(deployment)))
+      if (before && before.mapped().role == Role::daemon) {
+        const Deployment& kind = before.mapped();
+        // An earlier release kept images, whatever the module exported.
+        if (kind.digest == deployment.digest && !kind.portable) deployment.portable = false;
+        if (!kind.same_as(deployment)) ASPEN_CO_CHECK(check_successor(name, kind, deployment));
+      } else if (deployment.role == Role::daemon) {
         ASPEN_CO_CHECK(co_await require_no_daemons(cx, name));
+      }
       kv::Transaction change{
           .compares = {kv::mod_revision_is(deployment_key(name), catalog.changed_at[name])}};
-      change.then.push_back({.key = deployment_key(name), .value = codec::encode(deployment)});
+      change.then.push_back({.key = deployment_key(name), .value = encode_deployment(deployment)});
       ASPEN_CO_TRY(const kv::WriteReply written, co_await context_.store->write(cx, std::move(change)));
       if (!written.succeeded) continue;
       if (before) co_await unpin(cx, before.mapped());
@@ -328,14 +355,14 @@ class WasmModule final : public Wasm {
   }
 
   // Returns how many hosts are at the revision. A slow host is no error: it catches up by itself.
-  rt::Task<uint32_t> await_rollout(rt::Cx& cx, const std::string& pool, uint64_t revision) {
+  rt::Task<uint32_t> await_rollout(rt::Cx& cx, const Deployment& deployment, uint64_t revision) {
     std::ignore = co_await rt::timeout(cx, kRolloutTimeMax, [&](rt::Cx& task) -> rt::Task<Result<>> {
       ASPEN_CO_CHECK(co_await mesh_.sync(task));
-      for (Rollout counts; counts = rollout(mesh_, pool, revision), counts.current < counts.hosts;)
+      for (Rollout counts; counts = rollout(mesh_, deployment, revision), counts.current < counts.hosts;)
         ASPEN_CO_CHECK(co_await task.sleep(kRolloutPollPeriod));
       co_return Result<>();
     });
-    co_return rollout(mesh_, pool, revision).current;
+    co_return rollout(mesh_, deployment, revision).current;
   }
 
   const module::Context context_;

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/wasm/binary.h"
+#include "core/wasm/catalog.h"
 #include "core/wasm/grant.h"
 
 namespace aspen::wasm {
@@ -44,6 +45,22 @@ TEST(WasmBinary, FaultsAreNamed) {
                   .message,
               HasSubstr("function 0 of the module is 524289 bytes"));
   EXPECT_EQ(read_outline(kHeader + Bytes(kModuleBytesMax, '\0')).error().code, Code::LIMIT_EXCEEDED);
+}
+
+TEST(WasmCatalog, AVersionedKindIsReadableButInNoPoolOfAnEarlierRelease) {
+  const Deployment plain{"wasm", Role::daemon, "ab"};
+  EXPECT_EQ(encode_deployment(plain), codec::encode(plain));
+  for (const auto& [version, portable] : {std::pair(0U, true), {UINT32_MAX, false}, {2U, true}}) {
+    Deployment kind = plain;
+    kind.version = version;
+    kind.portable = portable;
+    const Bytes row = encode_deployment(kind);
+    EXPECT_TRUE(decode_deployment(row).value().same_as(kind));
+    EXPECT_EQ(codec::decode<Deployment>(row, "row").value().pool, "");
+  }
+  for (const char* version : {"", "02", "2x", "4294967296"})
+    EXPECT_FALSE(
+        decode_deployment(codec::encode(Deployment{"", Role::daemon, "ab", {}, {"p", version, "image"}})));
 }
 
 TEST(WasmGrant, ItOnlyNarrows) {

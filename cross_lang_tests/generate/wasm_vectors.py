@@ -61,11 +61,13 @@ def wasm() -> Row:
     terms: Row = {"allow": ["kv-read:a/"], "memory_bytes": 2**20, "fuel": 1000, "children": 2, "time_limit": 10**9}
     deployment: Row = {"message": 1, "pool": "wasm", "role": 1, "digest": DIGEST, "terms": terms}
     deployment |= {"methods": ["add"], "pin": "wasm/0123456789abcdef"}
+    versioned = deployment | {"pool": "", "role": 2, "methods": ["wasm", "2", "portable"]}
     image: Row = {"message": 4, "digest": DIGEST, "pages": 2, "globals": bytes(16)}
     image |= {"extents": [{"offset": 4096, "data": b"abc"}]}
     return {
         "valid": [
             valid("deployment", "service", deployment),
+            valid("deployment", "versioned daemon kind", versioned),
             valid("request", "run", {"message": 2, "digest": DIGEST, "entry": "run", "terms": terms, "input": b"a"}),
             valid("result", "result", {"message": 3, "output": b"42", "json": True, "fuel": 2011}),
             valid("image", "image", image),

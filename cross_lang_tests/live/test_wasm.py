@@ -9,11 +9,13 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from itertools import pairwise
 from pathlib import Path
 
 import aspen
 import pytest
 from demo_support import ASPEN, COMPILE_GUEST
+from operator_support import until
 
 ALLOW = [f"{name}:app/" for name in ("kv-read", "kv-write", "publish", "coordinate", "blob-read", "blob-write")]
 ALLOW += ["call:upper"]
@@ -25,6 +27,19 @@ def guest(tmp_path_factory):
     path = tmp_path_factory.mktemp("guest") / "guest.wasm"
     subprocess.run([*COMPILE_GUEST, "-o", path, Path(__file__).parent / "guests/guest.c"], check=True)
     return path
+
+
+@pytest.fixture(scope="module")
+def account(tmp_path_factory):
+    """Compiles guests/account.c as it is in a version."""
+
+    def build(version: int, fee: int, padding: int = 8) -> Path:
+        path = tmp_path_factory.mktemp("account") / "account.wasm"
+        macros = [f"-DFORMAT={version}", f"-DFEE={fee}", f"-DPADDING={padding}"]
+        subprocess.run([*COMPILE_GUEST, *macros, "-o", path, Path(__file__).parent / "guests/account.c"], check=True)
+        return path
+
+    return build
 
 
 @pytest.fixture(scope="module")
@@ -132,14 +147,76 @@ def test_a_daemon_outlives_its_failed_events(node, guest, run):
     assert "deploy that one" in failure(
         node.daemons.spawn, "fragile", "other", snapshot=state.replace(state[5:9], b"0000", 1)
     )
-    with pytest.raises(aspen.AlreadyExists, match="is a daemon kind"):
-        node.wasm.deploy("fragile", guest, "daemon")
+    with pytest.raises(aspen.AlreadyExists, match="is a daemon kind .* `snapshot` and `restore`"):
+        node.wasm.deploy("fragile", guest, "daemon", version=2)
     with pytest.raises(aspen.AlreadyExists, match="stop the kind's daemons"):
         node.wasm.remove("fragile")
     with node.daemons.register("native", Idle):
         node.daemons.spawn("native", "native")
         with pytest.raises(aspen.AlreadyExists, match="stop the kind's daemons"):
             node.wasm.deploy("native", guest, "daemon")
+
+
+def test_another_module_takes_over_portable_daemons_under_load(node, guest, account, start_host):
+    def deploy(code, version):
+        return node.wasm.deploy("account", code, "daemon", pool="bank", version=version, timeout=60)
+
+    for _ in range(2):
+        start_host("--pool", "bank")
+    first, second = account(0, fee=1), account(2, fee=5)
+    deploy(first, 0)
+    daemon = node.daemons.spawn("account", "ada", timeout=60)
+    with pytest.raises(aspen.AlreadyExists, match="give another version"):
+        deploy(second, 0)
+    with pytest.raises(aspen.AlreadyExists, match="exports `snapshot` and `restore`"):
+        deploy(guest, 2)
+    with pytest.raises(aspen.InvalidArgument, match="only a daemon kind has a version"):
+        node.wasm.deploy("echo", guest, "job", version=1)
+
+    balances = [0, int(daemon.call(b"100", timeout=60))]
+    with ThreadPoolExecutor(1) as threads:
+        deploying = threads.submit(deploy, second, 2)
+        while not deploying.done() or balances[-1] - balances[-2] == 99:
+            balances.append(int(daemon.call(b"100", timeout=60)))
+    assert (deploying.result().version, deploying.result().pool, deploying.result().methods) == (2, "bank", [])
+    steps = [after - before for before, after in pairwise(balances)]
+    assert steps == sorted(steps, reverse=True) and set(steps) == {99, 95}
+    assert daemon.info().version == 2
+    assert daemon.snapshot()[:8] == (100 * balances[-1]).to_bytes(8, "little")
+
+
+def test_a_portable_state_may_exceed_the_limit_of_a_reply(node, account, run):
+    def deploy(version):
+        code = account(version, fee=0, padding=5 << 20)
+        node.wasm.deploy("large", code, "daemon", version=version, timeout=60)
+
+    deploy(2)
+    daemon = node.daemons.spawn("large", "large", timeout=60)
+    assert daemon.call(b"7", timeout=60) == b"7"
+    assert "not an account" in failure(node.daemons.spawn, "large", "small", snapshot=b"x", timeout=60)
+    deploy(3)
+    until(lambda: daemon.info().version == 3)
+    assert daemon.call(b"?", timeout=60) == b"restored 2, replayed 0"
+    assert daemon.call(b"1", timeout=60) == b"8"
+
+
+def test_going_back_restores_a_diverged_daemon(node, account, start_host):
+    def deploy(code, version):
+        node.wasm.deploy("ledger", code, "daemon", pool="branch", version=version, timeout=60)
+
+    host, first = start_host("--pool", "branch"), account(1, fee=1)
+    deploy(first, 1)
+    daemon = node.daemons.spawn("ledger", "bob", timeout=60)
+    assert [daemon.call(b"100", timeout=60) for _ in range(2)] == [b"99", b"198"]
+    host.kill()
+    host.wait()
+    deploy(account(2, fee=5), 2)
+    start_host("--pool", "branch")
+    until(lambda: daemon.info().phase == "diverged")
+    deploy(first, 1)
+    until(lambda: daemon.info().phase == "running")
+    assert daemon.call(b"?", timeout=60).endswith(b"replayed 2")
+    assert daemon.call(b"100", timeout=60) == b"297"
 
 
 def test_limits_end_one_run(run):
@@ -233,3 +310,4 @@ def test_the_command(cluster, node, guest, run):
     assert (made["memory_bytes"], made["allow"]) == (2**20, ["kv-read:app/"])
     assert made in wasm("list")["deployments"]
     assert wasm("remove", "typed")["existed"]
+    assert wasm("deploy", "typed", guest, "--as", "daemon", "--version", "3")["version"] == 3
