@@ -16,6 +16,7 @@ struct DaemonArguments {
   bool is_volatile = false;
   bool reject_when_full = false;
   bool restart_on_error = false;
+  bool wait = false;
   uint32_t mailbox = 0;
   uint32_t attempts_max = 0;
   int64_t checkpoint_interval_ns = 0;
@@ -44,7 +45,9 @@ Json daemon_json(const aspen_daemon_info_t& info) {
           {"group", daemon_text(info.group)},
           {"exit_reason", daemon_text(info.exit_reason)},
           {"parent", daemon_text(info.parent)},
-          {"parent_position", info.parent_position}};
+          {"parent_position", info.parent_position},
+          {"version", info.version},
+          {"problem", daemon_text(info.problem)}};
 }
 
 int daemon_answer(const Common& common, const Json& document, const std::string& text) {
@@ -63,7 +66,8 @@ Result<int> list_daemons(const Common& common, const DaemonArguments& /*argument
     for (const aspen_daemon_info_t* info : page) rows.push_back(daemon_json(*info));
     after = page.back()->name;
   }
-  print_rows(common.format, "daemons", rows, {"name", "kind", "phase", "epoch", "host", "subscriptions"});
+  print_rows(common.format, "daemons", rows,
+             {"name", "kind", "phase", "epoch", "host", "subscriptions", "version", "problem"});
   return kExitOk;
 }
 
@@ -94,6 +98,7 @@ Result<int> spawn_daemon(const Common& common, const DaemonArguments& arguments)
   options.tags_count = tags.size();
   options.where = arguments.where.c_str();
   options.spread = arguments.spread.c_str();
+  options.wait = arguments.wait;
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_daemon_spawn, options, arguments.text.c_str(),
                                     arguments.name.c_str()));
   const aspen_daemon_info_t& info = *aspen_op_daemon_info(op.get());
@@ -260,6 +265,7 @@ Result<int> daemon_quarantine(const Common& common, const DaemonArguments& argum
 }
 
 void add_spawn_options(CLI::App* spawn, DaemonArguments& arguments) {
+  spawn->add_flag("--wait", arguments.wait, "wait until a host fits, for at most --timeout");
   spawn->add_flag("--volatile", arguments.is_volatile,
                   "log no events; a crash returns to the last checkpoint");
   Program::add_time(spawn, "--checkpoint-interval", arguments.checkpoint_interval_ns,
@@ -302,7 +308,7 @@ void add_daemon(Program& program) {
     command->add_option("NAME", arguments->name, "the daemon's name")->option_text(" ")->required();
     return command;
   };
-  add("list", "list daemons and their hosts", "-o json", list_daemons);
+  add("list", "list daemons with their hosts, versions and problems", "-o json", list_daemons);
   CLI::App* spawn = add("spawn", "start a daemon", "counter visits", spawn_daemon);
   spawn->add_option("KIND", arguments->text, "a kind that a running program has registered")
       ->option_text(" ")
@@ -326,7 +332,7 @@ void add_daemon(Program& program) {
       ->add_option("NODE_ID,--to", arguments->host,
                    "the new host's id or a unique prefix; default: any other host")
       ->option_text("NODE_ID");
-  named(add("info", "show where a daemon runs and why it last exited", "visits", daemon_info));
+  named(add("info", "show where a daemon runs, its problem and its last exit", "visits", daemon_info));
   named(add("stats", "show a daemon's mailbox, outputs, timers and log", "visits", daemon_stats));
   named(add("snapshot", "take a checkpoint and print the state", "visits > visits.state", export_daemon));
   CLI::App* quarantine =

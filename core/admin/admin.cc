@@ -75,6 +75,9 @@ struct Admin::Parts {
   rt::Task<Result<ForcedAction>> send(rt::Cx& cx, Force force) {
     force.call = cx.env().random_u64();
     Result<Outcome> outcome = co_await ask_leader(cx, context.peers, *host, force);
+    // An older leader cannot decode the action.
+    if (!outcome && outcome.error().code == Code::PROTOCOL && force.request.action == Action::accept)
+      co_return fail(Code::UNSUPPORTED, "the leader runs a release without `accept`; upgrade the members");
     if (!outcome && force.dry_run) outcome.error().applied = Applied::NO;
     ASPEN_CO_CHECK(outcome);
     std::set<NodeId> signers;

@@ -114,6 +114,16 @@ TEST_F(Administration, AHungMigrationIsAborted) {
   EXPECT_GT(a_.info().epoch, epoch);
 }
 
+TEST_F(Administration, AcceptNeedsADifferenceAndSignatures) {
+  a_.host();
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_THAT(outcome(force(b_, "accept", "d")), HasSubstr("INVALID_ARGUMENT"));
+  EXPECT_THAT(outcome(force(b_, "accept", "absent")), HasSubstr("NOT_FOUND"));
+  require_two_of_three();
+  EXPECT_THAT(outcome(force(b_, "accept", "d")), HasSubstr("signatures of 2 of the 3"));
+  EXPECT_THAT(actions(b_), ElementsAre("operators"));
+}
+
 TEST_F(Administration, SignaturesAllowOneRequestOnce) {
   require_two_of_three();
   EXPECT_THAT(outcome(force(a_, "freeze")), HasSubstr("signatures of 2 of the 3"));

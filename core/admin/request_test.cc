@@ -46,6 +46,9 @@ TEST(Requests, CarryOnlyTheArgumentsOfTheirAction) {
   EXPECT_TRUE(check_request({.action = Action::evict, .target = "d", .to = NodeId()}));
   EXPECT_FALSE(check_request({.action = Action::evict, .target = "d\x1b[2K"}));
   EXPECT_FALSE(check_request({.action = Action::restart, .target = "d", .to = NodeId()}));
+  EXPECT_TRUE(check_request({.action = Action::accept, .target = "d"}));
+  EXPECT_FALSE(check_request({.action = Action::accept}));
+  EXPECT_FALSE(check_request({.action = Action::accept, .target = "d", .to = NodeId()}));
   EXPECT_FALSE(check_request({.action = Action::freeze, .target = "d"}));
   EXPECT_FALSE(check_request({.action = Action::thaw, .policy = {1, {NodeId()}}}));
   EXPECT_FALSE(check_request({.action = Action::operators, .policy = {2, {NodeId()}}}));

@@ -26,6 +26,16 @@ When signatures are required (`aspen operator require`):
   aspen operator sign alice.key evict.request > alice.sig      each operator; needs no network
   aspen force submit evict.request alice.sig bob.sig)";
 
+constexpr const char* kAcceptHelp =
+    R"(A diverged daemon goes on with the state that the new code makes of its log, which may contradict
+replies that callers already have. To keep the old state, deploy the earlier code again instead.
+For a running daemon whose replay differed, this clears the notice. It is a forced action: see
+`aspen help force`.
+
+Examples:
+  aspen daemon accept visits
+  aspen force accept visits --dry-run)";
+
 constexpr const char* kOperatorHelp = R"(Examples:
   aspen operator keygen alice.key > alice.pub
   aspen operator require 2 @alice.pub @bob.pub @carol.pub
@@ -294,6 +304,13 @@ void add_force_group(Program& program, const std::shared_ptr<ForceArguments>& gi
   add("restart", "restart a daemon from its checkpoint and log", true);
   add("cutover", "make the target of a migration take over now", true);
   add("abort", "abort a daemon's migration", true);
+  for (CLI::App* parent : {group, program.root()->get_subcommand("daemon")}) {
+    add_forced(program, parent, given, "accept", "accept",
+               "let a diverged daemon go on with the new code's state", kAcceptHelp)
+        ->add_option("DAEMON", given->daemon, "the daemon's name")
+        ->option_text(" ")
+        ->required();
+  }
   Program::add_time(add("freeze", "keep all daemons on their hosts, and spawn none", false), "--for",
                     given->duration_ns, "how long: 10m; at most 1d");
   add("thaw", "end a freeze", false);
