@@ -72,6 +72,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Queue {{ $labels.queue }} has dead letters. Inspect them."}
+      - alert: AspenDaemonsDown
+        expr: max without (instance, node_id) (aspen_daemon_diverged + aspen_daemon_failing + aspen_daemon_fatal) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Daemons have diverged, cannot start or killed their hosts. Run aspen doctor."}
+      - alert: AspenDaemonsNeedAttention
+        expr: max without (instance, node_id) (aspen_daemon_stuck + aspen_daemon_unhosted + aspen_daemon_differed) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Daemons are stuck, lack a host or were replayed differently. Run aspen doctor."}
       - alert: AspenDaemonRestarts
         expr: increase(aspen_fleet_restarts_total[15m]) > 10
         for: 5m

@@ -6,6 +6,12 @@ tests:
       - {series: 'aspen_channels_missed_total', values: '0x20 0+9x20'}
       - {series: 'aspen_copies_lacking_object{object="log orders"}', values: '_x21 1x20'}
       - {series: 'aspen_copies_lost_object{object="group 7"}', values: '_x21 1x20'}
+      - {series: 'aspen_daemon_diverged', values: '0x20 1x20'}
+      - {series: 'aspen_daemon_failing', values: '0x41'}
+      - {series: 'aspen_daemon_fatal', values: '0x41'}
+      - {series: 'aspen_daemon_stuck', values: '0x20 1x20'}
+      - {series: 'aspen_daemon_unhosted', values: '0x41'}
+      - {series: 'aspen_daemon_differed', values: '0x41'}
       - {series: 'aspen_daemon_quarantined_total', values: '0x20 1x20'}
       - {series: 'aspen_fleet_restarts_total', values: '0x20 0+3x20'}
       - {series: 'aspen_disk_free_bytes', values: '50x20 10x20'}
@@ -25,4 +31,4 @@ tests:
       - {series: 'up{job="aspen",instance="a"}', values: '1x20 0x20'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 16}]}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 18}]}

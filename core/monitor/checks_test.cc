@@ -67,6 +67,46 @@ TEST_F(ChecksTest, ALogThatLacksAReplicaDegradesTheCluster) {
   EXPECT_THAT(problems("replication"), HasSubstr("at b is still starting"));
 }
 
+TEST_F(ChecksTest, TheWorstDaemonsAreNamedAndHealthIsUnchanged) {
+  survey.daemons_listed.emplace();
+  survey.daemons.add("fine", "running", "");
+  survey.daemons.add("done", "exited", "");
+  EXPECT_EQ(problems(), "");
+  for (int i = 0; i < 30; ++i)
+    survey.daemons.add(fmt::format("clock{}", i), "running", fmt::format("clock{} differed", i));
+  for (const char* phase : {"recovering", "stuck", "exited", "failing", "diverged"})
+    survey.daemons.add(phase, phase, fmt::format("it is {}\x1b", phase));
+  EXPECT_EQ(state(), HealthState::healthy);
+  EXPECT_THAT(problems(), testing::StartsWith("it is diverged\\x1b\n"));
+  EXPECT_THAT(problems(), testing::EndsWith("clock14 differed\n"
+                                            "more daemons have problems: 35 in all\n"));
+  std::vector<Verdict> verdicts, expected(kDaemonsNamedMax + 1, Verdict::warning);
+  for (const Finding& finding : run_checks(survey)) {
+    if (finding.check == "daemons") verdicts.push_back(finding.verdict);
+  }
+  std::fill_n(expected.begin(), 3, Verdict::failure);
+  EXPECT_EQ(verdicts, expected);
+
+  const module::Counters gauges = survey.daemons.gauges();
+  EXPECT_EQ(gauges.size(), 6 + kDaemonsNamedMax);
+  EXPECT_EQ(gauges.at("differed"), 30U);
+  for (const char* key : {"diverged", "failing", "fatal", "stuck", "unhosted", "problem daemon=stuck"})
+    EXPECT_EQ(gauges.at(key), 1U) << key;
+}
+
+TEST_F(ChecksTest, DaemonsThatWereNotListedAreNotCalledFine) {
+  const auto detail = [this] {
+    const std::vector<Finding> findings = run_checks(survey);
+    return std::ranges::find(findings, "daemons", &Finding::check)->detail;
+  };
+  EXPECT_EQ(detail(), "not checked without a quorum");
+  survey.daemons_listed = fail(Code::PERMISSION_DENIED, "no");
+  EXPECT_THAT(detail(), HasSubstr("not checked: the ticket"));
+  EXPECT_EQ(problems(), "");
+  survey.daemons_listed = fail(Code::DEADLINE_EXCEEDED, "too slow");
+  EXPECT_EQ(problems(), "only 0 daemons were checked: too slow\n");
+}
+
 TEST_F(ChecksTest, DelayIsNotClockSkew) {
   answer(0).asked_at -= 2 * kSecond;
   EXPECT_EQ(problems(), "");

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/module/custodian.h"
+#include "core/monitor/daemon_problems.h"
 #include "core/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -18,6 +19,9 @@ class Host {
   // As copies::Copies says.
   virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
   virtual rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) = 0;
+  virtual bool hosts_daemons() const = 0;
+  // Adds each daemon that this node's ticket may see. After an error, `into` has the first ones.
+  virtual rt::Task<Result<>> check_daemons(rt::Cx& cx, DaemonProblems& into) = 0;
 
   // The rest requires a replica. False on a member that has stopped.
   virtual bool lacks_leader() const = 0;

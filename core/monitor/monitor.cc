@@ -11,6 +11,11 @@
 namespace aspen::monitor {
 namespace {
 
+bool has_quorum(const Survey& survey) {
+  return std::ranges::any_of(
+      survey.answers, [](const auto& one) { return one.second.vitals() && one.second.vitals()->confirmed; });
+}
+
 class MonitorDriver final : public Monitor {
  public:
   MonitorDriver(const module::Context& context, mesh::Mesh& mesh, std::unique_ptr<Host> host)
@@ -46,7 +51,11 @@ class MonitorDriver final : public Monitor {
   }
   rt::Task<Result<>> ready(rt::Cx& cx) override;
   rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override {
-    ASPEN_CO_TRY(const Survey survey, co_await survey_with_copies(cx, Topic::paths));
+    ASPEN_CO_TRY(Survey survey, co_await survey_with_copies(cx, Topic::paths));
+    if (has_quorum(survey)) {
+      survey.daemons_listed = co_await rt::timeout(
+          cx, 2 * round_time(cx), [&](rt::Cx& task) { return host_->check_daemons(task, survey.daemons); });
+    }
     co_return run_checks(survey);
   }
   rt::Task<Result<std::vector<Sample>>> samples(rt::Cx& cx, std::string of) override;
@@ -81,10 +90,7 @@ rt::Task<Result<Bytes>> MonitorDriver::answer(rt::Cx& cx, module::Caller caller,
 
 rt::Task<Result<Survey>> MonitorDriver::survey_with_copies(rt::Cx& cx, Topic topic) {
   ASPEN_CO_TRY(Survey survey, co_await surveyor_.survey(cx, topic, round_time(cx)));
-  const auto confirmed = [](const auto& one) {
-    return one.second.vitals() && one.second.vitals()->confirmed;
-  };
-  if (std::ranges::none_of(survey.answers, confirmed)) co_return survey;
+  if (!has_quorum(survey)) co_return survey;
   // A member that has been silent is not waited for as long again.
   const bool silent = std::ranges::any_of(survey.answers, [](const auto& one) { return !one.second.report; });
   const DurationNs time = round_time(cx);

@@ -23,7 +23,10 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
       ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
     made.vitals->degraded_logs = host_.degraded_logs();
   }
-  if (ask.topic == Topic::metrics) made.samples = measure(with_names);
+  if (ask.topic == Topic::metrics) {
+    co_await daemons_.refresh(cx, ask.wait / 2);
+    made.samples = measure(with_names);
+  }
   made.sent_at = context_.executor.env().wall_now();
   co_return made;
 }
@@ -74,6 +77,7 @@ std::vector<Sample> Reporter::measure(bool with_names) const {
   node["uptime_ns"] = context_.executor.now() - opened_;
   if (const WallNs expiry = context_.identity.membership.not_after)
     node["ticket_expiry_timestamp_ns"] = expiry;
+  all["daemon"].insert(daemons_.values().begin(), daemons_.values().end());
   all["net"]["connections"] = context_.peers.connections().size();
   return to_samples(all, with_names);
 }

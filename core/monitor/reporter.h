@@ -3,14 +3,14 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/monitor/host.h"
+#include "core/monitor/daemon_gauges.h"
 
 namespace aspen::monitor {
 
 class Reporter {
  public:
   Reporter(const module::Context& context, Host& host)
-      : context_(context), host_(host), opened_(context.executor.now()) {}
+      : context_(context), host_(host), daemons_(context.background, host), opened_(context.executor.now()) {}
 
   // `with_names`: the asker may see the names of channels, services, queues and daemons.
   rt::Task<Result<Report>> report(rt::Cx& cx, Ask ask, bool with_names);
@@ -23,6 +23,7 @@ class Reporter {
 
   module::Context context_;
   Host& host_;
+  DaemonGauges daemons_;
   TimeNs opened_;
 };
 

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "core/module/custodian.h"
+#include "core/monitor/daemon_problems.h"
 #include "core/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -22,6 +23,8 @@ struct Survey {
   WallNs now = 0;
   WallNs ticket_expiry = 0;                               // of an asker that is no member
   std::optional<Result<module::Shortfalls>> copies = {};  // none: not asked for
+  std::optional<Result<>> daemons_listed = {};            // the same
+  DaemonProblems daemons = {};
 };
 
 }  // namespace aspen::monitor

@@ -1,5 +1,6 @@
 #include "core/node/monitor_host.h"
 
+#include "core/daemon/daemons.h"
 #include "core/eventlog/event_logs.h"
 #include "core/module/series.h"
 #include "core/node/engine.h"
@@ -20,6 +21,18 @@ class MonitorHost final : public monitor::Host {
   }
   rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) override {
     return engine_.modules().get<copies::Copies>().refresh(cx, patience);
+  }
+  bool hosts_daemons() const override {
+    return engine_.modules().get<daemon::Daemons>().status().at("kinds") > 0;
+  }
+  rt::Task<Result<>> check_daemons(rt::Cx& cx, monitor::DaemonProblems& into) override {
+    for (std::string after;;) {
+      ASPEN_CO_TRY(std::vector<daemon::Info> page,
+                   co_await engine_.modules().get<daemon::Daemons>().list(cx, after));
+      if (page.empty()) co_return Result<>();
+      after = page.back().name;
+      for (daemon::Info& info : page) into.add(std::move(info.name), info.phase, std::move(info.problem));
+    }
   }
   bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
   std::optional<uint64_t> degraded_logs() const override {

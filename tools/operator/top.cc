@@ -6,9 +6,10 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kTopHelp =
-    R"(Shows members, storeless peers, channels, services, queues, daemons by kind, and migrations.
+    R"(Shows members, storeless peers, channels, services, queues, daemons by kind, migrations, and
+the daemons that have a problem.
 TREND draws the last column's 12 latest values. Names need a ticket with the admin permission.
-Keys: 1 to 7 show one table, 0 shows all, arrows or j and k scroll, q quits.
+Keys: 1 to 8 show one table, 0 shows all, arrows or j and k scroll, q quits.
 Without a terminal it prints once.
 
 Examples:
@@ -29,8 +30,10 @@ class TopSampler {
 
   // True if it updated the model.
   Result<bool> poll(TopModel& model) {
-    if (!samples_ && monotonic_ns() >= due_ns_) TOOLS_CHECK(start());
+    if (!samples_ && monotonic_ns() >= due_ns_) TOOLS_CHECK(start(model.troubled_daemons()));
     if (!samples_ || !aspen_op_done(samples_.get()) || !aspen_op_done(peers_.get())) return false;
+    if (!std::ranges::all_of(daemons_, [](const Op& op) { return aspen_op_done(op.get()) != 0; }))
+      return false;
     const Op samples = std::move(samples_);
     // As after Ctrl-Z. A silent node is a sample, not an error.
     if (aspen_op_status(samples.get()) == ASPEN_DEADLINE_EXCEEDED) return false;
@@ -38,12 +41,17 @@ class TopSampler {
       return std::unexpected(failure_of(samples.get(), Kind::READ));
     if (aspen_op_status(peers_.get()) == ASPEN_OK)
       model.set_peers(records(aspen_op_peer_list, peers_), aspen_node_id(node_));
+    std::vector<const aspen_daemon_info_t*> daemons;
+    for (const Op& op : daemons_) {
+      if (aspen_op_status(op.get()) == ASPEN_OK) daemons.push_back(aspen_op_daemon_info(op.get()));
+    }
+    model.set_problems(daemons);
     model.update(records(aspen_op_metric_sample_list, samples));
     return true;
   }
 
  private:
-  Result<> start() {
+  Result<> start(const std::vector<std::string>& troubled) {
     constexpr int64_t kTimeoutNs = 4'000'000'000;
     due_ns_ = monotonic_ns() + interval_ns_;
     const aspen_metrics_options_t metrics{
@@ -55,12 +63,20 @@ class TopSampler {
     peers_.reset(peers);
     samples_.reset(samples);
     if (status != ASPEN_OK) return std::unexpected(refused(status));
+    const aspen_daemon_options_t lookup{.struct_size = sizeof lookup, .timeout_ns = kTimeoutNs / 2};
+    daemons_.clear();
+    for (const std::string& name : troubled) {
+      aspen_op_t* op = nullptr;
+      if (aspen_daemon_get(node_, name.c_str(), &lookup, nullptr, 0, &op) == ASPEN_OK)
+        daemons_.emplace_back(op);
+    }
     return {};
   }
 
   aspen_node_t* node_;
   int64_t interval_ns_, due_ns_ = 0;
   Op samples_, peers_;
+  std::vector<Op> daemons_;
 };
 
 Json top_document(const TopModel& model) {
@@ -110,7 +126,7 @@ Result<int> run_top(const Common& common, const TopArguments& arguments) {
     const Terminal::Size size = Terminal::size();
     std::vector<ScreenLine> lines = screen.lay_out(model, {size.columns, size.rows - 1});
     lines.resize(size.rows);
-    lines.back() = {"1-7 one table   0 all tables   ↑↓ scroll   q quit"};
+    lines.back() = {"1-8 one table   0 all tables   ↑↓ scroll   q quit"};
     terminal.draw(lines);
     for (const char key : terminal.keys(kTopTickMs)) {
       if (key == 'q' || key == 'Q') return kExitOk;

@@ -33,6 +33,24 @@ void TopModel::set_peers(std::span<const aspen_peer_t* const> peers, std::string
   }
 }
 
+void TopModel::set_problems(std::span<const aspen_daemon_info_t* const> daemons) {
+  problems_.clear();
+  for (const aspen_daemon_info_t* info : daemons) {
+    if (*info->problem == '\0') continue;
+    problems_.push_back(
+        {info->name, {info->phase, static_cast<double>(info->version), info->problem}, 0, true});
+  }
+}
+
+std::vector<std::string> TopModel::troubled_daemons() {
+  constexpr size_t kTroubledMax = 64;
+  std::vector<std::string> names;
+  for (const auto& [name, one] : total("daemon_problem")) {
+    if (names.size() < kTroubledMax) names.push_back(name);
+  }
+  return names;
+}
+
 void TopModel::update(std::span<const aspen_metric_sample_t* const> samples) {
   std::map<std::string, Metrics> before = std::exchange(nodes_, {});
   for (const aspen_metric_sample_t* one : samples)
@@ -47,8 +65,8 @@ void TopModel::update(std::span<const aspen_metric_sample_t* const> samples) {
         now.rate = std::max(now.value - before[node][name][item].value, 0.0) / seconds;
     }
   }
-  const std::vector<TopTable> old =
-      std::exchange(tables, {members(), peers(), channels(), services(), queues(), daemons(), migrations()});
+  const std::vector<TopTable> old = std::exchange(
+      tables, {members(), peers(), channels(), services(), queues(), daemons(), migrations(), problems()});
   for (size_t i = 0; i < old.size(); ++i) continue_trends(tables[i], old[i], i > 0);
 }
 
@@ -184,6 +202,10 @@ TopTable TopModel::migrations() {
   const Reading done = sum(total("daemon_migrations_total"));
   if (done.value > 0) table.rows.push_back({"(completed)", {"", "", done.value, done.rate}, done.rate});
   return table;
+}
+
+TopTable TopModel::problems() const {
+  return {"PROBLEMS", {{"PHASE", 10, true}, {"VERSION", 7}, {"PROBLEM", 0, true}}, problems_};
 }
 
 }  // namespace aspen::tools

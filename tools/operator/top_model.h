@@ -16,7 +16,7 @@ inline constexpr size_t kTrendLength = 12;
 
 struct TopColumn {
   const char* title;
-  size_t width;
+  size_t width;  // 0, for the last one: the rest of the line, instead of a trend
   bool text = false;
 };
 
@@ -37,7 +37,11 @@ struct TopTable {
 class TopModel {
  public:
   void set_peers(std::span<const aspen_peer_t* const> peers, std::string_view self);
+  // Those of troubled_daemons() that could be read.
+  void set_problems(std::span<const aspen_daemon_info_t* const> daemons);
   void update(std::span<const aspen_metric_sample_t* const> samples);
+  // The daemons that the latest samples name as having a problem.
+  std::vector<std::string> troubled_daemons();
 
   std::string summary = "waiting for the first sample";
   bool alarm = false;
@@ -65,9 +69,11 @@ class TopModel {
   TopTable queues();
   TopTable daemons();
   TopTable migrations();
+  TopTable problems() const;
 
   std::map<std::string, Metrics> nodes_;
   std::map<std::string, Peer> peers_;
+  std::vector<TopRow> problems_;
 };
 
 }  // namespace aspen::tools

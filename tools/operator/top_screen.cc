@@ -31,6 +31,10 @@ std::string table_line(const TopTable& table, const TopRow& row, const std::stri
     const TopColumn& column = table.columns[i];
     const double* number = std::get_if<double>(&row.cells[i]);
     const std::string text = number != nullptr ? short_number(*number) : std::get<std::string>(row.cells[i]);
+    if (column.width == 0) {
+      const size_t name_width = std::max(kNameWidthMin, std::min(width, kWidthMax) / 4);
+      return fit(fit(row.name, name_width) + cells + " " + text, width);
+    }
     cells += " " + (column.text ? fit(text, column.width) : fmt::format("{:>{}}", text, column.width));
     used += 1 + column.width;
   }
@@ -47,16 +51,18 @@ void TopScreen::press(char key) {
   if (key == 'j') ++scrolled_;
   if (key == 'k' && scrolled_ > 0) --scrolled_;
   if (key == '0' || key == '\x1b') only_.reset();
-  if (key < '1' || key > '7') return;
+  if (key < '1' || key > '8') return;
   only_ = key - '1';
   scrolled_ = 0;
 }
 
 std::vector<ScreenLine> TopScreen::lay_out(const TopModel& model, Terminal::Size size) {
   const std::vector<TopTable>& tables = model.tables;
-  const auto visible = [this](size_t table) { return only_.value_or(table) == table; };
+  // The last table, of problems, takes no space while it is empty.
+  const size_t shown = tables.size() - (!tables.empty() && tables.back().rows.empty() ? 1 : 0);
+  const auto visible = [&](size_t table) { return only_ ? *only_ == table : table < shown; };
   std::vector<size_t> shares(tables.size());
-  size_t left = size.rows - std::min(size.rows, 1 + (only_ ? 1 : tables.size()));
+  size_t left = size.rows - std::min(size.rows, 1 + (only_ ? 1 : shown));
   for (size_t before = 0; std::exchange(before, left) != left;) {
     for (size_t i = 0; i < tables.size() && left > 0; ++i) {
       if (!visible(i) || shares[i] == tables[i].rows.size()) continue;

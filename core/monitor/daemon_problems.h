@@ -1,0 +1,29 @@
+// The daemons that need attention: how many have each kind of problem, and the worst ones by name.
+#pragma once
+
+#include <array>
+
+#include "core/module/module.h"
+
+namespace aspen::monitor {
+
+struct DaemonProblems {
+  // The worst come first.
+  enum class Kind : uint8_t { diverged, failing, fatal, stuck, unhosted, differed };
+  struct Daemon {
+    Kind kind = Kind::diverged;
+    std::string name;
+    std::string problem;  // a sentence that names it
+  };
+
+  // Takes those fields of a daemon::Info. A daemon without a problem is only counted.
+  void add(std::string name, std::string_view phase, std::string problem);
+  // As core/module/series.h describes them.
+  module::Counters gauges() const;
+
+  uint64_t checked = 0;
+  std::array<uint64_t, 6> counts = {};  // by Kind
+  std::vector<Daemon> named = {};       // by Kind; at most kDaemonsNamedMax
+};
+
+}  // namespace aspen::monitor
