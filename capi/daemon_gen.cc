@@ -46,6 +46,8 @@ void export_daemon_work(capi::RecordStore& store, const aspen::daemon::Work& fro
   store.set(from.cause, to.cause, to.cause_size);
   store.set(from.time, to.time_ns);
   store.set(from.size, to.size);
+  store.set(from.replaying, to.replaying);
+  store.set(from.version, to.version);
 }
 
 void export_daemon_info(capi::RecordStore& store, const aspen::daemon::Info& from, aspen_daemon_info_t& to) {
@@ -61,6 +63,8 @@ void export_daemon_info(capi::RecordStore& store, const aspen::daemon::Info& fro
   store.set(from.exit_reason, to.exit_reason);
   store.set(from.parent, to.parent);
   store.set(from.parent_position, to.parent_position);
+  store.set(from.version, to.version);
+  store.set(from.problem, to.problem);
 }
 
 void export_migration(capi::RecordStore& store, const aspen::daemon::Migrated& from, aspen_migration_t& to) {
@@ -196,7 +200,8 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
   capi::ModuleCall in({.name = "daemon_register"}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::daemon::Daemons::register_host,
-                   std::tuple{in.text("kind", kind), given.stream_restore != 0}, &kDaemonHostKind);
+                   std::tuple{in.text("kind", kind), given.stream_restore != 0, given.version},
+                   &kDaemonHostKind);
 }
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,
@@ -256,13 +261,13 @@ int32_t aspen_daemon_spawn(aspen_node_t* node, const char* kind, const char* nam
   const auto given = in.options(options);
   return in.submit(
       &aspen::daemon::Daemons::spawn_flat,
-      std::tuple{in.text("kind", kind), in.text("name", name), in.node("on", given.on),
-                 given.is_volatile != 0, given.mailbox, given.reject_when_full != 0,
-                 given.restart_on_error != 0, given.attempts_max,
-                 in.duration("checkpoint_interval_ns", given.checkpoint_interval_ns),
-                 in.bytes_list("snapshot", given.snapshot, given.snapshot_count),
-                 in.optional_text("parent", given.parent), in.text_list("tags", given.tags, given.tags_count),
-                 in.optional_text("spread", given.spread), in.optional_text("where", given.where)},
+      std::tuple{
+          in.text("kind", kind), in.text("name", name), in.node("on", given.on), given.is_volatile != 0,
+          given.mailbox, given.reject_when_full != 0, given.restart_on_error != 0, given.attempts_max,
+          in.duration("checkpoint_interval_ns", given.checkpoint_interval_ns),
+          in.bytes_list("snapshot", given.snapshot, given.snapshot_count),
+          in.optional_text("parent", given.parent), in.text_list("tags", given.tags, given.tags_count),
+          in.optional_text("spread", given.spread), in.optional_text("where", given.where), given.wait != 0},
       &export_daemon_info);
 }
 
@@ -284,10 +289,11 @@ int32_t aspen_daemon_call(aspen_node_t* node, const char* name, const void* even
                           const aspen_daemon_event_options_t* options, aspen_cq_t* queue, uint64_t tag,
                           aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_call"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(
-      &aspen::daemon::Daemons::call,
-      std::tuple{in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax)},
+      &aspen::daemon::Daemons::call_from,
+      std::tuple{in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax),
+                 in.optional_text("replayer", given.replayer)},
       capi::Plain{});
 }
 
@@ -295,10 +301,11 @@ int32_t aspen_daemon_send(aspen_node_t* node, const char* name, const void* even
                           const aspen_daemon_event_options_t* options, aspen_cq_t* queue, uint64_t tag,
                           aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_send"}, node, queue, tag, op);
-  in.options(options);
+  const auto given = in.options(options);
   return in.submit(
-      &aspen::daemon::Daemons::send,
-      std::tuple{in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax)},
+      &aspen::daemon::Daemons::send_from,
+      std::tuple{in.text("name", name), in.bytes("event", event, event_size, aspen::daemon::kEventBytesMax),
+                 in.optional_text("replayer", given.replayer)},
       capi::Plain{});
 }
 

@@ -31,6 +31,7 @@ void export_wasm_deployment(capi::RecordStore& store, const aspen::wasm::Deploym
   store.set(from.time_limit, to.time_limit_ns);
   store.set(from.methods, to.methods, to.methods_count);
   store.set(from.hosts, to.hosts);
+  store.set(from.version, to.version);
 }
 
 void export_wasm_removed(capi::RecordStore& store, const aspen::wasm::Removed& from,
@@ -138,7 +139,8 @@ int32_t aspen_wasm_deploy(aspen_node_t* node, const char* name, const void* code
                                             .memory_bytes = given.memory_bytes,
                                             .fuel = given.fuel,
                                             .children = given.children,
-                                            .time_limit = in.duration("time_limit_ns", given.time_limit_ns)}},
+                                            .time_limit = in.duration("time_limit_ns", given.time_limit_ns),
+                                            .version = given.version}},
       &export_wasm_deployment);
 }
 

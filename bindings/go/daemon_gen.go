@@ -52,19 +52,21 @@ const apiEffectExit = 5 // exit after this event; `name` is empty, or the reason
 
 // One step that a host runs for a daemon.
 type apiDaemonWork struct {
-	id       uint64
-	kind     int32
-	instance uint64
-	name     string
-	data     []byte
-	channel  string
-	position uint64
-	missed   uint64
-	event    int32
-	source   string
-	cause    []byte
-	time     time.Duration
-	size     uint64
+	id        uint64
+	kind      int32
+	instance  uint64
+	name      string
+	data      []byte
+	channel   string
+	position  uint64
+	missed    uint64
+	event     int32
+	source    string
+	cause     []byte
+	time      time.Duration
+	size      uint64
+	replaying bool
+	version   uint32
 }
 
 func apiCopyDaemonWork(from *C.aspen_daemon_work_t) apiDaemonWork {
@@ -82,6 +84,8 @@ func apiCopyDaemonWork(from *C.aspen_daemon_work_t) apiDaemonWork {
 		apiBytes(from.cause, from.cause_size),
 		time.Duration(from.time_ns),
 		uint64(from.size),
+		apiBool(from.replaying),
+		uint32(from.version),
 	}
 }
 
@@ -99,6 +103,8 @@ type apiDaemonInfo struct {
 	exitReason     string
 	parent         string
 	parentPosition uint64
+	version        uint32
+	problem        string
 }
 
 func apiCopyDaemonInfo(from *C.aspen_daemon_info_t) apiDaemonInfo {
@@ -115,6 +121,8 @@ func apiCopyDaemonInfo(from *C.aspen_daemon_info_t) apiDaemonInfo {
 		C.GoString(from.exit_reason),
 		C.GoString(from.parent),
 		uint64(from.parent_position),
+		uint32(from.version),
+		C.GoString(from.problem),
 	}
 }
 
@@ -254,13 +262,15 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cStreamRestore := apiFlag(streamRestore)
+	cVersion := C.uint32_t(version)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
 	options.stream_restore = cStreamRestore
+	options.version = cVersion
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})
@@ -369,7 +379,7 @@ func apiDaemonHostRead(ctx context.Context, handle *apiDaemonHost, work uint64) 
 }
 
 // apiDaemonSpawn starts the daemon `name` on a host of `kind`.
-func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string, isVolatile bool, mailbox uint32, rejectWhenFull bool, restartOnError bool, attemptsMax uint32, checkpointInterval time.Duration, snapshot [][]byte, parent string, tags []string, spread string, where string) (result apiDaemonInfo, err error) {
+func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, on string, isVolatile bool, mailbox uint32, rejectWhenFull bool, restartOnError bool, attemptsMax uint32, checkpointInterval time.Duration, snapshot [][]byte, parent string, tags []string, spread string, where string, wait bool) (result apiDaemonInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
@@ -386,6 +396,7 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 	cTags := in.textList("tags", tags)
 	cSpread := in.optionalText("spread", spread)
 	cWhere := in.optionalText("where", where)
+	cWait := apiFlag(wait)
 	options := C.aspen_spawn_options_t{struct_size: C.sizeof_aspen_spawn_options_t, timeout_ns: timeout(ctx)}
 	options.on = cOn
 	options.is_volatile = cIsVolatile
@@ -399,6 +410,7 @@ func apiDaemonSpawn(ctx context.Context, node *Node, kind string, name string, o
 	options.tags, options.tags_count = cTags, C.size_t(len(tags))
 	options.spread = cSpread
 	options.where = cWhere
+	options.wait = cWait
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_spawn(node.pointer, cKind, cName, &options, queue, tag, op)
 	})
@@ -446,12 +458,14 @@ func apiDaemonList(ctx context.Context, node *Node, after string) (result []apiD
 
 // apiDaemonCall sends an event and waits for the reply. A node's events reach a daemon in order, and each
 // acknowledged event is applied exactly once.
-func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte) (result []byte, err error) {
+func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte, replayer string) (result []byte, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cEvent := lend(event)
+	cReplayer := in.optionalText("replayer", replayer)
 	options := C.aspen_daemon_event_options_t{struct_size: C.sizeof_aspen_daemon_event_options_t, timeout_ns: timeout(ctx)}
+	options.replayer = cReplayer
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_call(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})
@@ -465,12 +479,14 @@ func apiDaemonCall(ctx context.Context, node *Node, name string, event []byte) (
 }
 
 // apiDaemonSend sends an event. Completes when it is durable, without waiting for the reply.
-func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte) error {
+func apiDaemonSend(ctx context.Context, node *Node, name string, event []byte, replayer string) error {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
 	cEvent := lend(event)
+	cReplayer := in.optionalText("replayer", replayer)
 	options := C.aspen_daemon_event_options_t{struct_size: C.sizeof_aspen_daemon_event_options_t, timeout_ns: timeout(ctx)}
+	options.replayer = cReplayer
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_send(node.pointer, cName, unsafe.Pointer(&cEvent[0]), C.size_t(len(event)), &options, queue, tag, op)
 	})

@@ -105,8 +105,8 @@ func apiHealthReady(ctx context.Context, node *Node) error {
 	return nil
 }
 
-// apiHealthDiagnose checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions
-// and ticket expiry.
+// apiHealthDiagnose checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions,
+// tickets and daemons.
 func apiHealthDiagnose(ctx context.Context, node *Node) (result []apiFinding, err error) {
 	var in apiInputs
 	defer in.release(node)

@@ -42,6 +42,7 @@ type apiWasmDeployment struct {
 	timeLimit   time.Duration
 	methods     []string
 	hosts       uint32
+	version     uint32
 }
 
 func apiCopyWasmDeployment(from *C.aspen_wasm_deployment_t) apiWasmDeployment {
@@ -57,6 +58,7 @@ func apiCopyWasmDeployment(from *C.aspen_wasm_deployment_t) apiWasmDeployment {
 		time.Duration(from.time_limit_ns),
 		apiStrings(from.methods, from.methods_count),
 		uint32(from.hosts),
+		uint32(from.version),
 	}
 }
 
@@ -157,7 +159,7 @@ func apiWasmRun(ctx context.Context, node *Node, code []byte, input []byte, pool
 
 // apiWasmDeploy has the pool's hosts provide a module as the job kind, service or daemon kind `name`.
 // `role` is job, service or daemon.
-func apiWasmDeploy(ctx context.Context, node *Node, name string, code []byte, role string, pool string, allow []string, memoryBytes uint64, fuel uint64, children uint32, timeLimit time.Duration) (result apiWasmDeployment, err error) {
+func apiWasmDeploy(ctx context.Context, node *Node, name string, code []byte, role string, pool string, allow []string, memoryBytes uint64, fuel uint64, children uint32, timeLimit time.Duration, version uint32) (result apiWasmDeployment, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cName := in.text("name", name)
@@ -169,6 +171,7 @@ func apiWasmDeploy(ctx context.Context, node *Node, name string, code []byte, ro
 	cFuel := C.uint64_t(fuel)
 	cChildren := C.uint32_t(children)
 	cTimeLimitNs := C.int64_t(timeLimit)
+	cVersion := C.uint32_t(version)
 	options := C.aspen_wasm_deploy_options_t{struct_size: C.sizeof_aspen_wasm_deploy_options_t, timeout_ns: timeout(ctx)}
 	options.pool = cPool
 	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
@@ -176,6 +179,7 @@ func apiWasmDeploy(ctx context.Context, node *Node, name string, code []byte, ro
 	options.fuel = cFuel
 	options.children = cChildren
 	options.time_limit_ns = cTimeLimitNs
+	options.version = cVersion
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_wasm_deploy(node.pointer, cName, unsafe.Pointer(&cCode[0]), C.size_t(len(code)), cRole, &options, queue, tag, op)
 	})

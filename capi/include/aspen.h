@@ -1364,9 +1364,10 @@ typedef struct aspen_force_options {
 } aspen_force_options_t;
 ASPEN_API void aspen_force_options_init(aspen_force_options_t* options, size_t struct_size);
 
-/* Forces `evict`, `restart`, `cutover` or `abort` on the daemon `target`; or, with an empty target,
- * `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request signed,
- * and submit that. Result: aspen_op_forced_action. Errors: PERMISSION_DENIED, NOT_FOUND, LIMIT_EXCEEDED. */
+/* Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
+ * target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
+ * signed, and submit that. Result: aspen_op_forced_action. Errors: PERMISSION_DENIED, NOT_FOUND,
+ * LIMIT_EXCEEDED. */
 ASPEN_API int32_t aspen_force(aspen_node_t* node, const char* action, const char* target,
                               const aspen_force_options_t* options, aspen_cq_t* queue, uint64_t tag,
                               aspen_op_t** op);
@@ -2319,8 +2320,10 @@ typedef struct aspen_daemon_work {
   const char* source;  /* a timer's or a daemon's name, or empty */
   const void* cause;   /* for aspen_daemon_verify; empty unless the event is a daemon's output */
   size_t cause_size;
-  int64_t time_ns; /* when the host took the event, since 1970; the same in a replay */
-  uint64_t size;   /* of the whole state to restore */
+  int64_t time_ns;   /* when the host took the event, since 1970; the same in a replay */
+  uint64_t size;     /* of the whole state to restore */
+  uint8_t replaying; /* the event has been processed before */
+  uint32_t version;  /* of the code that took the snapshot to restore */
 } aspen_daemon_work_t;
 ASPEN_API const aspen_daemon_work_t* const* aspen_op_daemon_work_list(const aspen_op_t* op, size_t* count);
 
@@ -2328,9 +2331,9 @@ ASPEN_API const aspen_daemon_work_t* const* aspen_op_daemon_work_list(const aspe
 typedef struct aspen_daemon_info {
   const char* name;
   const char* kind;
-  const char* host;                 /* a node id; empty while the daemon waits for a host */
-  uint64_t epoch;                   /* rises with every migration and restart */
-  const char* phase;                /* `running`, `recovering`, `exited`, or the phase of a migration */
+  const char* host;  /* a node id; empty while the daemon waits for a host */
+  uint64_t epoch;    /* rises with every migration and restart */
+  const char* phase; /* running, recovering, exited, stuck, diverged, failing, or a migration's */
   const char* const* subscriptions; /* channel patterns */
   size_t subscriptions_count;
   const char* target; /* a node id; where it is migrating to, or empty */
@@ -2339,6 +2342,8 @@ typedef struct aspen_daemon_info {
   const char* exit_reason;  /* of its latest exit or crash, or empty */
   const char* parent;       /* the daemon whose state it began with, or empty */
   uint64_t parent_position; /* the parent's last event in that state */
+  uint32_t version;         /* of the code that ran it last */
+  const char* problem;      /* what is wrong with it and what to do, or empty */
 } aspen_daemon_info_t;
 ASPEN_API const aspen_daemon_info_t* aspen_op_daemon_info(const aspen_op_t* op);
 ASPEN_API const aspen_daemon_info_t* const* aspen_op_daemon_info_list(const aspen_op_t* op, size_t* count);
@@ -2359,7 +2364,7 @@ typedef struct aspen_daemon_stats {
   uint64_t processed;
   uint64_t failed;  /* events on which the program raised */
   uint64_t refused; /* how often a sender had to wait or was rejected */
-  int64_t busy_ns;  /* time spent processing */
+  int64_t busy_ns;  /* time spent processing, with the running event */
   uint64_t outputs; /* delivered outputs */
   uint64_t outputs_pending;
   uint64_t outputs_dropped; /* outputs with no such receiver, or without permission */
@@ -2420,6 +2425,7 @@ typedef struct aspen_daemon_register_options {
   uint32_t struct_size;
   int64_t timeout_ns;     /* 0: the default */
   uint8_t stream_restore; /* a restore item has only the first part; read the others */
+  uint32_t version;       /* of the kind's code; with 0, a replay is checked only for raising */
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -2487,6 +2493,7 @@ typedef struct aspen_spawn_options {
   size_t tags_count;
   const char* spread; /* KEY: spread the kind over the values of the hosts' tags KEY=VALUE */
   const char* where;  /* a predicate that its host must match */
+  uint8_t wait;       /* wait until a host fits, instead of failing with NOT_FOUND */
 } aspen_spawn_options_t;
 ASPEN_API void aspen_spawn_options_init(aspen_spawn_options_t* options, size_t struct_size);
 
@@ -2509,7 +2516,8 @@ ASPEN_API int32_t aspen_daemon_list(aspen_node_t* node, const char* after,
 
 typedef struct aspen_daemon_event_options {
   uint32_t struct_size;
-  int64_t timeout_ns; /* 0: the default */
+  int64_t timeout_ns;   /* 0: the default */
+  const char* replayer; /* the daemon of this node whose replayed event makes the call, or empty */
 } aspen_daemon_event_options_t;
 ASPEN_API void aspen_daemon_event_options_init(aspen_daemon_event_options_t* options, size_t struct_size);
 
@@ -4016,8 +4024,8 @@ ASPEN_API int32_t aspen_health_check(aspen_node_t* node, const aspen_health_opti
 ASPEN_API int32_t aspen_health_ready(aspen_node_t* node, const aspen_health_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry.
- * Result: aspen_op_finding_list. */
+/* Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions, tickets and
+ * daemons. Result: aspen_op_finding_list. */
 ASPEN_API int32_t aspen_health_diagnose(aspen_node_t* node, const aspen_health_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
@@ -4750,7 +4758,8 @@ typedef struct aspen_wasm_deployment {
   int64_t time_limit_ns;
   const char* const* methods; /* of a service */
   size_t methods_count;
-  uint32_t hosts; /* the live hosts of the pool that have seen it */
+  uint32_t hosts;   /* the live hosts of the pool that have seen it */
+  uint32_t version; /* of a daemon kind */
 } aspen_wasm_deployment_t;
 ASPEN_API const aspen_wasm_deployment_t* aspen_op_wasm_deployment(const aspen_op_t* op);
 ASPEN_API const aspen_wasm_deployment_t* const* aspen_op_wasm_deployment_list(const aspen_op_t* op,
@@ -4822,6 +4831,7 @@ typedef struct aspen_wasm_deploy_options {
   uint64_t fuel;         /* of each job, call or event; 0: 10^10 */
   uint32_t children;     /* instances that a job or call may spawn, at a time */
   int64_t time_limit_ns; /* of a job or call; 0: ten minutes */
+  uint32_t version;      /* of a daemon kind; another module needs another version */
 } aspen_wasm_deploy_options_t;
 ASPEN_API void aspen_wasm_deploy_options_init(aspen_wasm_deploy_options_t* options, size_t struct_size);
 

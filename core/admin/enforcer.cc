@@ -20,6 +20,7 @@ Bytes receipts_prefix() {
 // Requires: the action is not `operators`.
 daemon::Order order_of(const Request& request) {
   using enum daemon::Order::Kind;
+  if (request.action == Action::accept) return {.kind = accept, .daemon = request.target};
   constexpr std::array kKinds{evict, restart, cutover, abort_migration, freeze, thaw};
   return {kKinds.at(std::to_underlying(request.action)), request.to, request.target, request.duration};
 }

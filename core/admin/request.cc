@@ -10,7 +10,8 @@
 namespace aspen::admin {
 namespace {
 
-constexpr std::array kActionNames{"evict", "restart", "cutover", "abort", "freeze", "thaw", "operators"};
+constexpr std::array kActionNames{"evict",  "restart", "cutover",   "abort",
+                                  "freeze", "thaw",    "operators", "accept"};
 
 struct TextForm {
   std::string_view prefix;
@@ -87,7 +88,7 @@ Result<> check_request(const Request& request) {
   const auto unused = [&](const char* what) {
     return fail(Code::INVALID_ARGUMENT, "the action {} takes no {}", to_string(request.action), what);
   };
-  if (request.action < Action::freeze) {
+  if (request.action < Action::freeze || request.action == Action::accept) {
     ASPEN_CHECK(module::check_name("daemon name", request.target));
   } else if (!request.target.empty()) {
     return unused("target");

@@ -16,7 +16,8 @@ enum class Action : uint8_t {
   abort = 3,
   freeze = 4,
   thaw = 5,
-  operators = 6
+  operators = 6,
+  accept = 7
 };
 
 // `required` of `keys` must sign each forced action. Also a value in the system keyspace.
@@ -44,7 +45,7 @@ struct Request {
 
   static void fields(auto& self, auto& field) {
     field("network", self.network);
-    field("action", self.action, {.max = std::to_underlying(Action::operators)});
+    field("action", self.action, {.max = std::to_underlying(Action::accept)});
     field("target", self.target, kTargetField);
     field("to", self.to);
     field("duration", self.duration);

@@ -2,7 +2,9 @@
 
 #include "core/channel/pattern.h"
 #include "core/daemon/fleet/placer.h"
+#include "core/daemon/migration.h"
 #include "core/daemon/sender.h"
+#include "core/daemon/trouble.h"
 
 namespace aspen::daemon {
 namespace {
@@ -23,19 +25,20 @@ Result<> ignore_fenced(const Result<>& result) {
 Info describe(const std::string& name, const Stored& stored) {
   const Record& record = stored.record;
   const Ancestor parent = record.policy.ancestry.empty() ? Ancestor{} : record.policy.ancestry.front();
-  return {
-      .name = name,
-      .kind = record.kind,
-      .host = stored.owner ? std::optional(record.host) : std::nullopt,
-      .epoch = record.epoch,
-      .phase = to_string(stored.owner || record.phase == Phase::exited ? record.phase : Phase::recovering),
-      .subscriptions = record.subscriptions,
-      .target = stored.owner && record.migration != 0 ? std::optional(record.target) : std::nullopt,
-      .is_volatile = record.settings.is_volatile,
-      .group = record.policy.group,
-      .exit_reason = record.exit.count > 0 ? exit_text(record.exit) : "",
-      .parent = parent.name,
-      .parent_position = parent.position};
+  return {.name = name,
+          .kind = record.kind,
+          .host = stored.owner ? std::optional(record.host) : std::nullopt,
+          .epoch = record.epoch,
+          .phase = phase_of(stored),
+          .subscriptions = record.subscriptions,
+          .target = stored.owner && record.migration != 0 ? std::optional(record.target) : std::nullopt,
+          .is_volatile = record.settings.is_volatile,
+          .group = record.policy.group,
+          .exit_reason = record.exit.count > 0 ? exit_text(record.exit) : "",
+          .parent = parent.name,
+          .parent_position = parent.position,
+          .version = record.notes.version,
+          .problem = problem_of(name, stored)};
 }
 
 Result<> check_spawn(const Record& record) {
@@ -51,23 +54,57 @@ Result<> check_spawn(const Record& record) {
   return check_placement(record.policy.placement);
 }
 
-rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<NodeId> on) {
+rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<NodeId> on, bool wait) {
   ASPEN_CO_CHECK(check_spawn(record));
   if (record.nonce == 0) record.nonce = cx.env().random_u64();
+  std::optional<Error> failure;  // the first host's
+  for (std::string awaited;;) {
+    Result<Info> spawned = co_await spawn_once(cx, record, on);
+    if (spawned) co_return spawned;
+    const Error& error = spawned.error();
+    if (chosen_ && !on && error.code == code::REMOTE_ERROR && tried_.size() + 1 < kHostsTriedMax) {
+      tried_.insert(*chosen_);
+      if (!failure) failure = error;
+    } else if (error.code == Code::NOT_FOUND && failure) {
+      co_return overall<Info>(std::unexpected(*failure));
+    } else if (error.code == Code::NOT_FOUND && wait) {
+      awaited = error.message;
+      ASPEN_CO_CHECK(co_await back_off(cx, awaited));
+    } else {
+      if (!chosen_ && cx.cancelled() && !awaited.empty()) ASPEN_CO_CHECK(co_await back_off(cx, awaited));
+      co_return spawned;
+    }
+  }
+}
+
+rt::Task<Result<Info>> Control::spawn_once(rt::Cx& cx, const Record& record, std::optional<NodeId> on) {
   for (;;) {
+    chosen_.reset();
     ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.read(cx)));
     if (stored.record.epoch != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
     if (stored.exists())
       co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
     if (stored.life != 0 && !stored.owner)
       ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
-    ASPEN_CO_TRY(const NodeId host, overall(co_await services_.placer->choose(cx, name_, record, on)));
+    if (deaths_ >= deaths_max(record.settings)) {
+      co_return fail(code::REMOTE_ERROR,
+                     "{} hosts died while they started {}; its constructor or restore may be killing them",
+                     deaths_, label(name_));
+    }
+    ASPEN_CO_TRY(const NodeId host,
+                 overall(co_await services_.placer->choose(cx, name_, record, on, false, tried_)));
+    chosen_ = host;
     ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{record, time_for_host(cx)}));
+    if (const auto* retry = std::get_if<Retry>(&answer); retry != nullptr && is_lost_connection(*retry))
+      ++deaths_;
     if (const auto* started = std::get_if<Moved>(&answer)) {
       services_.senders.stall(name_);  // it knows the host of a former life
-      record.host = host;
-      record.epoch = started->epoch;
-      co_return describe(name_, {.record = record, .owner = Owner{}});
+      Stored spawned{.record = record, .owner = Owner{}};
+      spawned.record.host = host;
+      spawned.record.epoch = started->epoch;
+      if (const mesh::Peer* peer = services_.mesh.peer(host))
+        spawned.record.notes.version = offer_of(*peer, record.kind).version;
+      co_return describe(name_, spawned);
     }
   }
 }
@@ -99,14 +136,29 @@ rt::Task<Result<>> Control::subscribe(rt::Cx& cx, std::string pattern) {
   }
 }
 
-rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to) {
+rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other) {
+  or_other = or_other || !to;
+  for (std::optional<Error> failure;; to.reset()) {
+    Result<Migrated> moved = co_await migrate_once(cx, to);
+    if (moved || !or_other) co_return moved;
+    if (!chosen_ && failure) co_return std::unexpected(*failure);
+    if (!chosen_ || !is_fault_of_target(moved.error()) || tried_.size() + 1 >= kHostsTriedMax)
+      co_return moved;
+    tried_.insert(*chosen_);
+    if (!failure) failure = moved.error();
+  }
+}
+
+rt::Task<Result<Migrated>> Control::migrate_once(rt::Cx& cx, std::optional<NodeId> to) {
+  chosen_.reset();
   for (;;) {
     ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
     NodeId target = stored.record.host;
     if (to != target) {
-      ASPEN_CO_TRY(target, overall(co_await services_.placer->choose(cx, name_, stored.record, to)));
+      ASPEN_CO_TRY(target,
+                   overall(co_await services_.placer->choose(cx, name_, stored.record, to, false, tried_)));
     }
-    to = target;  // a retry must not move the daemon a second time
+    to = chosen_ = target;  // a retry must not move the daemon a second time
     ASPEN_CO_TRY(const Answer answer,
                  co_await ask(cx, stored.record.host, Migrate{target, time_for_host(cx)}));
     if (const auto* moved = std::get_if<Moved>(&answer))

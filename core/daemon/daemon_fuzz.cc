@@ -1,6 +1,7 @@
 // Decodes the input as a daemon message and as a stored row, and gives what is valid to an Inbox.
 #include <cstdlib>
 
+#include "core/daemon/history.h"
 #include "core/daemon/inbox.h"
 #include "core/daemon/outputs.h"
 #include "core/daemon/timers.h"
@@ -18,6 +19,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Timers timers;
     timers.restore(*checkpoint);
     for (const Input& firing : timers.due(kNever)) timers.fire(firing, 0);
+  }
+  if (const auto row = codec::decode<Outcomes>(bytes, "input")) {
+    for (const Outcome& outcome : row->outcomes) {
+      if (compare(outcome, outcome) != Difference::none) std::abort();
+      if (match_outputs(outcome, outcome).size() != outcome.outputs.size()) std::abort();
+    }
+    History().expect(*row, 0);
   }
   std::ignore = verify_chain({Bytes(bytes)}, {""});
   if (const auto batch = codec::decode<Batch>(bytes, "input")) std::ignore = inbox.replay(*batch);

@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/daemon/control.h"
 #include "core/daemon/fleet/drainer.h"
+#include "core/daemon/fleet/edit.h"
 #include "core/daemon/sender.h"
 #include "core/daemon/server.h"
 #include "core/daemon/snapshots.h"
@@ -56,11 +57,12 @@ class DaemonModule final : public Daemons {
     return counters;
   }
 
-  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore) override {
+  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
+                                           uint32_t version) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
     ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
-    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind));
+    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, version));
     host_.queue(registration)->set_streams_restore(stream_restore);
     Result<> announced = co_await services_.mesh.sync(cx);
     if (announced) co_return registration;
@@ -111,17 +113,19 @@ class DaemonModule final : public Daemons {
     if (!options.snapshot.empty()) {
       if (!options.parent.empty())
         co_return aspen::fail(Code::INVALID_ARGUMENT, "give a snapshot or a parent, not both");
-      co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(options.snapshot));
+      co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(options.snapshot),
+                                    options.wait);
     }
-    if (options.parent.empty()) co_return co_await Control(services_, name).spawn(cx, record, options.on);
+    if (options.parent.empty())
+      co_return co_await Control(services_, name).spawn(cx, record, options.on, options.wait);
     ASPEN_CO_TRY(Snapshot parent, co_await save_snapshot(cx, services_, options.parent));
-    co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(parent));
+    co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(parent), options.wait);
   }
 
   rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
     ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).find(cx));
-    co_return describe(name, stored);
+    co_return co_await describe_fully(cx, name, stored);
   }
 
   rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) override {
@@ -130,20 +134,20 @@ class DaemonModule final : public Daemons {
       ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, membership(), after));
       if (page.empty()) break;
       for (const auto& [name, stored] : page) {
-        if (stored.exists()) infos.push_back(describe(name, stored));
+        if (!stored.exists()) continue;
+        ASPEN_CO_TRY(infos.emplace_back(), co_await describe_fully(cx, name, stored));
       }
       after = page.rbegin()->first;
     }
     co_return infos;
   }
 
-  module::Ordered<Bytes> call(std::string name, Bytes data) override {
-    return services_.senders.submit(name, std::move(data), true);
+  module::Ordered<Bytes> call_from(std::string name, Bytes data, std::string replayer) override {
+    return submit(name, std::move(data), true, replayer);
   }
 
-  module::Ordered<> send(std::string name, Bytes data) override {
-    return [sent = services_.senders.submit(name, std::move(data), false)](
-               rt::Cx& cx) mutable -> rt::Task<Result<>> {
+  module::Ordered<> send_from(std::string name, Bytes data, std::string replayer) override {
+    return [sent = submit(name, std::move(data), false, replayer)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
       ASPEN_CO_CHECK(co_await sent(cx));
       co_return Result<>();
     };
@@ -200,6 +204,36 @@ class DaemonModule final : public Daemons {
 
  private:
   const crypto::Membership& membership() const { return services_.node.identity.membership; }
+
+  // Also says if no host is left.
+  rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
+    Info info = describe(name, stored);
+    if (!stored.owner && is_alive(stored) && info.problem.empty()) {
+      ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
+      if (services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind).empty())
+        info.problem = fmt::format("{} cannot start: {}", label(name), why_unhosted(stored));
+    }
+    co_return info;
+  }
+
+  module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply,
+                                const std::string& replayer) {
+    module::Ordered<Bytes> sent = services_.senders.submit(name, std::move(data), wants_reply);
+    const std::shared_ptr<Instance> caller = replayer.empty() ? nullptr : host_.find(replayer);
+    if (!caller || caller->stage() != Instance::Stage::acquired) return sent;
+    return [sent = std::move(sent), caller, name](rt::Cx& cx) mutable -> rt::Task<Result<Bytes>> {
+      Result<Bytes> reply = aspen::fail(Code::OVERLOADED, "the node runs too many tasks");
+      const auto wait = [&](rt::Cx& task) -> rt::Task<Result<>> {
+        reply = co_await sent(task);
+        co_return Result<>();
+      };
+      const Result<> first =
+          co_await first_of(cx, wait, [&](rt::Cx& task) { return caller->watch_replay_call(task, name); });
+      if (!reply && !first && !cx.cancelled())
+        reply = std::unexpected(Error(first.error().code, reply.error().applied, first.error().message));
+      co_return reply;
+    };
+  }
 
   rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t registration, uint64_t work, WorkKind kind,
                                    Bytes part) {

@@ -21,6 +21,7 @@ struct SpawnOptions {
   Policy policy = {};
   std::vector<Bytes> snapshot = {};  // the parts of the initial state; or:
   std::string parent = {};           // a daemon whose state is copied
+  bool wait = false;                 // for a host that fits
 };
 
 class Daemons : public module::Module {
@@ -29,9 +30,10 @@ class Daemons : public module::Module {
                                        channel::Channels& channels);
 
   // Makes this node a host of `kind`. With `stream_restore`, a restore item has only the state's first part.
-  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore) = 0;
+  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
+                                                   uint32_t version) = 0;
   rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) {
-    return register_host(cx, std::move(kind), false);
+    return register_host(cx, std::move(kind), false, 0);
   }
   // Waits for work; empty once the registration is closed.
   virtual rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t registration) = 0;
@@ -45,7 +47,7 @@ class Daemons : public module::Module {
   virtual rt::Task<Result<>> write_state(rt::Cx& cx, uint64_t registration, uint64_t work, Bytes part) = 0;
   // The next part of a streamed restore; empty at the end.
   virtual rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) = 0;
-  // Its daemons restart on other hosts.
+  // To its daemons, this is the death of their host.
   virtual void unregister(uint64_t registration) = 0;
   // Migrates its daemons first; work continues until then.
   virtual void retire(uint64_t registration) = 0;
@@ -65,22 +67,31 @@ class Daemons : public module::Module {
                                     bool restart_on_error, uint32_t attempts_max,
                                     DurationNs checkpoint_interval, std::vector<Bytes> snapshot,
                                     std::string parent, std::vector<std::string> tags, std::string spread,
-                                    std::string where) {
+                                    std::string where, bool wait) {
     return spawn_with(
         cx, std::move(kind), std::move(name),
         {on,
          {is_volatile, mailbox, reject_when_full, restart_on_error, attempts_max, checkpoint_interval},
          {.placement = {std::move(tags), std::move(spread), std::move(where)}},
          std::move(snapshot),
-         std::move(parent)});
+         std::move(parent),
+         wait});
   }
   virtual rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) = 0;
   // One page of daemons whose names sort after `after`; empty at the end.
   virtual rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) = 0;
   // A node's events reach a daemon in order, each exactly once if it was acknowledged.
-  virtual module::Ordered<Bytes> call(std::string name, Bytes data) = 0;
+  module::Ordered<Bytes> call(std::string name, Bytes data) {
+    return call_from(std::move(name), std::move(data), {});
+  }
   // Completes when the event is durable, without waiting for the reply.
-  virtual module::Ordered<> send(std::string name, Bytes data) = 0;
+  module::Ordered<> send(std::string name, Bytes data) {
+    return send_from(std::move(name), std::move(data), {});
+  }
+  // The same from a replayed event of this node's daemon `replayer`. They fail if the replay of `name` waits
+  // for that one.
+  virtual module::Ordered<Bytes> call_from(std::string name, Bytes data, std::string replayer) = 0;
+  virtual module::Ordered<> send_from(std::string name, Bytes data, std::string replayer) = 0;
   virtual rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern) = 0;
   // Without `to`, any other host of the kind. After a failure the daemon keeps running where it was.
   virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) = 0;

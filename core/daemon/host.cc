@@ -12,15 +12,17 @@ constexpr int kReconcileTasks = 4;
 
 }  // namespace
 
-Result<uint64_t> Host::add_kind(const std::string& kind) {
+Result<uint64_t> Host::add_kind(const std::string& kind, uint32_t version) {
   if (queue_of(kind)) {
     return fail(Code::ALREADY_EXISTS, "daemon kind {} is already registered on this node",
                 aspen::quoted(kind, module::kNameBytesMax));
   }
   if (queues_.size() >= kKindsMax)
     return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} daemon kinds", kKindsMax);
-  ASPEN_CHECK(services_.mesh.offer({mesh::OfferKind::daemon_kind, kind}));
-  queues_[++last_registration_] = std::make_shared<WorkQueue>(kind);
+  const mesh::Offer offer = to_offer(kind, {version});
+  ASPEN_CHECK(services_.mesh.offer(offer));
+  offers_[kind] = {offer};
+  queues_[++last_registration_] = std::make_shared<WorkQueue>(kind, version);
   // The new code may succeed where the old failed.
   for (auto& [name, failure] : failures_) failure.retry_at = 0;
   if (last_registration_ > 1) {
@@ -41,8 +43,7 @@ void Host::remove_kind(uint64_t registration) {
   if (!removed) return;
   queues_.erase(registration);
   removed->close();
-  if (retiring_.erase(removed->kind()) == 0)
-    services_.mesh.withdraw({mesh::OfferKind::daemon_kind, removed->kind()});
+  if (retiring_.erase(removed->kind()) == 0) withdraw(removed->kind());
   const Error why(kFenced, fmt::format("node {} no longer hosts its kind", services_.id().short_string()));
   for (const auto& [name, instance] : std::map(instances_)) {
     if (instance->kind() == removed->kind()) instance->end(why);
@@ -52,8 +53,32 @@ void Host::remove_kind(uint64_t registration) {
 bool Host::begin_retiring(uint64_t registration) {
   const std::shared_ptr<WorkQueue> work = queue(registration);
   if (!work || !retiring_.emplace(work->kind(), registration).second) return false;
-  services_.mesh.withdraw({mesh::OfferKind::daemon_kind, work->kind()});
+  withdraw(work->kind());
   return true;
+}
+
+void Host::withdraw(const std::string& kind) {
+  services_.mesh.withdraw(offers_.extract(kind).mapped().offer);
+}
+
+void Host::avoid(const std::string& kind) {
+  const std::shared_ptr<WorkQueue> work = queue_of(kind);
+  if (!work || offers_.at(kind).avoided) return;
+  DurationNs& time = offers_.at(kind).avoid_time;
+  time = std::clamp(2 * time, kAvoidTimeMin, kAvoidTimeMax);
+  set_avoided(*work, true);
+  services_.tasks.spawn("daemon kind avoided", [this, work, time](rt::Cx& cx) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await cx.sleep(time));
+    if (queue_of(work->kind()) == work) set_avoided(*work, false);
+    co_return Result<>();
+  });
+}
+
+void Host::set_avoided(const WorkQueue& work, bool avoided) {
+  Offered& offered = offers_.at(work.kind());
+  offered.avoided = avoided;
+  const mesh::Offer offer = to_offer(work.kind(), {work.version(), avoided});
+  if (services_.mesh.offer(offer)) services_.mesh.withdraw(std::exchange(offered.offer, offer));
 }
 
 std::vector<uint64_t> Host::registrations() const {
@@ -118,10 +143,14 @@ void Host::ended(const Instance& instance, const Error& why) {
   if ((owned || instance.following()) && why.code != kFenced) {
     log(LogLevel::warn, "{} cannot run on this node: {:?}", label(name), why.message);
     Failure& failure = failures_[name];
-    failure.error = why;
+    failure.error = why.code == kDiverged ? Error(code::REMOTE_ERROR, Applied::NO, why.message) : why;
+    // Without a version, the replay may have raised for a passing reason.
+    const bool final =
+        why.code == kDiverged && (instance.version() != 0 || failure.delay == kRestartDelayMax);
     failure.delay = std::clamp(2 * failure.delay, kRestartDelayMin, kRestartDelayMax);
-    failure.retry_at = services_.node.executor.now() + failure.delay;
+    failure.retry_at = final ? kNever : services_.node.executor.now() + failure.delay;
   }
+  if (instance.failed_to_start()) avoid(instance.kind());
   schedule(name, owned ? 0 : kRetryDelayMax);
   instances_.erase(name);
 }
@@ -223,7 +252,7 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
   } else {
     failures_.erase(name);
     // The node that began to stop the daemon may have crashed.
-    if (stored.life != 0 && !stored.owner && queue_of(stored.record.kind))
+    if (stored.stray_notes || (stored.life != 0 && !stored.owner && queue_of(stored.record.kind)))
       co_return co_await storage.erase(cx, stored.revision);
   }
   co_return Result<>();
@@ -242,7 +271,9 @@ void Host::verify(Instance& instance, Instance::Stage before, const Stored& stor
 }
 
 bool Host::is_standby(const Stored& stored) const {
-  return stored.exists() && std::ranges::count(stored.record.policy.standbys, services_.id()) > 0;
+  const std::shared_ptr<WorkQueue> work = queue_of(stored.record.kind);
+  return stored.exists() && std::ranges::count(stored.record.policy.standbys, services_.id()) > 0 && work &&
+         work->version() == stored.record.notes.version;
 }
 
 rt::Task<Result<>> Host::verify_follower(rt::Cx& cx, std::shared_ptr<Instance> follower, Stored stored) {
@@ -277,6 +308,7 @@ rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
     record.failure = failure.error;
     if (lost)
       mark_exited(record, ExitKind::lost, fmt::format("its host {} is gone", record.host.short_string()));
+    if (mine && !this_run) record.host = services_.placer->writer_of(name, record).value_or(record.host);
     co_return co_await services_.storage(name).release(cx, std::move(stored));
   }
   if (owner && !is_standby(stored)) {
@@ -284,8 +316,10 @@ rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
     co_return Result<>();
   }
   if (!queue_of(record.kind)) co_return Result<>();
-  const DurationNs delay =
-      std::max(failure.retry_at - cx.now(), owner ? 0 : services_.placer->claim_delay(name, stored));
+  DurationNs delay = owner ? 0 : services_.placer->claim_delay(name, stored);
+  // Otherwise the daemon has run since, or an operator wants another try.
+  if (owner || record.failure)
+    delay = failure.retry_at == kNever ? kNever : std::max(delay, failure.retry_at - cx.now());
   if (delay == 0) {
     ASPEN_CO_CHECK(
         start(owner ? Instance::Start::follower : Instance::Start::restart, name, std::move(stored)));

@@ -16,11 +16,13 @@ class Host {
   explicit Host(Services& services) : services_(services), lease_(*services.node.store) {}
 
   // Returns the registration. Requires: !retiring(kind). Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
-  Result<uint64_t> add_kind(const std::string& kind);
+  Result<uint64_t> add_kind(const std::string& kind, uint32_t version);
   void remove_kind(uint64_t registration);
   // Takes no further daemons of the kind. False if the registration is removed or retiring already.
   bool begin_retiring(uint64_t registration);
   bool retiring(const std::string& kind) const { return retiring_.contains(kind); }
+  // Has placement prefer other hosts of the kind for a while.
+  void avoid(const std::string& kind);
   std::vector<uint64_t> registrations() const;
   // Null once the registration is removed.
   std::shared_ptr<WorkQueue> queue(uint64_t registration) const;
@@ -47,6 +49,14 @@ class Host {
     TimeNs retry_at = 0;
   };
 
+  struct Offered {
+    mesh::Offer offer;
+    DurationNs avoid_time = 0;
+    bool avoided = false;
+  };
+
+  void withdraw(const std::string& kind);
+  void set_avoided(const WorkQueue& work, bool avoided);
   std::shared_ptr<WorkQueue> queue_of(const std::string& kind) const;
   void ended(const Instance& instance, const Error& why);
 
@@ -65,6 +75,7 @@ class Host {
   Services& services_;
   Lease lease_;
   std::map<uint64_t, std::shared_ptr<WorkQueue>> queues_;
+  std::map<std::string, Offered> offers_;     // by kind
   std::map<std::string, uint64_t> retiring_;  // registrations by kind
   std::map<std::string, std::shared_ptr<Instance>> instances_;
   std::map<std::string, Failure> failures_;  // of daemons that wait for a restart

@@ -86,8 +86,9 @@ void Inbox::answer_duplicate(const InputId& id, bool wants_reply, Respond respon
     if (earlier) earlier(Retry{"the event was sent again", true});
   } else if (!wants_reply) {
     respond(Reply{});
-  } else if (const Reply* kept = processed_senders_.reply(id)) {
-    respond(*kept);
+  } else if (const KeptReply* kept = processed_senders_.reply(id)) {
+    if (kept->input.position > shown_) return respond(Retry{"the event's outcome is being stored", true});
+    respond(kept->reply);
   } else {
     respond(Reply{.error = Error(Code::LIMIT_EXCEEDED, Applied::MAYBE,
                                  fmt::format("the event was applied but its reply was lost; a daemon keeps "
@@ -145,10 +146,19 @@ void Inbox::finish(Reply reply) {
   if (entry.mark.sequence != 0) processed_senders_.record(entry.mark, entry.floor);
   if (entry.source) processed_senders_.record(*entry.source);
   if (entry.wants_reply) processed_senders_.keep({entry.mark, reply});
-  if (entry.respond) entry.respond(std::move(reply));
+  if (!entry.respond) return;
+  if (processed_ <= shown_) return entry.respond(std::move(reply));
+  held_.push_back({processed_, std::move(entry.respond), std::move(reply)});
+}
+
+void Inbox::show_through(uint64_t position) {
+  shown_ = position;
+  for (; !held_.empty() && held_.front().position <= shown_; held_.pop_front())
+    held_.front().respond(std::move(held_.front().reply));
 }
 
 void Inbox::abandon(const std::string& reason) {
+  for (Held& held : std::exchange(held_, {})) held.respond(Retry{reason, true});
   for (Entry& entry : backlog_) {
     if (entry.respond) std::exchange(entry.respond, nullptr)(Retry{reason, true});
   }

@@ -40,6 +40,8 @@ class Inbox {
   void commit(const Batch& batch);
   // The program has processed the next durable input.
   void finish(Reply reply);
+  // Replies to the inputs beyond `position` wait until it is raised.
+  void show_through(uint64_t position);
   // Tells all waiting senders to retry.
   void abandon(const std::string& reason);
 
@@ -63,6 +65,12 @@ class Inbox {
     std::optional<Mark> source;
   };
 
+  struct Held {
+    uint64_t position;
+    Respond respond;
+    Reply reply;
+  };
+
   // The latest input from the same daemon as `input`, or null.
   const Mark* latest_of_source(const Input& input) const;
   bool repeats_source(const Input& input) const;
@@ -80,6 +88,8 @@ class Inbox {
   std::deque<Entry> backlog_;
   std::map<InputId, uint64_t> positions_;  // of senders' events in the backlog
   size_t backlog_bytes_ = 0;
+  uint64_t shown_ = UINT64_MAX;
+  std::deque<Held> held_;
 };
 
 }  // namespace aspen::daemon

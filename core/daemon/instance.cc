@@ -11,17 +11,19 @@ Instance::Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> 
       storage_(services.storage(name_)),
       from_(std::move(from)),
       owner_{services.id(), services.node.identity.session, id, from_.record.epoch + 1},
-      inbox_(owner_.epoch, settings().mailbox != 0 ? settings().mailbox : kBacklogEventsMax),
+      core_(name_, from_, owner_, version()),
       kind_events_(services.totals.events[kind()]),
-      alarm_(services.node.executor, [this] { fire_timers(); }),
+      alarm_(services.node.executor, [this] { arm_timers(); }),
+      outcome_timer_(services.node.executor, [this] { commit_inputs(); }),
       checkpoint_timer_(services.node.executor, [this] { consider_checkpoint(); }),
+      watchdog_(services.node.executor, [this] { report(); }),
       tasks_(services.node.background) {}
 
 void Instance::start(Start how, Ended ended) {
   how_ = how;
   on_ended_ = std::move(ended);
   // The inputs stay accepted. Their senders learn why they wait, and send them again.
-  storage_.on_disk_full = [this](const Error& refusal) { inbox_.abandon(refusal.message); };
+  storage_.on_disk_full = [this](const Error& refusal) { core_.inbox.abandon(refusal.message); };
   if (how == Start::standby) migration_ = from_.record.migration;
   launch("daemon", [this](rt::Cx& cx) { return run(cx); });
 }
@@ -31,11 +33,10 @@ void Instance::end(const Error& why) {
   const std::shared_ptr<Instance> self = shared_from_this();  // the host may hold the only other reference
   ended_ = why;
   tasks_.cancel();
-  alarm_.disarm();
-  checkpoint_timer_.disarm();
-  release_probe_lock();
-  if (last_reply_) inbox_.finish(std::move(*last_reply_));
-  inbox_.abandon(why.message);
+  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &checkpoint_timer_, &watchdog_}) timer->disarm();
+  shared_turn_.reset();
+  if (last_reply_) core_.inbox.finish(std::move(*last_reply_));
+  core_.inbox.abandon(why.message);
   queue_->destroy(owner_.instance, name_);
   for (const uint64_t subscription : subscriptions_) services_.channels.close(subscription);
   changed_.notify_all();
@@ -62,18 +63,22 @@ rt::Task<Result<>> Instance::wait_running(rt::Cx& cx) {
 }
 
 void Instance::unreserve() {
-  reserved_ = migrating_ = false;
+  if (std::exchange(migrating_, false) && !closing_) core_.set_gate(Processor::kOpen);
+  reserved_ = false;
   advance();
 }
 
 rt::Task<Result<>> Instance::run(rt::Cx& cx) {
-  if (how_ != Start::restart) ASPEN_CO_CHECK(co_await load(cx));
+  if (how_ == Start::standby || how_ == Start::follower) ASPEN_CO_CHECK(co_await load_copy(cx));
   if (how_ == Start::spawn) {
+    ASPEN_CO_CHECK(co_await load(cx));
     ASPEN_CO_CHECK(co_await open_subscriptions(cx));
     ASPEN_CO_CHECK(co_await acquire(cx, from_, Phase::running));
   } else if (how_ == Start::standby) {
     ASPEN_CO_CHECK(co_await stand_by(cx));
+    ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
     ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
+    if (notes().unchecked) ASPEN_CO_CHECK(co_await settle(cx));
   } else {
     if (how_ == Start::follower) ASPEN_CO_CHECK(co_await await_promotion(cx));
     ASPEN_CO_CHECK(co_await recover(cx, promotion_ ? *promotion_ : from_));
@@ -82,13 +87,15 @@ rt::Task<Result<>> Instance::run(rt::Cx& cx) {
 
   stage_ = Stage::serving;
   pause_ = cx.now() - acquire_began_;
-  timers_wait_for_ = inbox_.accepted();
+  core_.defer_timers();
   feed_.open(from_.record.restart_epoch);
-  for (const auto& [queue, outputs] : outputs_.queues()) start_delivery(queue);
+  start_deliveries();
   commit_inputs();
   if (how_ == Start::standby)
-    ASPEN_CO_CHECK(
-        co_await storage_.update(cx, owner_, [](Record& record) { record.phase = Phase::running; }));
+    ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) {
+      record.phase = Phase::running;
+      record.notes.unchecked = notes().unchecked;
+    }));
   stage_ = Stage::running;
   advance();
   if (how_ == Start::spawn) co_return Result<>();
@@ -105,11 +112,28 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
   from.record.epoch = owner_.epoch;
   from.record.phase = phase;
   from.record.migration = 0;
+  const Notes before = from.record.notes;
+  Notes& next = from.record.notes;
+  next.epoch = owner_.epoch;
+  next.paused = false;
+  next.copy = {};
+  next.waits_for.clear();
+  if (next.trouble != Trouble::diverged) next.trouble = Trouble::none;
+  if (phase != Phase::recovering) next.version = version();
+  if (!next.state_version) next.state_version = version();
   acquire_began_ = cx.now();
   ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_));
   from_ = std::move(from);
-  outputs_.skip_through(from_.record.delivered);
+  core_.take_over(before);
+  core_.outputs.skip_through(from_.record.delivered);
   stage_ = Stage::acquired;
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Instance::update(rt::Cx& cx, std::function<void(Record&)> change) {
+  ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, change));
+  change(from_.record);
+  active_at_ = cx.now();
   co_return Result<>();
 }
 
@@ -117,27 +141,19 @@ Work Instance::work(WorkKind kind, Bytes data) const {
   return {.kind = kind, .instance = owner_.instance, .name = name_, .data = std::move(data), .channel = {}};
 }
 
-Statistics Instance::statistics() const {
-  Statistics all = counted_;
-  all.position = processed();
-  all.mailbox = inbox_.backlog();
-  all.mailbox_bytes = inbox_.backlog_bytes();
-  all.outputs_pending = outputs_.size();
-  all.timers = timers_.size();
-  all.log_bytes = log_bytes();
-  all.checkpoint_position = from_.record.checkpoint.position;
-  all.state_bytes = from_.record.checkpoint.state_bytes;
-  all.quarantined = from_.record.quarantined;
-  if (!snapshot_outcome_) all.snapshot_error = snapshot_outcome_.error().message;
-  return all;
-}
-
 rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
-  if (!serving()) co_return Result<>();
+  closing_ = true;
+  if (!owns() || leaving_) co_return Result<>();
+  // This is no death.
+  if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
   control(EventKind::shutdown);
   log_until_ = kNever;
-  if (settings().is_volatile && inbox_.accepted() > from_.record.checkpoint.position)
-    ASPEN_CO_CHECK(co_await save(cx));
+  ASPEN_CO_CHECK(
+      co_await until(cx, [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; }));
+  core_.pause();
+  if (core_.gate() > from_.record.checkpoint.position && !ASPEN_MUTANT("daemon-closes-unsaved") &&
+      !co_await save(cx))
+    ASPEN_CO_CHECK(co_await store_outcomes(cx));
   co_return co_await until(cx, [this] { return controls_ == 0; });
 }
 
@@ -178,9 +194,14 @@ void Instance::start_reading(uint64_t subscription) {
 rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
   for (;;) {
     const auto allowance = [this, before = processed()] {
-      return static_cast<uint32_t>(feed_.allowance((processed() - before) / subscriptions_.size()));
+      // The migration of a paused daemon waits until its messages are logged.
+      const size_t earned = migrating_ && core_.gate() != Processor::kOpen
+                                ? 2 * kFeedBacklogEvents
+                                : (processed() - before) / subscriptions_.size();
+      return static_cast<uint32_t>(feed_.allowance(earned));
     };
-    ASPEN_CO_CHECK(co_await until(cx, [&] { return allowance() > 0 && !(serving() && obstacle(false)); }));
+    ASPEN_CO_CHECK(
+        co_await until(cx, [&] { return allowance() > 0 && !(serving() && core_.obstacle(false)); }));
     ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance()));
     if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
     for (channel::Message& message : messages) {
@@ -202,7 +223,8 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
 rt::Task<Result<>> Instance::drain_subscriptions(rt::Cx& cx) {
   for (const uint64_t subscription : subscriptions_)
     ASPEN_CO_CHECK(co_await services_.channels.barrier(cx, subscription));
-  co_return co_await until(cx, [this, goal = inbox_.accepted()] { return inbox_.durable() >= goal; });
+  co_return co_await until(cx,
+                           [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; });
 }
 
 }  // namespace aspen::daemon

@@ -1,28 +1,15 @@
-// How an Instance exits, crashes and restarts, and how it finds an input that kills its host.
-//
-// A dead host reports nothing, and a write before every input would be too slow. So the record counts the
-// restarts that did not finish their replay. After one of those, the next host probes: it names each input in
-// the record before the program gets it. An input that is named at enough deaths is quarantined.
-#include "core/base/codes.h"
+// How an Instance exits, crashes and restarts.
 #include "core/daemon/instance.h"
 
 namespace aspen::daemon {
-namespace {
-
-// Probing begins after two deaths.
-constexpr uint32_t kFirstProbedAttempt = 3;
-// After so many deaths without a suspect, inputs that an earlier host survived are probed too.
-constexpr uint64_t kUnexplainedDeathsMax = 8;
-
-}  // namespace
 
 rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
-  const Suspect suspect = from.record.suspect;
-  from.record.suspect.running = false;
-  ++from.record.recoveries;
+  const std::optional<Callback> culprit = count_restart(from.record);
   ASPEN_CO_CHECK(co_await acquire(cx, std::move(from), Phase::recovering));
+  if (culprit) ASPEN_CO_CHECK(co_await convict(cx, *culprit));
+  probes_snapshot_ = true;
   if (how_ == Start::follower) {
-    open_gate(UINT64_MAX);
+    ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
   } else if (const Result<> loaded = co_await load(cx); !loaded) {
     if (loaded.error().code != code::REMOTE_ERROR) co_return loaded;
     if (from_.record.policy.supervised)
@@ -35,76 +22,48 @@ rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
     co_return loaded;
   }
   ASPEN_CO_CHECK(co_await open_subscriptions(cx));
-  if (from_.record.recoveries > 1) ASPEN_CO_CHECK(co_await investigate(cx, suspect));
+  if (probes(from_.record)) ASPEN_CO_CHECK(co_await investigate(cx));
   ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
-  ASPEN_CO_CHECK(co_await until(cx, [this] { return inbox_.backlog() == 0 && gate_ == UINT64_MAX; }));
-  from_.record.suspect = {};
-  ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) {
+  // A replay of the event that differed has now agreed.
+  const bool cured = notes().tolerated.position > from_.record.checkpoint.position;
+  ASPEN_CO_CHECK(co_await settle(cx));
+  ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
     record.phase = Phase::running;
     record.failure.reset();
     record.recoveries = 0;
     record.suspect = {};
     record.exit_position = std::min(record.exit_position, processed());  // a volatile daemon goes back
+    record.notes.version = version();
+    record.notes.unchecked = notes().unchecked;
+    record.notes.accepted = notes().accepted;
+    record.notes.trouble = Trouble::none;
+    if (cured || core_.divergence().position != 0) record.notes.tolerated = core_.divergence();
   }));
   // Its sender will retry an input that killed the last host, and only a logged one can be found.
   if (owner_.epoch > 1) log_until_ = cx.after(kProbationTime);
   co_return Result<>();
 }
 
-rt::Task<Result<>> Instance::investigate(rt::Cx& cx, Suspect suspect) {
-  if (suspect.running &&
-      suspect.attempts >= (settings().attempts_max != 0 ? settings().attempts_max : kHostDeathsDefault))
-    ASPEN_CO_CHECK(co_await quarantine(cx, suspect, "the host died while processing it"));
-  uint64_t survived = 0;
-  uint64_t last = processed();
-  for (uint64_t before = UINT64_MAX; std::exchange(before, last) != last;) {
-    ASPEN_CO_TRY(const std::vector<Batch> batches, co_await storage_.read_log(cx, last + 1));
-    for (const Batch& batch : batches) {
-      if (batch.first != last + 1) break;
-      last += batch.inputs.size();
-      survived = batch.processed;
+// An input that has never been survived is set aside. Anything else stops the daemon.
+rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
+  const Suspect suspect = suspect_of(from_.record, culprit);
+  std::string reason = fmt::format("its {} kept killing its host", to_string(culprit));
+  if (culprit == Callback::process) {
+    ASPEN_CO_TRY(const std::vector<Outcomes> rows, co_await storage_.read_outcomes(cx, suspect.position));
+    if (rows.empty() || rows.front().first > suspect.position || notes().accepted) {
+      ASPEN_CO_CHECK(co_await quarantine(cx, suspect, "the host died while processing it"));
+      co_return Result<>();
     }
+    reason += fmt::format(" in the replay of event {}, which had succeeded before", suspect.position);
   }
-  if (suspect.position != 0) survived = suspect.position - 1;
-  if (from_.record.recoveries > kUnexplainedDeathsMax) survived = 0;
-  survived = std::max(survived, processed());
-  if (survived >= last) co_return Result<>();
-  gate_ = survived;
-  launch("daemon probe", [=, this](rt::Cx& task) { return probe(task, suspect, last); });
-  co_return Result<>();
-}
-
-rt::Task<Result<>> Instance::probe(rt::Cx& cx, Suspect suspect, uint64_t last) {
-  ProbeLock& lock = services_.probe;
-  const auto name_suspect = [this](Record& record) {
-    record.suspect = from_.record.suspect;
-    record.recoveries = 1;
-  };
-  for (;;) {
-    ASPEN_CO_CHECK(co_await until(cx, [this] { return processed() >= gate_; }));
-    if (gate_ == last) break;
-    while (lock.instance != owner_.instance && cx.now() < lock.until)
-      ASPEN_CO_CHECK(co_await wait_until(cx, lock.released, lock.until));
-    lock.instance = owner_.instance;
-    lock.until = cx.after(kProbeTimeMax);
-    const uint64_t position = gate_ + 1;
-    from_.record.suspect = {position,
-                            position == suspect.position ? suspect.attempts + 1 : kFirstProbedAttempt, true};
-    ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, name_suspect));
-    open_gate(position);
-  }
-  from_.record.suspect = {};
-  ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, name_suspect));
-  release_probe_lock();
-  open_gate(UINT64_MAX);
-  co_return Result<>();
-}
-
-void Instance::release_probe_lock() {
-  if (services_.probe.instance != owner_.instance) return;
-  services_.probe.instance = 0;
-  services_.probe.until = 0;
-  services_.probe.released.notify_one();
+  log(LogLevel::error, "{} has exited: {}", label(name_), reason);
+  co_return co_await release(cx, [&](Record& record) {
+    mark_exited(record, ExitKind::error, reason);
+    record.exit.is_final = true;
+    record.notes.trouble = Trouble::fatal;
+    record.notes.problem = fmt::format("{} has exited because {}; deploy code that does not, and resume it",
+                                       label(name_), reason);
+  });
 }
 
 // Returns the error for the input's caller.
@@ -122,19 +81,23 @@ rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::s
   co_return Result<Error>(std::in_place, code::REMOTE_ERROR, error);
 }
 
-void Instance::leave(module::Ordered<> how) {
-  if (stage_ < Stage::acquired) return end({kFenced, "it exited or crashed during the replay"});
-  leaving_ = true;
-  launch("daemon exit", std::move(how));
+rt::Task<Result<>> Instance::leave(rt::Cx& cx, Verdict verdict) {
+  if (verdict.kind == Verdict::Kind::diverge) co_return co_await diverge(cx, std::move(verdict.reason));
+  ASPEN_CO_CHECK(co_await store_outcomes(cx));
+  auto left =
+      verdict.kind == Verdict::Kind::crash ? crash(cx, std::move(verdict)) : exit(cx, std::move(verdict));
+  co_return co_await std::move(left);
 }
 
 // An input that is not logged is lost with the state, unless its sender tries again.
-rt::Task<Result<>> Instance::crash(rt::Cx& cx, uint64_t position, bool logged, std::string reason) {
+rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
+  const uint64_t position = verdict.position;
+  const std::string& reason = verdict.reason;
   Suspect suspect = from_.record.suspect.position == position ? from_.record.suspect : Suspect{position};
   if (!std::exchange(suspect.running, false)) ++suspect.attempts;
   if (suspect.attempts >= settings().attempts_max) {
     Error error(code::REMOTE_ERROR, fmt::format("{} crashed: {}", label(name_), reason));
-    if (logged) {
+    if (verdict.logged) {
       ASPEN_CO_TRY(error, co_await quarantine(cx, suspect, reason));
     }
     last_reply_ = Reply{.error = error};
@@ -147,16 +110,32 @@ rt::Task<Result<>> Instance::crash(rt::Cx& cx, uint64_t position, bool logged, s
   });
 }
 
-rt::Task<Result<>> Instance::exit(rt::Cx& cx, uint64_t position, std::string reason) {
-  for (const auto& [queue, outputs] : outputs_.queues()) start_delivery(queue);
+rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
+  last_reply_ = std::move(verdict.reply);
+  start_deliveries();
   const TimeNs give_up = cx.after(kExitFlushTime);
-  while (outputs_.size() > 0 && cx.now() < give_up)
+  while (core_.outputs.size() > 0 && cx.now() < give_up)
     ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
   co_return co_await release(cx, [&](Record& record) {
-    record.exit_position = position;
-    record.suspect = {};
-    mark_exited(record, reason.empty() ? ExitKind::normal : ExitKind::error, reason);
+    record.exit_position = verdict.position;
+    mark_exited(record, verdict.reason.empty() ? ExitKind::normal : ExitKind::error, verdict.reason);
   });
+}
+
+// Nothing of what the replay did is stored.
+rt::Task<Result<>> Instance::diverge(rt::Cx& cx, std::string reason) {
+  const std::string problem = fmt::format(
+      "{} has diverged: {}; go back to the code that wrote its log, or go on with the new state "
+      "through `aspen daemon accept`",
+      label(name_), reason);
+  std::ignore = co_await release(cx, [&](Record& record) {
+    record.phase = Phase::recovering;
+    record.failure = Error(code::REMOTE_ERROR, Applied::NO, problem);
+    record.delivered = from_.record.delivered;
+    record.notes.trouble = Trouble::diverged;
+    record.notes.problem = problem;
+  });
+  co_return fail(kDiverged, "{}", problem);
 }
 
 // Gives the daemon up. Always fails, so that the instance ends.
@@ -164,9 +143,10 @@ rt::Task<Result<>> Instance::release(rt::Cx& cx, std::function<void(Record&)> ch
   for (;;) {
     ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
     if (stored.owner != owner_) break;
-    stored.record.recoveries = 0;
+    acquit(stored.record);
+    stored.record.notes.trouble = Trouble::none;
     stored.record.failure.reset();
-    stored.record.delivered = outputs_.delivered();
+    stored.record.delivered = core_.outputs.delivered();
     change(stored.record);
     const Result<> released = co_await storage_.release(cx, std::move(stored));
     if (released) break;

@@ -3,27 +3,21 @@
 
 namespace aspen::daemon {
 
-void Instance::add_outputs(const Queued& item, std::vector<Effect>& effects) {
-  if (effects.empty()) return;
-  Cause cause{name_, from_.life, item.position};
-  if (item.input.source)
-    cause.parent = codec::decode<Cause>(item.input.source->cause, "cause").value_or(Cause{}).hash;
-  for (Effect& effect : effects) {
-    if (effect.kind != EffectKind::publish && effect.kind != EffectKind::send) continue;
-    cause.to = {effect.kind == EffectKind::publish, effect.name};
-    outputs_.add(cause, std::move(effect.data), settings().is_volatile ? item.epoch : 0);
-    ++cause.index;
-    if (serving()) start_delivery(Outputs::queue_of(cause.to));
+void Instance::start_deliveries() {
+  for (const auto& [queue, outputs] : core_.outputs.queues()) {
+    if (deliverable(queue) && delivering_.insert(queue).second)
+      launch("daemon outputs", [this, queue](rt::Cx& cx) { return deliver(cx, queue); });
   }
 }
 
-void Instance::start_delivery(const std::string& queue) {
-  if (delivering_.insert(queue).second)
-    launch("daemon outputs", [this, queue](rt::Cx& cx) { return deliver(cx, queue); });
+bool Instance::deliverable(const std::string& queue) const {
+  const auto found = core_.outputs.queues().find(queue);
+  return found != core_.outputs.queues().end() &&
+         found->second.front().sequence <= core_.history.stored_sequence();
 }
 
 rt::Task<Result<>> Instance::deliver(rt::Cx& cx, std::string queue) {
-  for (Backoff backoff; outputs_.queues().contains(queue);) {
+  for (Backoff backoff; deliverable(queue);) {
     ASPEN_CO_CHECK(cx.checkpoint());
     auto round = queue.empty() ? publish_outputs(cx) : send_outputs(cx, queue);
     const Result<> delivered = co_await std::move(round);
@@ -39,8 +33,10 @@ rt::Task<Result<>> Instance::deliver(rt::Cx& cx, std::string queue) {
 rt::Task<Result<>> Instance::send_outputs(rt::Cx& cx, std::string queue) {
   std::vector<module::Ordered<Bytes>> window;
   size_t bytes = 0;
-  for (uint64_t previous = 0; const Output& output : outputs_.queues().at(queue)) {
-    if (window.size() >= kWindowEvents || bytes >= kWindowBytes) break;
+  for (uint64_t previous = 0; const Output& output : core_.outputs.queues().at(queue)) {
+    if (window.size() >= kWindowEvents || bytes >= kWindowBytes ||
+        output.sequence > core_.history.stored_sequence())
+      break;
     bytes += output.cost();
     window.push_back(services_.senders.submit(
         queue, output.data, false,
@@ -49,7 +45,7 @@ rt::Task<Result<>> Instance::send_outputs(rt::Cx& cx, std::string queue) {
   for (module::Ordered<Bytes>& sent : window) {
     const Result<Bytes> reply = co_await sent(cx);
     ASPEN_CO_CHECK(count_delivery({false, queue}, reply ? Result<>() : std::unexpected(reply.error())));
-    outputs_.pop(queue);
+    core_.outputs.pop(queue);
   }
   co_return Result<>();
 }
@@ -58,21 +54,22 @@ rt::Task<Result<>> Instance::send_outputs(rt::Cx& cx, std::string queue) {
 rt::Task<Result<>> Instance::publish_outputs(rt::Cx& cx) {
   size_t published = 0;
   Result<> outcome;
-  for (const Output& output : outputs_.queues().at("")) {
+  for (const Output& output : core_.outputs.queues().at("")) {
+    if (output.sequence > core_.history.stored_sequence()) break;
     auto publish = services_.channels.publish_stamped(output.to.name, output.data,
                                                       {name_, from_.life, output.sequence, output.cause});
     outcome = count_delivery(output.to, co_await publish(cx));
     if (!outcome || ++published == kWindowEvents) break;
   }
   ASPEN_CO_CHECK(co_await services_.channels.flush()(cx));
-  for (; published > 0; --published) outputs_.pop("");
+  for (; published > 0; --published) core_.outputs.pop("");
   co_return outcome;
 }
 
 // Fails if the output has to be sent again.
 Result<> Instance::count_delivery(const Destination& to, const Result<>& outcome) {
   if (outcome) {
-    ++counted_.outputs;
+    ++core_.counted.outputs;
     ++services_.totals.outputs;
     return {};
   }
@@ -80,18 +77,18 @@ Result<> Instance::count_delivery(const Destination& to, const Result<>& outcome
                                   Code::LIMIT_EXCEEDED};
   if (std::ranges::count(kPermanent, outcome.error().code) == 0) return outcome;
   ++services_.totals.outputs_dropped;
-  if (std::has_single_bit(++counted_.outputs_dropped)) {
+  if (std::has_single_bit(++core_.counted.outputs_dropped)) {
     log(LogLevel::warn, "{} dropped an output to {:?} ({} so far): {:?}", label(name_), to.name,
-        counted_.outputs_dropped, outcome.error().message);
+        core_.counted.outputs_dropped, outcome.error().message);
   }
   return {};
 }
 
 // Spares the next host from sending them again.
 rt::Task<Result<>> Instance::record_delivered(rt::Cx& cx) {
-  while (from_.record.delivered < outputs_.delivered()) {
+  while (from_.record.delivered < core_.outputs.delivered()) {
     ASPEN_CO_CHECK(co_await cx.sleep(kDeliveredDelay));
-    from_.record.delivered = outputs_.delivered();
+    from_.record.delivered = core_.outputs.delivered();
     ASPEN_CO_CHECK(co_await storage_.update(
         cx, owner_, [this](Record& record) { record.delivered = from_.record.delivered; }));
   }

@@ -34,9 +34,23 @@ inline constexpr DurationNs kExitFlushTime = 5 * kSecond;  // that an exit waits
 inline constexpr uint32_t kAttemptsMax = 100;
 inline constexpr uint32_t kHostDeathsDefault = 4;
 inline constexpr size_t kQuarantineEventsMax = 256;        // of one daemon; the oldest is deleted
-inline constexpr DurationNs kProbeTimeMax = 10 * kSecond;  // that one suspect event has the host to itself
+inline constexpr DurationNs kProbeTimeMax = 10 * kSecond;  // that a suspect has the host to itself
+inline constexpr DurationNs kProbeGraceTime = kSecond;     // the same once another daemon wants to restart
 inline constexpr DurationNs kProbationTime =
     10 * kSecond;  // that a restarted volatile daemon logs its events
+
+// Replays and changed code.
+inline constexpr DurationNs kOutcomeDelay = 10 * kMillisecond;  // until one that nothing waits for is stored
+inline constexpr size_t kOutcomeRowBytes = 256U << 10;
+inline constexpr size_t kPausedStateBytesMax = 16U << 20;    // a drain moves more of it without a pause
+inline constexpr DurationNs kVersionWaitTime = 3 * kSecond;  // that hosts leave a daemon to its own version
+inline constexpr DurationNs kStuckTime = 5 * kSecond;        // in one callback
+inline constexpr DurationNs kReplayWaitTime = 300 * kMillisecond;  // until a replay's call looks for a cycle
+inline constexpr size_t kReplayCycleMax = 16;
+
+// A host on which a daemon failed to start comes last for the kind; the time doubles.
+inline constexpr DurationNs kAvoidTimeMin = 30 * kSecond;
+inline constexpr DurationNs kAvoidTimeMax = 600 * kSecond;
 
 // From one node to one daemon. Events beyond the window wait in the outbox; a full outbox is OVERLOADED.
 inline constexpr size_t kWindowEvents = 1024;

@@ -7,6 +7,10 @@
 
 namespace aspen::daemon {
 
+bool is_lost_connection(const Retry& retry) {
+  return retry.maybe_applied && retry.reason.starts_with("the connection to node ");
+}
+
 // The sending side of a stream. It queues what the stream has no space for, and may outlive the stream.
 class Links::Pipe {
  public:

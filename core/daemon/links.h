@@ -8,6 +8,9 @@
 
 namespace aspen::daemon {
 
+// The request may have reached a node that is now gone.
+bool is_lost_connection(const Retry& retry);
+
 class Links {
  public:
   using Handler = std::function<void(const net::Connection& from, Request request, Respond respond)>;

@@ -1,5 +1,8 @@
 #include "core/daemon/migration.h"
 
+#include "core/daemon/fleet/drainer.h"
+#include "core/daemon/fleet/placement.h"
+
 namespace aspen::daemon {
 namespace {
 
@@ -11,12 +14,26 @@ std::unexpected<Error> aborted_error() {
 
 }  // namespace
 
-Migration::Migration(Services& services, Instance& source, const Migrate& request)
+// The source may be of an earlier release, so only the text tells.
+bool is_fault_of_target(const Error& error) {
+  return error.code != Code::DEADLINE_EXCEEDED && error.message.contains(" failed in the restore phase: ");
+}
+
+// A planned move is usually part of a deployment, and a kind need not have a version.
+bool Migration::should_pause(const Services& services, const Instance& source, const NodeId& target) {
+  const mesh::Peer* peer = services.mesh.peer(target);
+  if (peer != nullptr && offer_of(*peer, source.kind()).version != source.version()) return true;
+  return services.drainer->must_leave(source) && source.state_bytes() <= kPausedStateBytesMax &&
+         !source.pause_was_wasted;
+}
+
+Migration::Migration(Services& services, Instance& source, const Migrate& request, bool pause)
     : services_(services),
       source_(source),
       storage_(services.storage(source.name())),
       request_(request),
-      id_(services.node.executor.env().random_u64() | 1U) {}
+      id_(services.node.executor.env().random_u64() | 1U),
+      pause_(pause) {}
 
 rt::Task<Result<Answer>> Migration::run(rt::Cx& cx) {
   if (request_.target == services_.id()) co_return Moved{source_.owner().epoch, 0};
@@ -46,13 +63,17 @@ rt::Task<Result<Answer>> Migration::conclude(rt::Cx& cx, Result<> outcome) {
   const uint64_t epoch = source_.owner().epoch;
   if (outcome) {
     source_.end({kFenced, "it has migrated"});
+    if (pause_) moved_.pause = cx.now() - paused_at_;
     co_return moved_;
   }
+  if (pause_ && phase_ == Phase::restore && cx.now() - phase_began_ >= kStuckTime)
+    source_.pause_was_wasted = true;
   std::optional<bool> aborted;
   const Result<> abandoned = co_await storage_.update(cx, source_.owner(), [&](Record& record) {
     if (!aborted) aborted = recorded_ && record.migration != id_;
     record.phase = Phase::running;
     record.migration = 0;
+    record.notes.paused = record.notes.paused && source_.closing();
   });
   if (aborted == true) outcome = aborted_error();
   if (abandoned) co_return std::unexpected(explain(outcome.error()));
@@ -67,7 +88,8 @@ rt::Task<Result<Answer>> Migration::conclude(rt::Cx& cx, Result<> outcome) {
 
 rt::Task<Result<>> Migration::run_phases(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await enter(cx, Phase::snapshot));
-  ASPEN_CO_CHECK(co_await source_.snapshot(cx));
+  ASPEN_CO_CHECK(co_await source_.snapshot(cx, pause_ && !ASPEN_MUTANT("daemon-migrates-unpaused")));
+  paused_at_ = cx.now();
   ASPEN_CO_CHECK(co_await enter(cx, Phase::transfer));
   ASPEN_CO_CHECK(co_await source_.wait_checkpoint(cx));
   ASPEN_CO_CHECK(co_await enter(cx, Phase::restore));
@@ -90,6 +112,7 @@ rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
     if (aborted) return;
     record.phase = phase_;
     record.target = request_.target;
+    record.notes.paused = pause_ && phase_ >= Phase::restore;
     if (std::exchange(record.migration, id_) != id_) record.forced = false;
   }));
   recorded_ = true;
@@ -100,8 +123,10 @@ rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
 rt::Task<Result<>> Migration::step_target(rt::Cx& cx) {
   const TimeNs give_up = cx.after(limits::kHandshakeTimeout);
   for (Backoff backoff;;) {
-    ASPEN_CO_TRY(const Answer answer, co_await services_.links.ask(cx, request_.target, source_.name(),
-                                                                   Step{phase_, id_, source_.processed()}));
+    const Step step{phase_, id_, source_.processed()};
+    ASPEN_CO_CHECK(co_await source_.store_outcomes(cx));
+    ASPEN_CO_TRY(const Answer answer,
+                 co_await services_.links.ask(cx, request_.target, source_.name(), step));
     if (const auto* moved = std::get_if<Moved>(&answer)) {
       moved_ = *moved;
       co_return Result<>();

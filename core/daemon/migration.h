@@ -1,4 +1,5 @@
-// A live migration, as its source runs it. The source serves throughout.
+// A live migration, as its source runs it. The source takes events throughout. It also processes them,
+// unless it is paused: then the target begins exactly at the checkpoint, and replays nothing.
 //
 //   snapshot   the program returns its state
 //   transfer   the state goes to the store as a checkpoint
@@ -17,12 +18,18 @@
 
 namespace aspen::daemon {
 
+// Whether a migration has failed through its target, so that another may succeed.
+bool is_fault_of_target(const Error& error);
+
 class Migration {
  public:
   // Requires: `source` is reserved.
-  Migration(Services& services, Instance& source, const Migrate& request);
+  Migration(Services& services, Instance& source, const Migrate& request, bool pause);
+  // The first attempt pauses if the target has another version, or this host is draining or closing.
+  static bool should_pause(const Services& services, const Instance& source, const NodeId& target);
 
   // Moved; or Retry if the source lost the daemon otherwise. After an error the source still serves.
+  // Errors: kDiverged if the target needs a pause.
   rt::Task<Result<Answer>> run(rt::Cx& cx);
 
  private:
@@ -41,6 +48,8 @@ class Migration {
   uint64_t id_;
   Phase phase_ = Phase::snapshot;
   TimeNs phase_began_ = 0;
+  TimeNs paused_at_ = 0;
+  bool pause_;
   bool recorded_ = false;
   Moved moved_;
 };

@@ -23,14 +23,23 @@ void Outputs::save(Checkpoint& checkpoint) const {
 
 void Outputs::add(Cause cause, Bytes data, uint64_t epoch) {
   last_ = std::max(last_, epoch << kOutputBitsPerEpoch) + 1;
-  ChainHead& head = chains_[cause.to];
-  cause.previous = head.hash;
+  cause.previous = chains_[cause.to].hash;
   cause.hash = output_hash(cause, data);
-  head = {cause.to, last_, cause.hash};
+  set_head({cause.to, last_, cause.hash});
+  push({cause.to, last_, codec::encode(cause), std::move(data)});
+}
+
+// A chain without a name takes the number into checkpoints.
+void Outputs::continue_after(uint64_t sequence) {
+  if (std::exchange(last_, sequence) < sequence) set_head({{}, sequence});
+}
+
+void Outputs::set_head(ChainHead head) {
+  ChainHead& stored = chains_[head.to];
+  stored = std::move(head);
   if (chains_.size() > kChainsMax)
     chains_.erase(
         std::ranges::min_element(chains_, {}, [](const auto& chain) { return chain.second.sequence; }));
-  push({cause.to, last_, codec::encode(cause), std::move(data)});
 }
 
 void Outputs::push(Output output) {

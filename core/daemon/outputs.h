@@ -25,6 +25,9 @@ class Outputs {
   // Completes the cause. A volatile daemon passes the epoch of the input, so that its numbers still rise
   // after it has lost state; a durable one passes 0.
   void add(Cause cause, Bytes data, uint64_t epoch);
+  // The sequence number of the last output. The next one follows the one that is set.
+  uint64_t last() const { return last_; }
+  void continue_after(uint64_t sequence);
   // The first output of that queue has arrived.
   void pop(const std::string& queue);
   // An earlier host has delivered the outputs up to `sequence`, even those that are not yet added.
@@ -37,6 +40,7 @@ class Outputs {
   size_t bytes() const { return bytes_; }
 
  private:
+  void set_head(ChainHead head);
   void push(Output output);
 
   uint64_t last_ = 0;

@@ -73,6 +73,58 @@ struct Suspect {
   }
 };
 
+// A difference between a replay and the first run.
+struct Divergence {
+  uint64_t position = 0;  // 0: none
+  std::string text = {};
+
+  static void fields(auto& self, auto& field) {
+    field("position", self.position);
+    field("text", self.text, kReasonField);
+  }
+};
+
+enum class Trouble : uint8_t { none = 0, stuck = 1, diverged = 2, fatal = 3 };
+
+// The row after a Record. It is apart so that releases which do not know it can still use and host the
+// daemon; see attach_notes().
+struct Notes {
+  static constexpr uint64_t kKind = 9;
+  uint64_t epoch = 0;                          // the record's
+  uint32_t version = 0;                        // of the code that served last
+  std::optional<uint32_t> state_version = {};  // of the code that took the checkpoint; none: the first host's
+  uint64_t state_epoch = 0;                    // of that checkpoint
+  bool unchecked = false;                      // a host that stores no outcomes wrote some of the log
+  bool accepted = false;                       // the replay may differ, until the next checkpoint
+  bool paused = false;                         // the owner processes nothing beyond the checkpoint
+  Suspect constructor = {};
+  Suspect restore = {};
+  Suspect snapshot = {};
+  Suspect copy = {};
+  Trouble trouble = Trouble::none;
+  std::string problem = {};    // describes the trouble
+  std::string waits_for = {};  // the daemon that its replay is calling
+  Divergence tolerated = {};
+
+  static void fields(auto& self, auto& field) {
+    field("epoch", self.epoch);
+    field("version", self.version);
+    field("state_version", self.state_version);
+    field("state_epoch", self.state_epoch);
+    field("unchecked", self.unchecked);
+    field("accepted", self.accepted);
+    field("paused", self.paused);
+    field("constructor", self.constructor);
+    field("restore", self.restore);
+    field("snapshot", self.snapshot);
+    field("copy", self.copy);
+    field("trouble", self.trouble, {.max = std::to_underlying(Trouble::fatal)});
+    field("problem", self.problem, kReasonField);
+    field("waits_for", self.waits_for, kNameField);
+    field("tolerated", self.tolerated);
+  }
+};
+
 struct Record {
   static constexpr uint64_t kKind = 5;
   std::string kind;
@@ -95,6 +147,7 @@ struct Record {
   uint64_t recoveries = 0;     // restarts in a row that have not finished their replay
   Suspect suspect = {};
   uint64_t quarantined = 0;  // counts the inputs that were set aside
+  Notes notes = {};          // not one of its fields
 
   static void fields(auto& self, auto& field) {
     field("daemon_kind", self.kind, kNameField);
@@ -224,6 +277,37 @@ struct Batch {
   }
 };
 
+// What an input did the first time. The digests are CRC-32C.
+struct Outcome {
+  enum class Kind : uint8_t { returned = 0, raised = 1, skipped = 2 };
+
+  Kind kind = Kind::returned;
+  uint32_t reply = 0;
+  uint32_t effects = 0;
+  std::vector<uint32_t> outputs = {};  // their destinations
+  uint64_t sequence = 0;               // of the daemon's last output so far
+
+  uint64_t sequence_before() const { return sequence - std::min<uint64_t>(sequence, outputs.size()); }
+  static void fields(auto& self, auto& field) {
+    field("outcome_kind", self.kind, {.max = std::to_underlying(Kind::skipped)});
+    field("reply", self.reply);
+    field("effects", self.effects);
+    field("outputs", self.outputs, {.count = kEffectsMax});
+    field("sequence", self.sequence);
+  }
+};
+
+struct Outcomes {
+  static constexpr uint64_t kKind = 10;
+  uint64_t first = 0;  // the position of the first one's input
+  std::vector<Outcome> outcomes = {};
+
+  static void fields(auto& self, auto& field) {
+    field("first", self.first, {.min = 1});
+    field("outcomes", self.outcomes, {.count = kOutcomeRowBytes});
+  }
+};
+
 // Where in the log one input is.
 struct Mark {
   Origin origin;
@@ -348,6 +432,6 @@ struct Quarantined {
   }
 };
 
-using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined>;
+using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes>;
 
 }  // namespace aspen::daemon

@@ -3,6 +3,7 @@
 #include "core/base/codes.h"
 #include "core/base/utf8.h"
 #include "core/daemon/fleet/placer.h"
+#include "core/daemon/trouble.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::daemon {
@@ -21,7 +22,7 @@ Result<> check_not_exited(const std::string& name, const Record& record) {
 std::string why_unhosted(const Stored& stored) {
   if (stored.record.phase == Phase::exited)
     return fmt::format("it has exited ({})", exit_text(stored.record.exit));
-  if (stored.record.failure) return stored.record.failure->message;
+  if (const std::optional<Error> failure = failure_of(stored.record)) return failure->message;
   return fmt::format("it has no host; a node has to register the kind {}",
                      aspen::quoted(stored.record.kind, module::kNameBytesMax));
 }
@@ -104,7 +105,7 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
       outbox_.reject(0, last, alive.error());
     if (std::exchange(failure_revision_, stored->revision) != stored->revision) failure_seen_at_ = cx.now();
     // Any host that has not failed would have claimed the daemon by now.
-    const std::optional<Error>& failure = stored->record.failure;
+    const std::optional<Error> failure = stored->record.failure ? failure_of(stored->record) : std::nullopt;
     if (failure && cx.now() - failure_seen_at_ >= kRestartDelayMin / 2) outbox_.reject(0, last, *failure);
     if (!failure && is_alive(*stored))
       ASPEN_CO_CHECK(co_await services_.placer->explain(cx, name_, stored->record));
@@ -114,6 +115,7 @@ rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
   obstacle_ = fmt::format("its host {} is unreachable", host_.host.short_string());
   ASPEN_CO_CHECK(co_await services_.links.connect(cx, host_.host));
   obstacle_.clear();
+  stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
   active_at_ = cx.now();
   outbox_.resume(stored->life, host_.epoch);
   transmit();
@@ -125,6 +127,7 @@ rt::Task<void> Sender::recheck(rt::Cx& cx) {
   obstacle_ = "the store has not answered; check that it has a quorum";
   const auto stored = co_await storage_.read(cx);
   obstacle_.clear();
+  if (stored) stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
   if (stored && stored->owner != host_) stall();
   active_at_ = cx.now();
 }
@@ -160,8 +163,10 @@ void Sender::answered(uint64_t sequence, Answer answer) {
 
 void Sender::abandon(uint64_t sequence, const Error& why) {
   if (const auto request = requests_.extract(sequence)) services_.links.forget(request.mapped());
-  std::string cause =
-      obstacle_.empty() ? fmt::format("its host {} has not answered", host_.host.short_string()) : obstacle_;
+  std::string cause = obstacle_.empty()
+                          ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
+                          : obstacle_;
+  if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : obstacle_ + "; " + stuck_;
   if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
   outbox_.reject(sequence, sequence,
                  {why.code, fmt::format("{}, waiting for {}: {}", why.message, label(name_), cause)});

@@ -42,6 +42,7 @@ class Sender : public std::enable_shared_from_this<Sender> {
   std::map<uint64_t, uint64_t> requests_;  // in flight, by sequence number
   std::string last_retry_;                 // the host's reason, until it replies
   std::string obstacle_;                   // why the outbox is stalled
+  std::string stuck_;                      // what its host reported at the last recheck
   TimeNs active_at_ = 0;
   uint64_t failure_revision_ = 0;  // of a record that reports a failed restart
   TimeNs failure_seen_at_ = 0;

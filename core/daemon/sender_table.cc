@@ -45,9 +45,9 @@ void SenderTable::keep(KeptReply kept) {
   }
 }
 
-const Reply* SenderTable::reply(const InputId& input) const {
+const KeptReply* SenderTable::reply(const InputId& input) const {
   const auto found = replies_.find(input);
-  return found == replies_.end() ? nullptr : &found->second.reply;
+  return found == replies_.end() ? nullptr : &found->second;
 }
 
 void SenderTable::drop_replies(Origin origin, uint64_t first, uint64_t last) {

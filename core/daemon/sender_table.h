@@ -29,7 +29,7 @@ class SenderTable {
   void record(const Mark& input, uint64_t floor = 0);
 
   void keep(KeptReply kept);
-  const Reply* reply(const InputId& input) const;
+  const KeptReply* reply(const InputId& input) const;
 
   // Without position and state.
   Checkpoint save() const;

@@ -85,7 +85,13 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
   if (!instance->reserve()) co_return Retry{"it is restarting, migrating, saving or subscribing"};
   Result<Answer> answer = Reply{};
   if (const auto* migrate = std::get_if<Migrate>(&request.command)) {
-    answer = co_await Migration(services_, *instance, *migrate).run(cx);
+    const TimeNs began = cx.now();
+    const bool pause = Migration::should_pause(services_, *instance, migrate->target);
+    answer = co_await Migration(services_, *instance, *migrate, pause).run(cx);
+    if (!answer && answer.error().code == kDiverged && !pause) {
+      const Migrate again{migrate->target, std::max<DurationNs>(migrate->timeout - (cx.now() - began), 0)};
+      answer = co_await Migration(services_, *instance, again, true).run(cx);
+    }
   } else if (const auto* subscribe = std::get_if<Subscribe>(&request.command)) {
     answer = answer_of(co_await instance->subscribe(cx, subscribe->pattern));
   } else if (const auto* save = std::get_if<Save>(&request.command)) {
@@ -111,12 +117,14 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn reque
                  .checkpoint = asked.checkpoint,
                  .subscriptions = asked.subscriptions,
                  .settings = asked.settings,
-                 .policy = asked.policy};
+                 .policy = asked.policy,
+                 .notes = {.state_version = from.record.notes.state_version}};
   if (host_.find(name)) co_return Retry{"another daemon of that name is starting or stopping"};
   ASPEN_CO_TRY(const auto instance, host_.start(Instance::Start::spawn, name, std::move(from)));
   rt::Timer timeout(cx.executor(), [&] {
     if (instance->stage() >= Instance::Stage::acquired) return;
     const bool writing = instance->stage() == Instance::Stage::acquiring;
+    if (!writing) host_.avoid(instance->kind());
     instance->end({Code::DEADLINE_EXCEEDED, writing ? Applied::MAYBE : Applied::NO,
                    fmt::format("{} did not start before the deadline: {}", label(name),
                                writing ? "the store has not answered"
@@ -141,7 +149,11 @@ rt::Task<Result<Answer>> Server::follow(rt::Cx& cx, NodeId source, std::string n
     if (host_.find(name) != instance) co_return Retry{"the target is starting another instance"};
     // It is left over from an earlier epoch or an abandoned migration.
     if (instance) instance->end({kFenced, "it has moved"});
+    const Notes notes = stored.record.notes;
     ASPEN_CO_TRY(instance, host_.start(Instance::Start::standby, name, std::move(stored)));
+    // A source that stores no outcomes cannot pause either.
+    if (instance->version() != notes.version && !notes.paused && !notes.unchecked)
+      instance->end({kDiverged, "the target has another version"});
   }
   co_return co_await instance->follow(cx, step);
 }

@@ -4,7 +4,7 @@
 #include "core/channel/channels.h"
 #include "core/daemon/links.h"
 #include "core/daemon/storage.h"
-#include "core/daemon/tasks.h"
+#include "core/daemon/turns.h"
 #include "core/module/series.h"
 
 namespace aspen::daemon {
@@ -30,13 +30,6 @@ class Senders {
   std::map<std::string, std::shared_ptr<Sender>> senders_;
 };
 
-// A host replays one suspect input at a time, so that its death can be blamed on that input.
-struct ProbeLock {
-  uint64_t instance = 0;
-  TimeNs until = 0;
-  rt::Notify released;
-};
-
 struct Totals {
   module::CounterByName events;  // by kind
   std::map<std::string, Phase> migrating;
@@ -58,7 +51,7 @@ struct Services {
   Links links;
   TaskSet tasks;  // cancelled when the module stops
   Senders senders{*this};
-  ProbeLock probe = {};
+  Turns turns = {};
   Totals totals = {};
   Placer* placer = nullptr;  // Fleet sets these two before the node starts
   Drainer* drainer = nullptr;

@@ -12,6 +12,7 @@ struct Upload {
   Storage storage;
   Record record;
   std::optional<NodeId> on;
+  bool wait;
   Snapshot parent = {};  // the state is this one's, if any, after what is in `chunks`
   Chunker chunks = {};
   Lease lease{*services.node.store};
@@ -36,8 +37,12 @@ struct Upload {
                        label(storage.name()));
       if (stored.life != 0) std::ignore = co_await storage.erase(cx, stored.revision);
       ASPEN_CO_TRY(const kv::LeaseId id, co_await lease.get(cx));
-      const auto claimed = co_await storage.acquire(
-          cx, {{.kind = record.kind, .nonce = record.nonce, .phase = Phase::stopping}}, owner, id);
+      const auto claimed = co_await storage.acquire(cx,
+                                                    {{.kind = record.kind,
+                                                      .nonce = record.nonce,
+                                                      .phase = Phase::stopping,
+                                                      .notes = {.state_version = parent.version}}},
+                                                    owner, id);
       if (claimed) co_return Result<>();
       if (claimed.error().code != kFenced) co_return std::unexpected(claimed.error());
       ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
@@ -64,7 +69,7 @@ struct Upload {
         id.bytes = chunks.added();
       }
     }
-    ASPEN_CO_TRY(spawned, co_await Control(services, storage.name()).spawn(cx, record, on));
+    ASPEN_CO_TRY(spawned, co_await Control(services, storage.name()).spawn(cx, record, on, wait));
     co_return Result<>();
   }
 };
@@ -74,23 +79,27 @@ struct Upload {
 rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
   ASPEN_CO_TRY(const Stored stored, co_await Control(services, name).save(cx));
-  co_return Snapshot{name, stored.life, stored.read_revision, stored.record.checkpoint,
-                     stored.record.policy.ancestry};
+  co_return Snapshot{name,
+                     stored.life,
+                     stored.read_revision,
+                     stored.record.checkpoint,
+                     stored.record.policy.ancestry,
+                     stored.record.notes.state_version};
 }
 
 rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
-                                  std::optional<NodeId> on, Snapshot parent) {
+                                  std::optional<NodeId> on, Snapshot parent, bool wait) {
   std::vector<Ancestor>& ancestry = record.policy.ancestry;
   ancestry = parent.ancestry;
   ancestry.insert(ancestry.begin(), {parent.name, parent.life, parent.checkpoint.position});
   if (ancestry.size() > kAncestorsMax) ancestry.pop_back();
-  Upload upload{services, services.storage(name), std::move(record), on, std::move(parent)};
+  Upload upload{services, services.storage(name), std::move(record), on, wait, std::move(parent)};
   co_return co_await upload.run(cx);
 }
 
 rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
-                                  std::optional<NodeId> on, std::vector<Bytes> parts) {
-  Upload upload{services, services.storage(name), std::move(record), on};
+                                  std::optional<NodeId> on, std::vector<Bytes> parts, bool wait) {
+  Upload upload{services, services.storage(name), std::move(record), on, wait};
   for (Bytes& part : parts) upload.chunks.add(std::move(part));
   if (upload.chunks.added() > kStateBytesMax)
     co_return fail(Code::LIMIT_EXCEEDED, "the snapshot is {} bytes; at most {}", upload.chunks.added(),

@@ -18,7 +18,8 @@ struct Snapshot {
   uint64_t life = 0;
   uint64_t revision = 0;  // at which the checkpoint was current
   CheckpointId checkpoint = {};
-  std::vector<Ancestor> ancestry = {};  // of that daemon
+  std::vector<Ancestor> ancestry = {};   // of that daemon
+  std::optional<uint32_t> version = {};  // of the code that took it; not one of its fields
 
   static void fields(auto& self, auto& field) {
     field("name", self.name, kNameField);
@@ -35,8 +36,8 @@ rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::st
 // Like Control::spawn, with the program's state only: no timers, outputs or subscriptions. The first records
 // the ancestry.
 rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
-                                  std::optional<NodeId> on, Snapshot parent);
+                                  std::optional<NodeId> on, Snapshot parent, bool wait = false);
 rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
-                                  std::optional<NodeId> on, std::vector<Bytes> parts);
+                                  std::optional<NodeId> on, std::vector<Bytes> parts, bool wait);
 
 }  // namespace aspen::daemon

@@ -1,6 +1,7 @@
 #include "core/daemon/storage.h"
 
 #include "core/base/utf8.h"
+#include "core/daemon/fleet/edit.h"
 #include "core/daemon/tasks.h"
 #include "core/module/disk.h"
 
@@ -26,7 +27,13 @@ Result<T> decode_row(BytesView value, std::string_view name) {
 
 Result<Stored> stored_from(const kv::Record& row, std::string_view name, uint64_t read_revision) {
   ASPEN_TRY(Record record, decode_row<Record>(row.value, name));
-  return Stored{std::move(record), row.create_revision, row.mod_revision, {}, 0, read_revision};
+  Stored stored{std::move(record), row.create_revision, row.mod_revision, {}, 0, read_revision};
+  attach_notes(stored, nullptr);
+  return stored;
+}
+
+Bytes encode_rows(const Record& record) {
+  return codec::encode(record) + codec::encode(record.notes);
 }
 
 Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
@@ -57,14 +64,23 @@ rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, By
                                       std::string after) {
   const Bytes start = std::max(prefix, after + '\0');
   kv::RangeRequest records{module::system_key(Area::daemon_record, start),
-                           prefix_end(module::system_key(Area::daemon_record, prefix)), kPageRows};
+                           prefix_end(module::system_key(Area::daemon_record, prefix)), 2 * kPageRows};
   Listing listing;
   while (listing.empty() && records.start < records.end) {
     ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, records));
     // An unreadable row must not hide the other daemons; using it by name reports the error.
     for (const auto& [key, row] : page.entries) {
-      if (auto stored = stored_from(row, key, page.revision))
+      if (key.back() == kNotesMark) {
+        const auto found = listing.find(key.substr(1, key.size() - 2));
+        if (found != listing.end()) attach_notes(found->second, &row);
+      } else if (auto stored = stored_from(row, key, page.revision)) {
         listing.emplace(key.substr(1), std::move(*stored));
+      }
+    }
+    // The notes of the last one may be on the next page.
+    if (page.more && listing.contains(page.entries.back().key.substr(1))) {
+      ASPEN_CO_TRY(const kv::GetReply notes, co_await store.get(cx, {page.entries.back().key + kNotesMark}));
+      if (notes.record) attach_notes(listing.rbegin()->second, &*notes.record);
     }
   }
   if (listing.empty()) co_return listing;
@@ -84,6 +100,22 @@ rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, By
 
 std::string label(std::string_view name) {
   return "daemon " + aspen::quoted(name, module::kNameBytesMax);
+}
+
+void attach_notes(Stored& stored, const kv::Record* row) {
+  Record& record = stored.record;
+  std::optional<Notes> read;
+  if (row != nullptr && row->mod_revision >= stored.life) {
+    if (Result<Notes> decoded = codec::decode<Notes>(row->value, "daemon notes")) read = std::move(*decoded);
+  }
+  const bool current = read && read->epoch == record.epoch;
+  record.notes = current ? *read : Notes{.epoch = record.epoch, .unchecked = record.epoch != 0};
+  record.notes.state_epoch = record.checkpoint.epoch;
+  if (read && read->state_epoch == record.checkpoint.epoch) {
+    record.notes.state_version = read->state_version;
+  } else if (record.epoch != 0) {
+    record.notes.state_version = 0;
+  }
 }
 
 rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
@@ -112,12 +144,21 @@ kv::Compare Storage::owned_by(const std::optional<Owner>& owner) const {
 
 kv::Transaction Storage::replace_record(const Stored& from) const {
   return {.compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
-          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), codec::encode(from.record))}};
+          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), codec::encode(from.record)),
+                   store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
 }
 
 rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
-  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_record)}));
-  co_return got.record ? stored_from(*got.record, name_, got.revision) : Stored{};
+  Result<kv::RangeReply> read;
+  do {
+    read = co_await read_span(cx, store_, {key(Area::daemon_record), notes_key() + '\0'});
+  } while (!read && read.error().code == Code::COMPACTED);
+  ASPEN_CO_TRY(const kv::RangeReply rows, std::move(read));
+  if (rows.entries.empty() || rows.entries[0].key == notes_key())
+    co_return Stored{.record = {}, .stray_notes = !rows.entries.empty()};
+  ASPEN_CO_TRY(Stored stored, stored_from(rows.entries[0].record, name_, rows.revision));
+  if (rows.entries.size() > 1) attach_notes(stored, &rows.entries[1].record);
+  co_return stored;
 }
 
 rt::Task<Result<Stored>> Storage::read(rt::Cx& cx) {
@@ -149,6 +190,19 @@ rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t firs
     }
   }
   co_return batches;
+}
+
+rt::Task<Result<std::vector<Outcomes>>> Storage::read_outcomes(rt::Cx& cx, uint64_t position) {
+  kv::RangeRequest range{outcomes_key(position), outcomes_key(UINT64_MAX), kPageRows};
+  ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+  std::vector<Outcomes> rows;
+  for (const kv::KeyRecord& row : page.entries) {
+    ASPEN_CO_TRY(Outcomes read, decode_row<Outcomes>(row.record.value, name_));
+    if (row.key != outcomes_key(read.first + read.outcomes.size() - 1))
+      co_return fail(Code::CORRUPT, "the outcomes of {} are damaged at event {}", label(name_), read.first);
+    rows.push_back(std::move(read));
+  }
+  co_return rows;
 }
 
 rt::Task<Result<std::unique_ptr<module::SystemWatch>>> Storage::watch_log(rt::Cx& cx,
@@ -243,6 +297,7 @@ rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner
 rt::Task<Result<>> Storage::release(rt::Cx& cx, Stored from) {
   from.record.migration = 0;
   kv::Transaction transaction = replace_record(from);
+  if (from.record.phase == Phase::stopping) transaction.then.pop_back();  // its notes no longer matter
   transaction.then.push_back(store_op(kv::Op::Kind::erase, key(Area::daemon_owner)));
   return commit(cx, std::move(transaction));
 }
@@ -250,20 +305,24 @@ rt::Task<Result<>> Storage::release(rt::Cx& cx, Stored from) {
 rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change) {
   for (std::optional<Bytes> written;;) {
     ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
-    if (written == codec::encode(stored.record)) co_return Result<>();
+    if (written == encode_rows(stored.record)) co_return Result<>();
     change(stored.record);
     stored.owner = owner;
-    written = codec::encode(stored.record);
+    written = encode_rows(stored.record);
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, replace_record(stored)));
     if (reply.succeeded) co_return Result<>();
     if (reply.failed_compare == 0) co_return fenced_error();
   }
 }
 
-rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch) {
+rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch, const Outcomes& outcomes) {
   kv::Transaction transaction;
   if (!ASPEN_MUTANT("daemon-appends-unfenced")) transaction.compares = {owned_by(owner)};
-  put_batch(transaction, batch);
+  if (!batch.inputs.empty()) put_batch(transaction, batch);
+  if (!outcomes.outcomes.empty()) {
+    const uint64_t last = outcomes.first + outcomes.outcomes.size() - 1;
+    transaction.then.push_back(store_op(kv::Op::Kind::put, outcomes_key(last), codec::encode(outcomes)));
+  }
   return commit(cx, std::move(transaction));
 }
 
@@ -313,6 +372,7 @@ rt::Task<Result<>> Storage::truncate(rt::Cx& cx, Owner owner, CheckpointId curre
   ASPEN_CO_CHECK(co_await erase_range(cx, owned, key(Area::daemon_checkpoint, {}), kept));
   ASPEN_CO_CHECK(co_await erase_range(cx, owned, prefix_end(kept),
                                       key(Area::daemon_checkpoint, {owner.epoch, last_number + 1})));
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, outcomes_key(0), outcomes_key(current.position + 1)));
   co_return co_await erase_range(cx, owned, key(Area::daemon_input, {}),
                                  key(Area::daemon_input, {current.position + 1}));
 }
@@ -325,7 +385,8 @@ rt::Task<Result<>> Storage::erase(rt::Cx& cx, uint64_t record_revision) {
     ASPEN_CO_CHECK(co_await erase_range(cx, stopping, key(area, {}), prefix_end(key(area, {}))));
   }
   kv::Transaction last{.compares = {stopping},
-                       .then = {store_op(kv::Op::Kind::erase, key(Area::daemon_record))}};
+                       .then = {store_op(kv::Op::Kind::erase, key(Area::daemon_record)),
+                                store_op(kv::Op::Kind::erase, notes_key())}};
   co_return co_await commit(cx, std::move(last));
 }
 

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/base/codes.h"
 #include "core/crypto/grant.h"
 #include "core/daemon/protocol.h"
 #include "core/module/system_store.h"
@@ -14,6 +15,9 @@ namespace aspen::daemon {
 
 // The instance has lost the daemon through no fault of its own.
 inline constexpr Code kFenced = Code::UNAVAILABLE;
+
+// Its replay has disagreed with the first run. Callers get REMOTE_ERROR.
+inline constexpr Code kDiverged = code::WRONG_KIND;
 
 // `daemon "name"`, for messages.
 std::string label(std::string_view name);
@@ -25,11 +29,17 @@ struct Stored {
   std::optional<Owner> owner = {};
   uint64_t owner_revision = 0;
   uint64_t read_revision = 0;  // of the store when the record was read
+  bool stray_notes = false;    // an earlier release has deleted the daemon, and left that row
 
   bool exists() const { return life != 0 && record.phase != Phase::stopping; }
   // The two rows are read one after the other, so their epochs can differ.
   bool hosted() const { return owner && owner->epoch == record.epoch; }
 };
+
+// The key of a daemon's Notes is that of its record and this byte.
+inline constexpr char kNotesMark = 0;
+// Sets the notes of a record that exists. `row` may be null, or from before an earlier release took over.
+void attach_notes(Stored& stored, const kv::Record* row);
 
 using Listing = std::map<std::string, Stored>;
 
@@ -50,6 +60,8 @@ class Storage {
   rt::Task<Result<Stored>> find(rt::Cx& cx);
   // The next batches from position `first` on; empty at the end of the log.
   rt::Task<Result<std::vector<Batch>>> read_log(rt::Cx& cx, uint64_t first, uint64_t revision = 0);
+  // The next outcomes, beginning with the row that has `position` or else a later one; empty at the end.
+  rt::Task<Result<std::vector<Outcomes>>> read_outcomes(rt::Cx& cx, uint64_t position);
   // A checkpoint that was current at `revision` stays readable until the store compacts that revision.
   rt::Task<Result<Checkpoint>> read_checkpoint(rt::Cx& cx, CheckpointId id, uint64_t revision);
   // The next part of the program's state; empty at its end.
@@ -67,14 +79,17 @@ class Storage {
   // Writes `from.record` and leaves the daemon without an owner, on the same condition.
   rt::Task<Result<>> release(rt::Cx& cx, Stored from);
   // Deletes all rows of a daemon that is in phase `stopping` and has no owner, the record last.
+  // With revision 0, those of a daemon that has no record.
   rt::Task<Result<>> erase(rt::Cx& cx, uint64_t record_revision);
 
   // These succeed only while `owner` owns the daemon. `change` may be applied more than once.
   rt::Task<Result<>> update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change);
-  rt::Task<Result<>> append(rt::Cx& cx, Owner owner, const Batch& batch);
+  // Either may be empty.
+  rt::Task<Result<>> append(rt::Cx& cx, Owner owner, const Batch& batch, const Outcomes& outcomes);
   // Requires: every chunk but a checkpoint's last has kStateChunkBytes.
   rt::Task<Result<>> write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset, Bytes chunk);
-  // Deletes the inputs that `current` includes, and the other checkpoints up to the owner's `last_number`.
+  // Deletes the inputs and outcomes that `current` includes, and the other checkpoints up to the owner's
+  // `last_number`.
   rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
   rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
   // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
@@ -84,6 +99,11 @@ class Storage {
  private:
   Bytes key(module::Area area) const { return module::system_key(area, name_); }
   Bytes key(module::Area area, std::initializer_list<uint64_t> numbers) const;
+  Bytes notes_key() const { return key(module::Area::daemon_record) + kNotesMark; }
+  // Outcomes are by their last position, and sort before the quarantined inputs of the same area.
+  Bytes outcomes_key(uint64_t position) const {
+    return key(module::Area::daemon_quarantine, {0, 0, position});
+  }
   kv::Compare owned_by(const std::optional<Owner>& owner) const;
   kv::Transaction replace_record(const Stored& from) const;
   void put_batch(kv::Transaction& transaction, const Batch& batch) const;

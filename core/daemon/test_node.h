@@ -18,6 +18,8 @@ struct TestProgram {
   std::atomic<size_t> objects = 0;
   std::atomic<size_t> events = 0;
   std::atomic<size_t> restores = 0;
+  std::atomic<size_t> replayed = 0;
+  std::atomic<uint32_t> restored_version = 0;
   std::atomic<size_t> hung = 0;
   std::atomic<EventKind> last_control = EventKind::message;
   std::vector<Effect> effects;
@@ -52,6 +54,8 @@ struct TestProgram {
     if (work.missed > 0) state += fmt::format("(missed {})", work.missed);
     state += work.data;
     if (work.kind == WorkKind::process) ++events;
+    if (work.replaying) ++replayed;
+    if (work.kind == WorkKind::restore) restored_version = work.version;
     if (work.kind == WorkKind::restore) ++restores;
     if (work.kind == WorkKind::control) last_control = work.event;
     if (work.kind == WorkKind::destroy) states.erase(work.instance);
@@ -89,7 +93,8 @@ struct DaemonNode : node::TestNode {
     program = std::make_shared<TestProgram>();
     program->raises = raises;
     program->effects = effects;
-    program->registration = invoke(&Daemons::register_kind, kPatience, "log").value();
+    program->hangs = hangs;
+    program->registration = invoke(&Daemons::register_host, kPatience, "log", false, version).value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
           return [hosted, &modules](rt::Cx& cx) { return hosted->run(cx, modules.get<Daemons>()); };
@@ -143,6 +148,8 @@ struct DaemonNode : node::TestNode {
 
   std::shared_ptr<TestProgram> program;
   std::vector<Effect> effects;  // of the next program
+  WorkKind hangs = TestProgram::kNothing;
+  uint32_t version = 0;
 };
 
 }  // namespace aspen::daemon

@@ -74,6 +74,8 @@ struct Work {
   Bytes cause = {};
   WallNs time = 0;
   uint64_t size = 0;  // of the whole state to restore
+  bool replaying = false;
+  uint32_t version = 0;  // of the code that took the snapshot to restore
 };
 
 struct Info {
@@ -81,7 +83,7 @@ struct Info {
   std::string kind;
   std::optional<NodeId> host;  // none while it waits for one
   uint64_t epoch = 0;
-  std::string phase;  // "running", "recovering", "exited", or the phase of a migration
+  std::string phase;
   std::vector<std::string> subscriptions;
   std::optional<NodeId> target = {};  // of a migration
   bool is_volatile = false;
@@ -89,6 +91,8 @@ struct Info {
   std::string exit_reason = {};
   std::string parent = {};
   uint64_t parent_position = 0;
+  uint32_t version = 0;
+  std::string problem = {};
 };
 
 struct Migrated {

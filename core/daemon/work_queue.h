@@ -17,8 +17,9 @@ class WorkQueue {
   // Takes a part of a snapshot, or returns a part of a restore.
   using Transfer = std::function<rt::Task<Result<Bytes>>(rt::Cx&, Bytes)>;
 
-  explicit WorkQueue(std::string kind) : kind_(std::move(kind)) {}
+  WorkQueue(std::string kind, uint32_t version) : kind_(std::move(kind)), version_(version) {}
   const std::string& kind() const { return kind_; }
+  uint32_t version() const { return version_; }
   bool streams_restore() const { return streams_restore_; }
   void set_streams_restore(bool streams) { streams_restore_ = streams; }
   // How many objects the program has.
@@ -52,6 +53,7 @@ class WorkQueue {
   Open* unanswered(uint64_t work, WorkKind kind);
 
   std::string kind_;
+  uint32_t version_;
   bool streams_restore_ = false;
   std::deque<Work> ready_;
   std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id

@@ -14,10 +14,13 @@ bool put_manages(const kv::Op& put, const kv::StateMachine& machine) {
     case Area::placement:
     case Area::audit:
       return true;
+    // The notes of a daemon that an earlier release made are new.
+    case Area::daemon_record:
+      if (put.key.back() == 0 && put.value.size() <= kRewriteGrowthBytesMax) return true;
+      [[fallthrough]];
     // One for each object, whose data is elsewhere.
     case Area::blob:
     case Area::event_log:
-    case Area::daemon_record:
     case Area::daemon_group: {
       const Result<kv::GetReply> row = machine.get({.key = put.key}, kv::Keyspace::system);
       return row && row->record && put.value.size() <= row->record->value.size() + kRewriteGrowthBytesMax;

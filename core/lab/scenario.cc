@@ -16,6 +16,7 @@
 #include "core/lab/workloads/blob_load.h"
 #include "core/lab/workloads/channel_load.h"
 #include "core/lab/workloads/daemon_matrix.h"
+#include "core/lab/workloads/deploy_load.h"
 #include "core/lab/workloads/directory_load.h"
 #include "core/lab/workloads/draft_load.h"
 #include "core/lab/workloads/eventlog_load.h"
@@ -367,6 +368,14 @@ const std::vector<Scenario>& table() {
        .pause_mean = kSecond,
        .script = writer,
        .load = load<DaemonMatrix>},
+      {.info = {"daemon-deploy", "changed code is deployed during migrations, drains and crashes"},
+       .clients = 1,
+       .duration = 10 * kSecond,
+       .cluster = {.client_machines = 2, .clients_fail = true},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 100 * kMillisecond,
+       .load = load<DeployLoad>},
       {.info = {"supervision", "supervisors and groups of daemons converge through crashes and drains"},
        .clients = 1,
        .duration = 10 * kSecond,

@@ -39,6 +39,7 @@ struct DeployOptions {
   uint64_t fuel = 0;
   uint32_t children = 0;
   DurationNs time_limit = 0;
+  uint32_t version = 0;
 };
 
 struct RunResult {
@@ -64,6 +65,7 @@ struct DeploymentInfo {
   DurationNs time_limit = 0;
   std::vector<std::string> methods = {};
   uint32_t hosts = 0;
+  uint32_t version = 0;
 };
 
 struct Removed {

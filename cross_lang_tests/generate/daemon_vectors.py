@@ -83,6 +83,27 @@ CHECKPOINT: Row = {
     "chains": [{"to": CHANNEL, "sequence": 9, "hash": bytes(32)}],
     "outputs": [{"to": CHANNEL, "sequence": 9, "cause": b"cause", "data": b"41"}],
 }
+NO_SUSPECT: Row = {"position": 0, "attempts": 0, "running": False}
+NOTES: Row = {
+    "message": 9,
+    "epoch": 2,
+    "version": 3,
+    "state_version": Some(1),
+    "state_epoch": 1,
+    "unchecked": False,
+    "accepted": False,
+    "paused": True,
+    "constructor": NO_SUSPECT,
+    "restore": NO_SUSPECT,
+    "snapshot": SUSPECT | {"position": 0},
+    "copy": NO_SUSPECT,
+    "trouble": 2,
+    "problem": "event 301 raised",
+    "waits_for": "orders",
+    "tolerated": {"position": 17, "text": "event 17 gave another reply"},
+}
+OUTCOME: Row = {"outcome_kind": 0, "reply": 2**32 - 1, "effects": 5, "outputs": [6, 7], "sequence": 9}
+OUTCOMES: Row = {"message": 10, "first": 301, "outcomes": [OUTCOME]}
 
 
 def request(command: Row, name: str = "visits") -> Row:
@@ -116,6 +137,8 @@ def daemon() -> Row:
         "batch": {"message": 6, "epoch": 2, "first": 1, "inputs": [INPUT], "time": 10**18, "processed": 0},
         "quarantined": {"message": 8, "id": 1, "suspect": SUSPECT, "reason": "boom", "time": 10**18, "input": INPUT},
         "checkpoint": CHECKPOINT,
+        "notes": NOTES,
+        "outcomes": OUTCOMES,
     }
     return {
         "valid": [valid("frame", *one) for one in frames.items()] + [valid("row", *one) for one in rows.items()],
@@ -125,6 +148,8 @@ def daemon() -> Row:
             invalid("frame", "a phase of the source", request(STEP | {"phase": 2}), "out of range"),
             invalid("frame", "a long name", request(STEP, "n" * 256), "too long"),
             invalid("row", "phase 10", RECORD | {"phase": 10}, "out of range"),
+            invalid("row", "trouble 4", NOTES | {"trouble": 4}, "out of range"),
+            invalid("row", "a wide digest", OUTCOMES | {"outcomes": [OUTCOME | {"reply": 2**32}]}, "out of range"),
             invalid("row", "a newer format", RECORD | {"message": 99}, "unknown kind"),
         ],
     }

@@ -29,6 +29,7 @@ def fleet() -> Row:
             valid("frame", "report", response({"message": 20, "number": 3, "blocked": 1, "obstacle": RAISED})),
             valid("row", "draining", {"message": 20, "state": 2}),
             valid("row", "freeze", {"message": 21, "until": 10**18}),
+            valid("row", "kind offer", {"message": 23, "version": 2, "failing": True}),
             valid("row", "supervisor", GROUP),
         ],
         "invalid": [

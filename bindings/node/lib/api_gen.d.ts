@@ -65,9 +65,9 @@ export interface AuditEntry {
   signers: string[];
 }
 
-/** Forces `evict`, `restart`, `cutover` or `abort` on the daemon `target`; or, with an empty target,
- * `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request signed,
- * and submit that. */
+/** Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
+ * target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
+ * signed, and submit that. */
 export function force(
   node: NodeHandle, tag: number, timeoutNs: number, action: string, target: string, to: string, durationNs: number, required: number, keys: readonly string[], lifetimeNs: number, dryRun: boolean,
 ): Promise<ForcedAction>;
@@ -790,6 +790,10 @@ export interface DaemonWork {
   timeNs: number;
   /** of the whole state to restore */
   size: bigint;
+  /** the event has been processed before */
+  replaying: boolean;
+  /** of the code that took the snapshot to restore */
+  version: number;
 }
 
 /** A daemon and where it runs. */
@@ -800,7 +804,7 @@ export interface DaemonInfo {
   host: string;
   /** rises with every migration and restart */
   epoch: bigint;
-  /** `running`, `recovering`, `exited`, or the phase of a migration */
+  /** running, recovering, exited, stuck, diverged, failing, or a migration's */
   phase: string;
   /** channel patterns */
   subscriptions: string[];
@@ -815,6 +819,10 @@ export interface DaemonInfo {
   parent: string;
   /** the parent's last event in that state */
   parentPosition: bigint;
+  /** of the code that ran it last */
+  version: number;
+  /** what is wrong with it and what to do, or empty */
+  problem: string;
 }
 
 /** A completed migration. */
@@ -838,7 +846,7 @@ export interface DaemonStats {
   failed: bigint;
   /** how often a sender had to wait or was rejected */
   refused: bigint;
-  /** time spent processing */
+  /** time spent processing, with the running event */
   busyNs: number;
   /** delivered outputs */
   outputs: bigint;
@@ -898,7 +906,7 @@ export interface CausalLink {
 
 /** Makes this node a host of the daemon kind `kind`. */
 export function daemonRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number,
 ): Promise<DaemonHostHandle>;
 
 /** Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
@@ -937,7 +945,7 @@ export function daemonHostRead(
 
 /** Starts the daemon `name` on a host of `kind`. */
 export function daemonSpawn(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string, where: string,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, on: string, isVolatile: boolean, mailbox: number, rejectWhenFull: boolean, restartOnError: boolean, attemptsMax: number, checkpointIntervalNs: number, snapshot: readonly Uint8Array[], parent: string, tags: readonly string[], spread: string, where: string, wait: boolean,
 ): Promise<DaemonInfo>;
 
 /** Looks up a daemon. */
@@ -954,12 +962,12 @@ export function daemonList(
 /** Sends an event and waits for the reply. A node's events reach a daemon in order, and each acknowledged
  * event is applied exactly once. */
 export function daemonCall(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string,
 ): Promise<Buffer>;
 
 /** Sends an event. Completes when it is durable, without waiting for the reply. */
 export function daemonSend(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, event: Uint8Array, replayer: string,
 ): Promise<void>;
 
 /** Delivers the messages of the channels that match `pattern` to a daemon, as events. */
@@ -2059,7 +2067,8 @@ export function healthReady(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<void>;
 
-/** Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket expiry. */
+/** Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions, tickets and
+ * daemons. */
 export function healthDiagnose(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<Finding[]>;
@@ -2607,6 +2616,8 @@ export interface WasmDeployment {
   methods: string[];
   /** the live hosts of the pool that have seen it */
   hosts: number;
+  /** of a daemon kind */
+  version: number;
 }
 
 /** The outcome of removing a deployment. */
@@ -2627,7 +2638,7 @@ export function wasmRun(
 /** Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. `role` is job,
  * service or daemon. */
 export function wasmDeploy(
-  node: NodeHandle, tag: number, timeoutNs: number, name: string, code: Uint8Array, role: string, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, code: Uint8Array, role: string, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number, version: number,
 ): Promise<WasmDeployment>;
 
 /** Removes a deployment. Its jobs wait until it is deployed again. A daemon kind must have no daemons. */

@@ -477,7 +477,7 @@ exports.groupForget = native.groupForget;
 /** @param {unknown[]} flat */
 function readDaemonWorkList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 13) {
+  for (let at = 0; at < flat.length; at += 15) {
     records.push({
       id: flat[at + 0],
       kind: flat[at + 1],
@@ -492,6 +492,8 @@ function readDaemonWorkList(flat) {
       cause: flat[at + 10],
       timeNs: flat[at + 11],
       size: flat[at + 12],
+      replaying: flat[at + 13],
+      version: flat[at + 14],
     });
   }
   return records;
@@ -500,7 +502,7 @@ function readDaemonWorkList(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 12) {
+  for (let at = 0; at < flat.length; at += 14) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -514,6 +516,8 @@ function readDaemonInfo(flat) {
       exitReason: flat[at + 9],
       parent: flat[at + 10],
       parentPosition: flat[at + 11],
+      version: flat[at + 12],
+      problem: flat[at + 13],
     });
   }
   return records[0];
@@ -522,7 +526,7 @@ function readDaemonInfo(flat) {
 /** @param {unknown[]} flat */
 function readDaemonInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 12) {
+  for (let at = 0; at < flat.length; at += 14) {
     records.push({
       name: flat[at + 0],
       kind: flat[at + 1],
@@ -536,6 +540,8 @@ function readDaemonInfoList(flat) {
       exitReason: flat[at + 9],
       parent: flat[at + 10],
       parentPosition: flat[at + 11],
+      version: flat[at + 12],
+      problem: flat[at + 13],
     });
   }
   return records;
@@ -1873,7 +1879,7 @@ function readWasmResult(flat) {
 /** @param {unknown[]} flat */
 function readWasmDeployment(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 11) {
+  for (let at = 0; at < flat.length; at += 12) {
     records.push({
       name: flat[at + 0],
       role: flat[at + 1],
@@ -1886,6 +1892,7 @@ function readWasmDeployment(flat) {
       timeLimitNs: flat[at + 8],
       methods: flat[at + 9],
       hosts: flat[at + 10],
+      version: flat[at + 11],
     });
   }
   return records[0];
@@ -1905,7 +1912,7 @@ function readWasmRemoved(flat) {
 /** @param {unknown[]} flat */
 function readWasmDeploymentList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 11) {
+  for (let at = 0; at < flat.length; at += 12) {
     records.push({
       name: flat[at + 0],
       role: flat[at + 1],
@@ -1918,6 +1925,7 @@ function readWasmDeploymentList(flat) {
       timeLimitNs: flat[at + 8],
       methods: flat[at + 9],
       hosts: flat[at + 10],
+      version: flat[at + 11],
     });
   }
   return records;

@@ -1315,6 +1315,8 @@ void flatten_daemon_work(FlatArray& to, const aspen_daemon_work_t& from) {
   to.add(from.cause, from.cause_size);
   to.add(from.time_ns);
   to.add(from.size);
+  to.add(from.replaying);
+  to.add(from.version);
 }
 
 void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
@@ -1330,6 +1332,8 @@ void flatten_daemon_info(FlatArray& to, const aspen_daemon_info_t& from) {
   to.add(from.exit_reason);
   to.add(from.parent);
   to.add(from.parent_position);
+  to.add(from.version);
+  to.add(from.problem);
 }
 
 void flatten_migration(FlatArray& to, const aspen_migration_t& from) {
@@ -1392,11 +1396,13 @@ Napi::Value daemon_register(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_kind = in.text("kind");
   const auto c_stream_restore = in.flag("streamRestore");
+  const auto c_version = in.number<uint32_t>("version");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.stream_restore = c_stream_restore;
+  options.version = c_version;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };
@@ -1505,6 +1511,7 @@ Napi::Value daemon_spawn(Info info) {
   const auto c_tags = in.text_list("tags");
   const auto c_spread = in.text("spread");
   const auto c_where = in.text("where");
+  const auto c_wait = in.flag("wait");
   if (!in.valid()) return in.throw_error();
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
@@ -1523,6 +1530,7 @@ Napi::Value daemon_spawn(Info info) {
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.where = c_where;
+  options.wait = c_wait;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_spawn(node, c_kind, c_name, &options, queue, tag, op);
   };
@@ -1571,10 +1579,12 @@ Napi::Value daemon_call(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_event = in.bytes("event");
+  const auto c_replayer = in.text("replayer");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.replayer = c_replayer;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_call(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -1588,10 +1598,12 @@ Napi::Value daemon_send(Info info) {
   const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
   const auto c_name = in.text("name");
   const auto c_event = in.bytes("event");
+  const auto c_replayer = in.text("replayer");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.replayer = c_replayer;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_send(node, c_name, c_event.data(), c_event.size(), &options, queue, tag, op);
   };
@@ -5219,6 +5231,7 @@ void flatten_wasm_deployment(FlatArray& to, const aspen_wasm_deployment_t& from)
   to.add(from.time_limit_ns);
   to.add(from.methods, from.methods_count);
   to.add(from.hosts);
+  to.add(from.version);
 }
 
 void flatten_wasm_removed(FlatArray& to, const aspen_wasm_removed_t& from) {
@@ -5310,6 +5323,7 @@ Napi::Value wasm_deploy(Info info) {
   const auto c_fuel = in.bigint("fuel");
   const auto c_children = in.number<uint32_t>("children");
   const auto c_time_limit_ns = in.number<int64_t>("timeLimitNs");
+  const auto c_version = in.number<uint32_t>("version");
   if (!in.valid()) return in.throw_error();
   aspen_wasm_deploy_options_t options;
   aspen_wasm_deploy_options_init(&options, sizeof options);
@@ -5321,6 +5335,7 @@ Napi::Value wasm_deploy(Info info) {
   options.fuel = c_fuel;
   options.children = c_children;
   options.time_limit_ns = c_time_limit_ns;
+  options.version = c_version;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_wasm_deploy(node, c_name, c_code.data(), c_code.size(), c_role, &options, queue, tag, op);
   };

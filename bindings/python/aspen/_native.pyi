@@ -417,9 +417,9 @@ def read_audit_entry_list(op: Op, /) -> list[tuple[int, int, str, str, str, str,
 def force(
     node: Node, action: str, target: str, to: str, duration_ns: int, required: int, keys: list[str], lifetime_ns: int, dry_run: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Forces `evict`, `restart`, `cutover` or `abort` on the daemon `target`; or, with an empty target,
-    `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request signed,
-    and submit that. Result: read_forced_action."""
+    """Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
+    target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
+    signed, and submit that. Result: read_forced_action."""
 
 def force_submit(
     node: Node, request: str, signatures: list[str], dry_run: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -901,16 +901,17 @@ class DaemonHost:
 
 def take_daemon_host(op: Op, /) -> DaemonHost: ...
 
-def read_daemon_work_list(op: Op, /) -> list[tuple[int, int, int, str, bytes, str, int, int, int, str, bytes, int, int]]:
-    """(id, kind, instance, name, data, channel, position, missed, event, source, cause, time_ns, size)"""
+def read_daemon_work_list(op: Op, /) -> list[tuple[int, int, int, str, bytes, str, int, int, int, str, bytes, int, int, bool, int]]:
+    """(id, kind, instance, name, data, channel, position, missed, event, source, cause, time_ns, size,
+    replaying, version)"""
 
-def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int]:
+def read_daemon_info(op: Op, /) -> tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str]:
     """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
-    parent_position)"""
+    parent_position, version, problem)"""
 
-def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int]]:
+def read_daemon_info_list(op: Op, /) -> list[tuple[str, str, str, int, str, list[str], str, bool, str, str, str, int, int, str]]:
     """(name, kind, host, epoch, phase, subscriptions, target, is_volatile, group, exit_reason, parent,
-    parent_position)"""
+    parent_position, version, problem)"""
 
 def read_migration(op: Op, /) -> tuple[str, int, int]:
     """(host, epoch, pause_ns)"""
@@ -929,7 +930,7 @@ def read_causal_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str,
     """(daemon, position, index, target, hash, previous, parent)"""
 
 def daemon_register(
-    node: Node, kind: str, stream_restore: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, stream_restore: bool, version: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the daemon kind `kind`. Result: take_daemon_host."""
 
@@ -969,7 +970,7 @@ def daemon_host_read(
     Result: Op.reply."""
 
 def daemon_spawn(
-    node: Node, kind: str, name: str, on: str, is_volatile: bool, mailbox: int, reject_when_full: bool, restart_on_error: bool, attempts_max: int, checkpoint_interval_ns: int, snapshot: list[bytes], parent: str, tags: list[str], spread: str, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, name: str, on: str, is_volatile: bool, mailbox: int, reject_when_full: bool, restart_on_error: bool, attempts_max: int, checkpoint_interval_ns: int, snapshot: list[bytes], parent: str, tags: list[str], spread: str, where: str, wait: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts the daemon `name` on a host of `kind`. Result: read_daemon_info."""
 
@@ -985,13 +986,13 @@ def daemon_list(
     empty page is the end. Result: read_daemon_info_list."""
 
 def daemon_call(
-    node: Node, name: str, event: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, replayer: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event and waits for the reply. A node's events reach a daemon in order, and each
     acknowledged event is applied exactly once. Result: Op.reply."""
 
 def daemon_send(
-    node: Node, name: str, event: bytes, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, event: bytes, replayer: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Sends an event. Completes when it is durable, without waiting for the reply."""
 
@@ -1847,8 +1848,8 @@ def health_ready(
 def health_diagnose(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions and ticket
-    expiry. Result: read_finding_list."""
+    """Checks the quorum, reachability, MTU, clock skew, sync latency, free space, versions, tickets and
+    daemons. Result: read_finding_list."""
 
 def metrics_text(
     node: Node, of: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2261,14 +2262,16 @@ def take_wasm_host(op: Op, /) -> WasmHost: ...
 def read_wasm_result(op: Op, /) -> tuple[bytes, bool, int, str]:
     """(output, json, fuel, job)"""
 
-def read_wasm_deployment(op: Op, /) -> tuple[str, str, str, str, list[str], int, int, int, int, list[str], int]:
-    """(name, role, digest, pool, allow, memory_bytes, fuel, children, time_limit_ns, methods, hosts)"""
+def read_wasm_deployment(op: Op, /) -> tuple[str, str, str, str, list[str], int, int, int, int, list[str], int, int]:
+    """(name, role, digest, pool, allow, memory_bytes, fuel, children, time_limit_ns, methods, hosts,
+    version)"""
 
 def read_wasm_removed(op: Op, /) -> tuple[bool]:
     """(existed)"""
 
-def read_wasm_deployment_list(op: Op, /) -> list[tuple[str, str, str, str, list[str], int, int, int, int, list[str], int]]:
-    """(name, role, digest, pool, allow, memory_bytes, fuel, children, time_limit_ns, methods, hosts)"""
+def read_wasm_deployment_list(op: Op, /) -> list[tuple[str, str, str, str, list[str], int, int, int, int, list[str], int, int]]:
+    """(name, role, digest, pool, allow, memory_bytes, fuel, children, time_limit_ns, methods, hosts,
+    version)"""
 
 def wasm_start_host(
     node: Node, pool: str, allow: list[str], memory_bytes: int, fuel: int, children: int, time_limit_ns: int, concurrency: int, instances: int, library: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2283,7 +2286,7 @@ def wasm_run(
     Result: read_wasm_result."""
 
 def wasm_deploy(
-    node: Node, name: str, code: bytes, role: str, pool: str, allow: list[str], memory_bytes: int, fuel: int, children: int, time_limit_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, name: str, code: bytes, role: str, pool: str, allow: list[str], memory_bytes: int, fuel: int, children: int, time_limit_ns: int, version: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. `role` is
     job, service or daemon. Result: read_wasm_deployment."""

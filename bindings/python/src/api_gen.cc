@@ -1019,15 +1019,16 @@ py::tuple daemon_work_tuple(const aspen_daemon_work_t& from) {
                         to_python(from.name), to_python(from.data, from.data_size), to_python(from.channel),
                         to_python(from.position), to_python(from.missed), to_python(from.event),
                         to_python(from.source), to_python(from.cause, from.cause_size),
-                        to_python(from.time_ns), to_python(from.size));
+                        to_python(from.time_ns), to_python(from.size), to_python(from.replaying),
+                        to_python(from.version));
 }
 
 py::tuple daemon_info_tuple(const aspen_daemon_info_t& from) {
-  return py::make_tuple(to_python(from.name), to_python(from.kind), to_python(from.host),
-                        to_python(from.epoch), to_python(from.phase),
-                        to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
-                        to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason),
-                        to_python(from.parent), to_python(from.parent_position));
+  return py::make_tuple(
+      to_python(from.name), to_python(from.kind), to_python(from.host), to_python(from.epoch),
+      to_python(from.phase), to_python(from.subscriptions, from.subscriptions_count), to_python(from.target),
+      to_python(from.is_volatile), to_python(from.group), to_python(from.exit_reason), to_python(from.parent),
+      to_python(from.parent_position), to_python(from.version), to_python(from.problem));
 }
 
 py::tuple migration_tuple(const aspen_migration_t& from) {
@@ -1059,15 +1060,17 @@ py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
                         to_python(from.parent));
 }
 
-Op daemon_register(Node& node, const py::str& kind, bool stream_restore, int64_t timeout_ns, Queue* queue,
-                   uint64_t tag) {
+Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version, int64_t timeout_ns,
+                   Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
+  const auto c_version = version;
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.stream_restore = c_stream_restore;
+  options.version = c_version;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -1138,7 +1141,7 @@ Op daemon_host_read(DaemonHost& daemon_host, uint64_t work, int64_t timeout_ns, 
 Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::str& on, bool is_volatile,
                 uint32_t mailbox, bool reject_when_full, bool restart_on_error, uint32_t attempts_max,
                 int64_t checkpoint_interval_ns, const std::vector<py::bytes>& snapshot, const py::str& parent,
-                const std::vector<py::str>& tags, const py::str& spread, const py::str& where,
+                const std::vector<py::str>& tags, const py::str& spread, const py::str& where, bool wait,
                 int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_name = c_text("name", name);
@@ -1154,6 +1157,7 @@ Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::
   const auto c_tags = c_text_list("tags", tags);
   const auto c_spread = c_text("spread", spread);
   const auto c_where = c_text("where", where);
+  const auto c_wait = static_cast<uint8_t>(wait);
   const auto c_timeout_ns = timeout_ns;
   aspen_spawn_options_t options;
   aspen_spawn_options_init(&options, sizeof options);
@@ -1172,6 +1176,7 @@ Op daemon_spawn(Node& node, const py::str& kind, const py::str& name, const py::
   options.tags_count = c_tags.size();
   options.spread = c_spread;
   options.where = c_where;
+  options.wait = c_wait;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_spawn(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
@@ -1201,28 +1206,32 @@ Op daemon_list(Node& node, const py::str& after, int64_t timeout_ns, Queue* queu
   return made(status, op, "aspen_daemon_list");
 }
 
-Op daemon_call(Node& node, const py::str& name, const py::bytes& event, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
+Op daemon_call(Node& node, const py::str& name, const py::bytes& event, const py::str& replayer,
+               int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
+  const auto c_replayer = c_text("replayer", replayer);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.replayer = c_replayer;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_call(node.handle(), c_name, c_event.data(), c_event.size(), &options,
                                            queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_call");
 }
 
-Op daemon_send(Node& node, const py::str& name, const py::bytes& event, int64_t timeout_ns, Queue* queue,
-               uint64_t tag) {
+Op daemon_send(Node& node, const py::str& name, const py::bytes& event, const py::str& replayer,
+               int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_event = std::string_view(event);
+  const auto c_replayer = c_text("replayer", replayer);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_event_options_t options;
   aspen_daemon_event_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
+  options.replayer = c_replayer;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_daemon_send(node.handle(), c_name, c_event.data(), c_event.size(), &options,
                                            queue_of({queue, tag}), tag, &op);
@@ -4053,7 +4062,7 @@ py::tuple wasm_deployment_tuple(const aspen_wasm_deployment_t& from) {
                         to_python(from.pool), to_python(from.allow, from.allow_count),
                         to_python(from.memory_bytes), to_python(from.fuel), to_python(from.children),
                         to_python(from.time_limit_ns), to_python(from.methods, from.methods_count),
-                        to_python(from.hosts));
+                        to_python(from.hosts), to_python(from.version));
 }
 
 py::tuple wasm_removed_tuple(const aspen_wasm_removed_t& from) {
@@ -4127,7 +4136,8 @@ Op wasm_run(Node& node, const py::bytes& code, const py::bytes& input, const py:
 
 Op wasm_deploy(Node& node, const py::str& name, const py::bytes& code, const py::str& role,
                const py::str& pool, const std::vector<py::str>& allow, uint64_t memory_bytes, uint64_t fuel,
-               uint32_t children, int64_t time_limit_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+               uint32_t children, int64_t time_limit_ns, uint32_t version, int64_t timeout_ns, Queue* queue,
+               uint64_t tag) {
   const auto c_name = c_text("name", name);
   const auto c_code = std::string_view(code);
   const auto c_role = c_text("role", role);
@@ -4137,6 +4147,7 @@ Op wasm_deploy(Node& node, const py::str& name, const py::bytes& code, const py:
   const auto c_fuel = fuel;
   const auto c_children = children;
   const auto c_time_limit_ns = time_limit_ns;
+  const auto c_version = version;
   const auto c_timeout_ns = timeout_ns;
   aspen_wasm_deploy_options_t options;
   aspen_wasm_deploy_options_init(&options, sizeof options);
@@ -4148,6 +4159,7 @@ Op wasm_deploy(Node& node, const py::str& name, const py::bytes& code, const py:
   options.fuel = c_fuel;
   options.children = c_children;
   options.time_limit_ns = c_time_limit_ns;
+  options.version = c_version;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_wasm_deploy(node.handle(), c_name, c_code.data(), c_code.size(), c_role,
                                            &options, queue_of({queue, tag}), tag, &op);

@@ -113,7 +113,11 @@ std::vector<NodeId> Controller::choose_standbys(const Group& group) const {
   const Record& record = group.members[0].record;
   const Placer& placer = *services_.placer;
   if (!group.members[0].hosted() || record.phase != Phase::running) return record.policy.standbys;
-  const Peers providers = placer.providers(record);
+  Peers providers = placer.providers(record);
+  // A standby processes the same events.
+  std::erase_if(providers, [&](const mesh::Peer* peer) {
+    return offer_of(*peer, record.kind).version != record.notes.version;
+  });
   std::vector<NodeId> chosen;
   HostCounts copies{{record.host, 1}};
   const auto add = [&](const NodeId& node) {
@@ -149,8 +153,11 @@ std::optional<std::pair<size_t, NodeId>> Controller::find_move(const Group& grou
   for (const auto& [host, index] : last_member) {
     const Record& record = group.members[index].record;
     const Peers providers = placer.providers(record);
-    const Peers peers =
-        eligible(providers, group.member_name(index), record, placer.rules()).value_or(Peers());
+    Peers peers = eligible(providers, group.member_name(index), record, placer.rules()).value_or(Peers());
+    std::erase_if(peers, [&](const mesh::Peer* peer) {
+      const KindOffer offer = offer_of(*peer, record.kind);
+      return peer->id() != host && (offer.failing || offer.version < record.notes.version);
+    });
     const auto current = std::ranges::find(peers, host, &mesh::Peer::id);
     if (current == peers.end() || (*current)->state != mesh::State::alive) continue;
     --counts[host];

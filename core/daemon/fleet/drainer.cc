@@ -30,77 +30,138 @@ void Drainer::sweep() {
 
 void Drainer::enqueue(const std::string& name) {
   const std::shared_ptr<Instance> instance = host_.find(name);
-  if (!instance || !must_leave(*instance) || services_.tasks.cancelled() || !pending_.insert(name).second)
+  if (!instance || !must_leave(*instance) || syncing_.contains(instance->kind()) ||
+      services_.tasks.cancelled() || !pending_.insert(name).second)
     return;
   queue_.push_back(name);
-  if (workers_ == kMovesMax) return;
-  ++workers_;
-  services_.tasks.spawn("daemon drain", [this](rt::Cx& cx) { return work(cx); });
+  start_moves();
 }
 
-rt::Task<Result<>> Drainer::work(rt::Cx& cx) {
-  while (!queue_.empty()) {
-    const std::string name = std::move(queue_.front());
-    queue_.pop_front();
-    const std::shared_ptr<Instance> instance = host_.find(name);
-    Result<> moved;
-    if (instance && must_leave(*instance)) moved = co_await move(cx, instance);
-    if (!moved && host_.retiring(instance->kind())) {
-      std::ignore = co_await instance->prepare_shutdown(cx);
-      instance->end({kFenced, "its host is closing"});
-      moved = {};
-    }
-    ASPEN_CO_CHECK(cx.checkpoint());
-    obstacles_.erase(name);
-    pending_.erase(name);
-    if (!moved) obstacles_.emplace(name, moved.error());
-    if (host_.find(name) && !retry_.armed()) {
-      retry_delay_ = std::clamp(2 * retry_delay_, kRecheckPeriod, kRestartDelayMax);
-      retry_.arm(cx.after(retry_delay_));
-    }
-    progress_at_ = cx.now();
-    changed_.notify_all();
+void Drainer::start_moves() {
+  for (; moves_ < kMovesMax && !queue_.empty(); queue_.pop_front()) {
+    ++moves_;
+    services_.tasks.spawn("daemon drain",
+                          [this, name = queue_.front()](rt::Cx& cx) { return work(cx, name); });
   }
-  --workers_;
+}
+
+rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
+  const std::shared_ptr<Instance> instance = host_.find(name);
+  bool counted = true;
+  const auto make_room = [&] {
+    if (!std::exchange(counted, false)) return;
+    --moves_;
+    if (!services_.tasks.cancelled()) start_moves();
+  };
+  Result<> moved;
+  const auto leave = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    moved = co_await move(task, instance);
+    if (!moved && host_.retiring(instance->kind()) && !instance->closing())
+      moved = co_await shut_down(task, instance);
+    co_return Result<>();
+  };
+  const auto watch = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    for (const TimeNs began = task.now();;) {
+      // A constructor or restore may hang too.
+      const TimeNs since = instance->stage() == Instance::Stage::running ? instance->busy_since() : began;
+      if (since <= task.now() - kMoveYieldTime) make_room();
+      ASPEN_CO_CHECK(co_await task.sleep(counted ? kMoveYieldTime / 2 : kControlTimeMax));
+    }
+  };
+  if (instance && must_leave(*instance)) std::ignore = co_await first_of(cx, leave, watch);
+  make_room();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  obstacles_.erase(name);
+  pending_.erase(name);
+  if (!moved) obstacles_.emplace(name, moved.error());
+  if (host_.find(name) && !retry_.armed()) {
+    retry_delay_ = std::clamp(2 * retry_delay_, kRecheckPeriod, kRestartDelayMax);
+    retry_.arm(cx.after(retry_delay_));
+  }
+  progress_at_ = cx.now();
+  changed_.notify_all();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance) {
+  std::ignore = co_await instance->prepare_shutdown(cx);
+  instance->end({kFenced, "its host is closing"});
+  progress_at_ = cx.now();
+  changed_.notify_all();
   co_return Result<>();
 }
 
 rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance) {
   const std::string& name = instance->name();
-  if (!co_await instance->wait_running(cx)) co_return Result<>();
+  if (host_.retiring(instance->kind()) && instance->stage() == Instance::Stage::acquired &&
+      instance->migration() == 0)
+    co_return fail(Code::UNAVAILABLE, "it is restarting");
+  if (!co_await instance->wait_running(cx) || instance->closing()) co_return Result<>();
   if (services_.placer->providers({.kind = instance->kind()}).empty())
     co_return fail(Code::NOT_FOUND, "there is no other host");
+  // The snapshot of a hung daemon would occupy one of the host's requests.
+  while (instance->busy_since() <= cx.now() - kMoveYieldTime && host_.find(name) == instance)
+    ASPEN_CO_CHECK(co_await cx.sleep(kMoveYieldTime / 2));
   ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).read(cx));
   if (stored.owner != instance->owner()) co_return Result<>();
   ASPEN_CO_TRY(const NodeId target, co_await services_.placer->choose(cx, name, stored.record, {}));
   instance->control(EventKind::drain);
-  ASPEN_CO_CHECK(co_await Control(services_, name).migrate(cx, target));
+  ASPEN_CO_CHECK(co_await Control(services_, name).migrate(cx, target, true));
   co_return Result<>();
 }
 
 void Drainer::retire(uint64_t registration) {
   if (!host_.begin_retiring(registration)) return;
-  const auto busy = [this, registration] {
-    const std::shared_ptr<WorkQueue> queue = host_.queue(registration);
-    return queue && std::ranges::any_of(host_.instances(), [&](const auto& entry) {
-             return entry.second->kind() == queue->kind() && pending_.contains(entry.first);
-           });
-  };
-  sweep();
-  if (!busy()) return host_.remove_kind(registration);
+  const std::string kind = host_.queue(registration)->kind();
+  if (std::ranges::none_of(host_.instances(), [&](const auto& entry) {
+        return entry.second->kind() == kind && !entry.second->following();
+      }))
+    return host_.remove_kind(registration);
   ++retiring_;
-  services_.tasks.spawn("daemon hand-over", [this, registration, busy](rt::Cx& cx) -> rt::Task<Result<>> {
-    progress_at_ = cx.now();
-    for (const TimeNs limit = cx.after(kHandOverTimeMax); busy();) {
-      const TimeNs until = std::min(limit, progress_at_ + kHandOverStallTime);
-      if (cx.now() >= until) break;
-      ASPEN_CO_CHECK(co_await wait_until(cx, changed_, until));
-    }
+  syncing_.insert(kind);
+  services_.tasks.spawn("daemon hand-over", [this, registration, kind](rt::Cx& cx) -> rt::Task<Result<>> {
+    const Result<> finished = co_await finish_retiring(cx, kind);
     host_.remove_kind(registration);
     --retiring_;
     changed_.notify_all();
-    co_return Result<>();
+    co_return finished;
   });
+}
+
+rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
+  // Gossip may not have brought the host that is to replace this one.
+  std::ignore = co_await within(cx, kConsultTime, [this](rt::Cx& task) { return services_.mesh.sync(task); });
+  syncing_.erase(kind);
+  sweep();
+  ASPEN_CO_CHECK(co_await wait_for_kind(cx, kind));
+  // Their moves have stalled, or never began.
+  bool any = false;
+  for (const auto& [name, instance] : host_.instances()) {
+    if (instance->kind() != kind || instance->following() || instance->closing()) continue;
+    if (instance->stage() == Instance::Stage::running && !instance->why_stuck().empty()) continue;
+    any = true;
+    services_.tasks.spawn("daemon shutdown",
+                          [this, instance](rt::Cx& task) { return shut_down(task, instance); });
+  }
+  if (!any) co_return Result<>();
+  co_return co_await wait_for_kind(cx, kind);
+}
+
+rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
+  progress_at_ = cx.now();
+  for (const TimeNs limit = cx.after(kHandOverTimeMax);;) {
+    TimeNs until = 0;
+    for (const auto& [name, instance] : host_.instances()) {
+      if (instance->kind() != kind || instance->following()) continue;
+      // One that is idle may be waiting for its turn.
+      const bool may_wait = instance->busy_since() == kNever || instance->stage() != Instance::Stage::running;
+      until = std::max({until, instance->patience(), may_wait ? progress_at_ + kHandOverStallTime : 0});
+      if (until > cx.now()) break;
+    }
+    until = std::min(until, limit);
+    if (cx.now() >= until) co_return Result<>();
+    ASPEN_CO_CHECK(co_await wait_until(cx, changed_, std::min(until, cx.after(kRecheckPeriod))));
+  }
 }
 
 rt::Task<Result<>> Drainer::wait_retired(rt::Cx& cx, std::string kind) {
@@ -127,6 +188,8 @@ Report Drainer::report(const std::string& name) const {
     if (instance->following()) continue;
     ++report.number;
     if (obstacles_.contains(hosted) && ++report.blocked == 1) report.obstacle = obstacles_.at(hosted);
+    if (!report.obstacle && !instance->why_stuck().empty())
+      report.obstacle = Error(Code::UNAVAILABLE, instance->why_stuck());
   }
   return report;
 }

@@ -29,14 +29,19 @@ class Drainer {
   rt::Task<Result<>> hand_over(rt::Cx& cx);
   // Answers a Probe.
   Report report(const std::string& name) const;
+  bool must_leave(const Instance& instance) const;
   void stop() { retry_.disarm(); }
 
  private:
   bool draining() const;
-  bool must_leave(const Instance& instance) const;
   void sweep();
   void enqueue(const std::string& name);
-  rt::Task<Result<>> work(rt::Cx& cx);
+  void start_moves();
+  rt::Task<Result<>> work(rt::Cx& cx, std::string name);
+  rt::Task<Result<>> shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance);
+  // Waits while the kind's daemons that are leaving make progress.
+  rt::Task<Result<>> wait_for_kind(rt::Cx& cx, const std::string& kind);
+  rt::Task<Result<>> finish_retiring(rt::Cx& cx, std::string kind);
   rt::Task<Result<>> move(rt::Cx& cx, std::shared_ptr<Instance> instance);
 
   Services& services_;
@@ -44,7 +49,8 @@ class Drainer {
   std::deque<std::string> queue_;
   std::set<std::string> pending_;  // queued or moving
   std::map<std::string, Error> obstacles_;
-  size_t workers_ = 0;
+  size_t moves_ = 0;               // without those of hung daemons
+  std::set<std::string> syncing_;  // retiring kinds that wait for news of other hosts
   size_t retiring_ = 0;
   TimeNs progress_at_ = 0;
   DurationNs retry_delay_ = 0;

@@ -52,6 +52,10 @@ Edit& Edit::update(const std::string& name, const Stored& stored) {
   return expect(key, stored.revision).put(key, codec::encode(stored.record));
 }
 
+Edit& Edit::put_notes(const std::string& name, const Notes& notes) {
+  return put(system_key(Area::daemon_record, name + kNotesMark), codec::encode(notes));
+}
+
 Edit& Edit::release(const std::string& name, Stored stored) {
   stored.record.migration = 0;
   return update(name, stored).erase(system_key(Area::daemon_owner, name));

@@ -15,7 +15,7 @@ struct Span {
 
 // All rows of `span` at one revision.
 rt::Task<Result<kv::RangeReply>> read_span(rt::Cx& cx, module::SystemStore& store, Span span);
-// A daemon's record, without its owner. It does not exist if `row` is null or unreadable.
+// A daemon's record, without its owner and notes. It does not exist if `row` is null or unreadable.
 Stored parse_record(const kv::Record* row);
 
 inline bool is_alive(const Stored& stored) {
@@ -30,7 +30,9 @@ class Edit {
   Edit& erase(Bytes key);
   // Writes `stored.record` unless the record has changed since it was read.
   Edit& update(const std::string& name, const Stored& stored);
-  // The same, and removes the owner, which fences the running instance.
+  // Writes its notes too. Requires: update() or release().
+  Edit& put_notes(const std::string& name, const Notes& notes);
+  // The same as update(), and removes the owner, which fences the running instance.
   Edit& release(const std::string& name, Stored stored);
   // Begins to delete the daemon, unless its name has been reused. Its hosts finish the deletion.
   Edit& remove(const std::string& name, Stored stored);

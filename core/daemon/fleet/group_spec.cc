@@ -73,13 +73,16 @@ rt::Task<Result<>> read_members(rt::Cx& cx, module::SystemStore& store, Group& g
   group.members.assign(indexes.size(), {});
   for (const module::Area area : {module::Area::daemon_record, module::Area::daemon_owner}) {
     const Span span{Span::key(area, indexes.begin()->first).start,
-                    Span::key(area, indexes.rbegin()->first).end};
+                    Span::key(area, indexes.rbegin()->first + kNotesMark).end};
     ASPEN_CO_TRY(const kv::RangeReply rows, co_await read_span(cx, store, span));
     for (const auto& [key, row] : rows.entries) {
-      const auto found = indexes.find(key.substr(1));
+      const bool is_notes = key.back() == kNotesMark;
+      const auto found = indexes.find(key.substr(1, key.size() - (is_notes ? 2 : 1)));
       if (found == indexes.end()) continue;
       Stored& member = group.members[found->second];
-      if (area == module::Area::daemon_record) {
+      if (is_notes) {
+        if (member.life != 0) attach_notes(member, &row);
+      } else if (area == module::Area::daemon_record) {
         member = parse_record(&row);
       } else if (const Result<Owner> owner = codec::decode<Owner>(row.value, "owner")) {
         member.owner = *owner;

@@ -43,7 +43,7 @@ struct GroupSpec {
   }
 };
 
-using FleetRow = std::variant<NodeRule, Freeze, GroupSpec>;
+using FleetRow = std::variant<NodeRule, Freeze, GroupSpec, KindOffer>;
 
 // A group with its members' records, which are read after it.
 struct Group {

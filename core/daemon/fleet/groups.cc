@@ -5,6 +5,7 @@
 #include "core/daemon/fleet/placer.h"
 #include "core/daemon/sender.h"
 #include "core/daemon/snapshots.h"
+#include "core/daemon/trouble.h"
 
 namespace aspen::daemon {
 namespace {
@@ -26,7 +27,7 @@ MemberInfo describe_member(const Group& group, size_t index) {
   if (!group.has(index)) return info;
   const Stored& member = group.members[index];
   if (member.hosted() && is_alive(member)) info.host = member.record.host;
-  info.phase = to_string(is_alive(member) && !info.host ? Phase::recovering : member.record.phase);
+  info.phase = phase_of(member);
   info.exits = member.record.exit.count;
   if (info.exits > 0) info.last_exit = exit_text(member.record.exit);
   return info;
@@ -241,6 +242,11 @@ rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, B
     ASPEN_CO_TRY(const Group group, co_await read(cx, name));
     if (group.spec.type == GroupKind::supervisor)
       co_return fail(code::WRONG_KIND, "{} is a supervisor; call one of its children", group_label(name));
+    // A host that a sync does not bring has failed or left.
+    const auto unknown = [this](const Stored& member) {
+      return member.hosted() && services_.mesh.peer(member.record.host) == nullptr;
+    };
+    if (std::ranges::any_of(group.members, unknown)) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
     if (routes_.size() >= kRoutesMax) routes_.clear();
     Route fresh{{},
                 {},
@@ -251,8 +257,7 @@ rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, B
       const MemberInfo member = describe_member(group, i);
       const mesh::Peer* host = member.host ? services_.mesh.peer(*member.host) : nullptr;
       fresh.all.push_back(member.name);
-      if (member.host && (host == nullptr || host->state == mesh::State::alive))
-        fresh.healthy.push_back(member.name);
+      if (host != nullptr && host->state == mesh::State::alive) fresh.healthy.push_back(member.name);
     }
     if (fresh.all.empty())
       co_return fail(Code::NOT_FOUND, "all members of {} were stopped", group_label(name));

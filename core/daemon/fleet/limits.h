@@ -31,8 +31,13 @@ inline constexpr DurationNs kRouteTime = kSecond;                  // a caller c
 inline constexpr DurationNs kRebalanceTimeMax = 30 * kSecond;      // for one migration
 inline constexpr DurationNs kProgressPeriod = 200 * kMillisecond;  // of a drain
 
-// A closing host stops moving its daemons after the first of these, or the second without a completed move.
+// A closing host stops moving its daemons after the first of these, or the second without progress.
 inline constexpr DurationNs kHandOverTimeMax = 60 * kSecond;
 inline constexpr DurationNs kHandOverStallTime = 3 * kSecond;
+// It waits longer for a snapshot than the kStuckTime for an event.
+inline constexpr DurationNs kHandOverSnapshotTime = 10 * kSecond;
+// A daemon that is in one callback for this long leaves its place among the kMovesMax to another.
+inline constexpr DurationNs kMoveYieldTime = 250 * kMillisecond;
+inline constexpr size_t kHostsTriedMax = 8;  // by one spawn or migration
 
 }  // namespace aspen::daemon

@@ -37,6 +37,27 @@ Result<std::string> plan_migration(const Order& order, Stored stored, Edit& edit
                      label(order.daemon), record.host.short_string(), record.target.short_string());
 }
 
+Result<std::string> plan_accept(const std::string& name, Stored stored, Edit& edit) {
+  Record& record = stored.record;
+  Notes& notes = record.notes;
+  const bool fatal = record.phase == Phase::exited && notes.trouble == Trouble::fatal;
+  if (notes.trouble != Trouble::diverged && !fatal) {
+    if (std::exchange(notes.tolerated, {}).position == 0)
+      return fail(Code::INVALID_ARGUMENT, "{} has not diverged, so there is nothing to accept", label(name));
+    edit.update(name, stored).put_notes(name, notes);
+    return fmt::format("keep the state of {}, whose replay differed", label(name));
+  }
+  record.phase = Phase::recovering;
+  record.exit.is_final = false;
+  record.failure.reset();
+  notes.trouble = Trouble::none;
+  notes.tolerated = {};
+  notes.accepted = true;
+  edit.release(name, stored).put_notes(name, notes);
+  return fmt::format("go on with the state that the next replay of {} makes, although it differs",
+                     label(name));
+}
+
 }  // namespace
 
 rt::Task<Result<>> Operator::apply(rt::Cx& cx, Order order) {
@@ -44,7 +65,7 @@ rt::Task<Result<>> Operator::apply(rt::Cx& cx, Order order) {
   if (!order.node)
     co_return fail(Code::INVALID_ARGUMENT, "the node id is empty; `aspen hosts` lists the ids");
   ASPEN_CO_TRY(const Rules rules, co_await read_rules(cx, store_));
-  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  ASPEN_CO_CHECK(co_await services_.mesh.peers(cx));  // with those that have failed or left
   if (services_.mesh.peer(*order.node) == nullptr && !rules.nodes.contains(*order.node))
     co_return fail(Code::NOT_FOUND, "node {} is unknown; `aspen hosts` lists the ids",
                    order.node->short_string());
@@ -74,6 +95,7 @@ rt::Task<Result<std::string>> Operator::plan(rt::Cx& cx, Order order, bool dry_r
 
 rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& order, Edit& edit) {
   ASPEN_CO_TRY(Stored stored, co_await services_.storage(order.daemon).find(cx));
+  if (order.kind == Order::Kind::accept) co_return plan_accept(order.daemon, std::move(stored), edit);
   if (order.kind != Order::Kind::evict && order.kind != Order::Kind::restart)
     co_return plan_migration(order, std::move(stored), edit);
   Record& record = stored.record;
@@ -81,6 +103,7 @@ rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& ord
     co_return fail(Code::INVALID_ARGUMENT, "{} has exited, so it has no host; resume it",
                    label(order.daemon));
   std::string effect = fmt::format("restart {} on {}", label(order.daemon), record.host.short_string());
+  record.phase = Phase::recovering;
   if (order.kind == Order::Kind::evict) {
     const NodeId from = record.host;
     ASPEN_CO_TRY(record.host, co_await services_.placer->choose(cx, order.daemon, record, order.node, true));
@@ -88,7 +111,6 @@ rt::Task<Result<std::string>> Operator::plan_daemon(rt::Cx& cx, const Order& ord
     effect = fmt::format("evict {} from {} to {}", label(order.daemon), from.short_string(),
                          record.host.short_string());
   }
-  record.phase = Phase::recovering;
   record.failure.reset();
   edit.release(order.daemon, stored);
   co_return effect + (record.settings.is_volatile ? "; it loses the events since its last checkpoint" : "");

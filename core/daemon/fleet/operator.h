@@ -22,6 +22,7 @@ struct Order {
     restart,          // fences the instance; a host then restores the checkpoint and replays the log
     cutover,          // the target takes over once it has restored the state, without catching up first
     abort_migration,  // the daemon stays on the source, and the migration fails with UNAVAILABLE
+    accept,           // a diverged daemon goes on with the state that its next replay makes
   };
 
   Kind kind = Kind::cordon;

@@ -36,6 +36,19 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
 
 }  // namespace
 
+mesh::Offer to_offer(const std::string& kind, const KindOffer& offer) {
+  return {mesh::OfferKind::daemon_kind, kind,
+          offer.version == 0 && !offer.failing ? "" : codec::encode(offer)};
+}
+
+KindOffer offer_of(const mesh::Peer& peer, const std::string& kind) {
+  const auto found = peer.record.offers.lower_bound(to_offer(kind, {}));
+  if (found == peer.record.offers.end() || found->kind != mesh::OfferKind::daemon_kind ||
+      found->name != kind || found->detail.empty())
+    return {};
+  return codec::decode<KindOffer>(found->detail, "daemon kind").value_or(KindOffer{});
+}
+
 void Rules::apply(const Bytes& rest, const kv::Record* row) {
   if (rest == kFreezeKey) {
     freeze.reset();

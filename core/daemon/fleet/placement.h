@@ -28,6 +28,20 @@ struct Freeze {
 };
 inline constexpr const char* kFreezeKey = "freeze";
 
+// The detail of a host's offer of a kind. It is empty if it has these defaults.
+struct KindOffer {
+  static constexpr uint64_t kKind = 23;
+  uint32_t version = 0;
+  bool failing = false;  // a daemon of the kind has lately failed to start there
+
+  static void fields(auto& self, auto& field) {
+    field("version", self.version);
+    field("failing", self.failing);
+  }
+};
+mesh::Offer to_offer(const std::string& kind, const KindOffer& offer);
+KindOffer offer_of(const mesh::Peer& peer, const std::string& kind);
+
 // What operators have ordered.
 struct Rules {
   std::map<NodeId, NodeState> nodes = {};

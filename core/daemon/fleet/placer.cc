@@ -30,7 +30,21 @@ Peers Placer::providers(const Record& record) const {
   return services_.mesh.providers(mesh::OfferKind::daemon_kind, record.kind);
 }
 
-// Ties are broken by a hash, so all hosts agree. A new daemon prefers its caller.
+std::optional<NodeId> Placer::writer_of(const std::string& name, const Record& record) const {
+  const auto wrote = [&](const mesh::Peer* peer) {
+    return offer_of(*peer, record.kind).version == record.notes.version;
+  };
+  const mesh::Peer* self = services_.mesh.peer(services_.id());
+  if (record.epoch == 0 || record.notes.paused || record.notes.accepted || self == nullptr || wrote(self))
+    return {};
+  for (const mesh::Peer* peer : eligible(providers(record), name, record, rules_).value_or(Peers())) {
+    if (wrote(peer) && peer->id() != record.host) return peer->id();
+  }
+  return {};
+}
+
+// A restart prefers the version that wrote the log, and a migration none before it. Ties are broken by a
+// hash, so all hosts agree. A new daemon prefers its caller.
 Result<Rank> Placer::shortlist(const std::string& name, const Record& record,
                                const std::optional<NodeId>& wanted, const Rules& rules) const {
   Peers peers = providers(record);
@@ -42,11 +56,15 @@ Result<Rank> Placer::shortlist(const std::string& name, const Record& record,
                 wanted->short_string(), aspen::quoted(record.kind, module::kNameBytesMax));
   }
   ASPEN_TRY(peers, eligible(peers, name, record, rules));
-  std::map<std::pair<mesh::State, Hash>, NodeId> ordered;
+  std::map<std::pair<std::tuple<mesh::State, bool, bool>, Hash>, NodeId> ordered;
   for (const mesh::Peer* peer : peers) {
     const bool preferred = record.host == NodeId() && peer->id() == services_.id();
-    ordered[{peer->state, preferred ? Hash{} : hash("aspen placement", {name, peer->id().view()})}] =
-        peer->id();
+    const KindOffer offer = offer_of(*peer, record.kind);
+    const bool unsuited = record.phase == Phase::recovering && record.epoch != 0
+                              ? offer.version != record.notes.version
+                              : offer.version < record.notes.version;
+    ordered[{{peer->state, offer.failing, unsuited},
+             preferred ? Hash{} : hash("aspen placement", {name, peer->id().view()})}] = peer->id();
   }
   Rank request{record.kind, record.policy.group, record.policy.placement.spread};
   for (const auto& [order, id] : ordered) {
@@ -57,10 +75,11 @@ Result<Rank> Placer::shortlist(const std::string& name, const Record& record,
 }
 
 rt::Task<Result<NodeId>> Placer::choose(rt::Cx& cx, std::string name, Record record,
-                                        std::optional<NodeId> wanted, bool forced) {
+                                        std::optional<NodeId> wanted, bool forced, std::set<NodeId> tried) {
   ASPEN_CO_CHECK(check_placement(record.policy.placement));
   ASPEN_CO_TRY(Rules rules, co_await read_rules(cx, *services_.node.store));
   if (forced) rules.freeze.reset();
+  for (const NodeId& node : tried) rules.nodes[node] = NodeState::cordoned;
   if (!shortlist(name, record, wanted, rules)) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
   ASPEN_CO_TRY(const Rank request, shortlist(name, record, wanted, rules));
   const std::vector<NodeId>& hosts = request.candidates;
@@ -107,6 +126,10 @@ DurationNs Placer::claim_delay(const std::string& name, const Stored& stored) {
   };
   if (!ready_ || !can_take(services_.id())) return kNever;
   if (record.failure) return 0;  // the best host may be the one that fails
+  const bool sent_here = record.phase == Phase::recovering && record.host == services_.id();
+  if (const DurationNs wait = left - kClaimTime + kVersionWaitTime;
+      wait > 0 && !sent_here && writer_of(name, record) && !ASPEN_MUTANT("daemon-restarts-on-any-version"))
+    return wait;
   const auto is_warm = [&](const NodeId& node) {
     return node != services_.id() && node != record.host && shortlist(name, record, node, {});
   };

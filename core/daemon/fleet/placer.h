@@ -21,12 +21,15 @@ class Placer {
   explicit Placer(Services& services) : services_(services) {}
 
   // `wanted` if it fits, or else the best host other than the record's. `forced` ignores a freeze.
+  // The hosts in `tried` are passed over.
   rt::Task<Result<NodeId>> choose(rt::Cx& cx, std::string name, Record record, std::optional<NodeId> wanted,
-                                  bool forced = false);
+                                  bool forced = false, std::set<NodeId> tried = {});
   // The error says why no host can restart the daemon. Nodes that lack its kind are not considered.
   rt::Task<Result<>> explain(rt::Cx& cx, std::string name, Record record);
   Answer rank(const std::string& name, const Rank& request);
   Peers providers(const Record& record) const;
+  // If this host has another version than the one that wrote the daemon's log: a host of that version.
+  std::optional<NodeId> writer_of(const std::string& name, const Record& record) const;
 
   // How long this host should wait before it takes a daemon that has no owner. kNever: until the rules
   // change.

@@ -65,13 +65,15 @@ void View::poll_for_a_while() {
 }
 
 void View::on_record(const std::string& name, const kv::Record* row) {
+  if (name.ends_with(kNotesMark)) return;  // they change only with their record
   const Stored stored = parse_record(row);
   const Phase phase = stored.record.phase;
   const std::shared_ptr<Instance> instance = host_.find(name);
   const bool follows = instance && instance->following();
   const bool should_follow = std::ranges::count(stored.record.policy.standbys, services_.id()) > 0;
   // These changes leave the Owner row, which the host watches, as it is.
-  const bool unowned = !instance && (phase == Phase::recovering || phase == Phase::stopping);
+  const bool unowned =
+      !instance && (phase == Phase::recovering || phase == Phase::stopping || row == nullptr);
   if (services_.placer->on_record(name, stored) || unowned || follows || should_follow) host_.schedule(name);
   services_.drainer->on_record(name);
   relay_.on_record(name, stored);

@@ -1,0 +1,80 @@
+// Keeps an Instance's troubles in its notes, where callers and operators read them.
+#include "core/daemon/instance.h"
+
+namespace aspen::daemon {
+
+TimeNs Instance::patience() const {
+  if (busy_since() == kNever) return active_at_ + kHandOverStallTime;
+  return busy_since() + (core_.busy_with() == 0 ? kHandOverSnapshotTime : kStuckTime);
+}
+
+std::string Instance::why_stuck() const {
+  if (leaving_ || busy_since() == kNever || now() - busy_since() < kStuckTime) return {};
+  const uint64_t position = core_.busy_with();
+  return fmt::format("{} is stuck: node {} has been {} for over {} s; wait, or use `aspen force restart`",
+                     label(name_), owner_.host.short_string(),
+                     position == 0 ? "taking its snapshot" : fmt::format("processing its event {}", position),
+                     kStuckTime / kSecond);
+}
+
+bool Instance::report_is_current() const {
+  const bool is_new = stage_ >= Stage::serving && core_.divergence().position > notes().tolerated.position;
+  if (is_new || notes().waits_for != waits_for_) return false;
+  return notes().trouble == Trouble::diverged ||
+         why_stuck() == (notes().trouble == Trouble::stuck ? notes().problem : "");
+}
+
+void Instance::report() {
+  if (!owns() || leaving_) return;
+  if (!watchdog_.armed() && busy_since() != kNever && busy_since() + kStuckTime > now())
+    watchdog_.arm(busy_since() + kStuckTime);
+  if (!reporting_ && !report_is_current()) {
+    reporting_ = true;
+    launch("daemon report", [this](rt::Cx& cx) { return write_report(cx); });
+  }
+}
+
+rt::Task<Result<>> Instance::write_report(rt::Cx& cx) {
+  while (!leaving_ && !report_is_current()) {
+    const std::string stuck = why_stuck();
+    const bool is_new = core_.divergence().position > notes().tolerated.position;
+    if (!stuck.empty()) log(LogLevel::warn, "{}", stuck);
+    const Result<> written = co_await update(cx, [&, callee = waits_for_](Record& record) {
+      record.notes.waits_for = callee;
+      if (is_new) record.notes.tolerated = core_.divergence();
+      if (record.notes.trouble == Trouble::diverged) return;
+      record.notes.trouble = stuck.empty() ? Trouble::none : Trouble::stuck;
+      record.notes.problem = stuck;
+    });
+    if (!leaving_) ASPEN_CO_CHECK(written);
+  }
+  reporting_ = false;
+  co_return Result<>();
+}
+
+// Daemons that call each other serve nobody until their replays end. The first by name gives way.
+rt::Task<Result<>> Instance::watch_replay_call(rt::Cx& cx, std::string callee) {
+  if (!broke_cycle_) ASPEN_CO_CHECK(co_await cx.sleep(kReplayWaitTime));
+  waits_for_ = callee;
+  const std::shared_ptr<void> waiting(nullptr, [this](void*) {
+    waits_for_.clear();
+    report();
+  });
+  report();
+  for (Backoff backoff;;) {
+    std::string next = callee;
+    for (size_t hops = 0; next > name_ && hops < kReplayCycleMax; ++hops) {
+      const Result<Stored> stored = co_await services_.storage(next).read(cx);
+      next = stored && stored->hosted() ? stored->record.notes.waits_for : "";
+    }
+    if (next == name_) break;
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+  }
+  broke_cycle_ = true;
+  core_.excuse();
+  co_return fail(Code::UNAVAILABLE,
+                 "the replays of {} and {} wait for each other; make no call while `replaying`", label(name_),
+                 label(callee));
+}
+
+}  // namespace aspen::daemon
