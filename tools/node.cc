@@ -335,12 +335,12 @@ void add_node(Program& program) {
                     "heartbeat interval; the same on all members (default: 50ms)");
   Program::add_time(command, "--election", options.election_ns,
                     "election timeout; at least 4 heartbeats (default: 300ms)");
-  command->add_option("--cache-bytes", options.cache_bytes, "block cache size (default: 512 MiB)")
+  command->add_option("--cache-bytes", options.cache_bytes, "the store's cache size (default: 512 MiB)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   command
       ->add_option("--blob-capacity", options.blob_capacity_bytes,
-                   "disk space for blobs (default: all that is free)")
+                   "disk space for blobs (default: what is free, less the store's reserve)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   Program::add_time(command, "--blob-repair-after", options.blob_repair_after_ns,
