@@ -185,10 +185,13 @@ rt::Task<Result<>> Control::stop(rt::Cx& cx) {
 }
 
 rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
-  for (;;) {
+  for (const TimeNs began = cx.now();;) {
     ASPEN_CO_TRY(Stored stored, overall(co_await storage_.find(cx)));
     if (stored.hosted()) co_return stored;
     ASPEN_CO_CHECK(overall(check_not_exited(name_, stored.record)));
+    // Hosts have had the time to try it again.
+    if (stored.record.failure && cx.now() - began >= kRestartDelayMin / 2 && phase_of(stored) == "diverged")
+      co_return overall<Stored>(std::unexpected(*failure_of(stored.record)));
     ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
   }
 }

@@ -7,7 +7,7 @@ namespace {
 
 // At most, when encoded.
 constexpr size_t kOutcomeBytes = 24;
-constexpr size_t kDestinationBytes = 5;
+constexpr size_t kOutputBytes = 10;
 
 }  // namespace
 
@@ -19,7 +19,8 @@ Outcome outcome_of(const Result<Bytes>& result, const std::vector<Effect>& effec
     codec::Encoder head;
     head("kind", effect.kind);
     head("name", effect.name);
-    if (is_output(effect)) outcome.outputs.push_back(crc32c(head.out.view()));
+    if (is_output(effect))
+      outcome.outputs.push_back((uint64_t{crc32c(head.out.view())} << 32U) | crc32c(effect.data));
     head("delay", effect.delay);
     head("period", effect.period);
     head("size", effect.data.size());
@@ -43,14 +44,20 @@ const char* to_string(Difference difference) {
 }
 
 std::map<uint64_t, size_t> match_outputs(const Outcome& first, const Outcome& again) {
-  std::multimap<uint32_t, uint64_t> numbers;
-  for (uint64_t sequence = first.sequence_before(); const uint32_t destination : first.outputs)
-    numbers.emplace(destination, ++sequence);
   std::map<uint64_t, size_t> pairs;
-  for (size_t index = 0; index < again.outputs.size(); ++index) {
-    const auto found = numbers.lower_bound(again.outputs[index]);
-    if (found != numbers.end() && found->first == again.outputs[index])
+  std::vector<bool> paired(again.outputs.size());
+  for (const unsigned ignored_bits : {0U, 32U}) {
+    std::multimap<uint64_t, uint64_t> numbers;
+    for (uint64_t sequence = first.sequence_before(); const uint64_t output : first.outputs) {
+      if (!pairs.contains(++sequence)) numbers.emplace(output >> ignored_bits, sequence);
+    }
+    for (size_t index = 0; index < again.outputs.size(); ++index) {
+      const uint64_t output = again.outputs[index] >> ignored_bits;
+      const auto found = numbers.lower_bound(output);
+      if (paired[index] || found == numbers.end() || found->first != output) continue;
       pairs.emplace(numbers.extract(found).mapped(), index);
+      paired[index] = true;
+    }
   }
   return pairs;
 }
@@ -77,7 +84,7 @@ Outcomes History::seal() {
   Outcomes row{.first = unstored_.empty() ? 0 : unstored_.front().first};
   for (size_t bytes = 0; const auto& [position, outcome] : unstored_) {
     if (bytes >= kOutcomeRowBytes || position != row.first + sealed_) break;
-    bytes += kOutcomeBytes + (kDestinationBytes * outcome.outputs.size());
+    bytes += kOutcomeBytes + (kOutputBytes * outcome.outputs.size());
     row.outcomes.push_back(outcome);
     ++sealed_;
   }

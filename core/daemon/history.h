@@ -26,8 +26,9 @@ Difference compare(const Outcome& first, const Outcome& again);
 // To follow "event 7 ".
 const char* to_string(Difference difference);
 
-// Pairs the outputs of a replay with those of the first run that had the same destination, in order. Returns
-// the sequence number and the index in `again.outputs` of each pair, by sequence number.
+// Pairs the outputs of a replay with those of the first run that had the same destination and data, and then
+// the rest by destination alone, in order. Returns the sequence number and the index in `again.outputs` of
+// each pair, by sequence number.
 std::map<uint64_t, size_t> match_outputs(const Outcome& first, const Outcome& again);
 
 class History {

@@ -1,5 +1,7 @@
 #include "core/daemon/instance.h"
 
+#include "core/base/printable.h"
+
 namespace aspen::daemon {
 
 Instance::Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
@@ -23,7 +25,11 @@ void Instance::start(Start how, Ended ended) {
   how_ = how;
   on_ended_ = std::move(ended);
   // The inputs stay accepted. Their senders learn why they wait, and send them again.
-  storage_.on_disk_full = [this](const Error& refusal) { core_.inbox.abandon(refusal.message); };
+  storage_.on_disk_full = [this](const Error& refusal) {
+    core_.inbox.abandon(refusal.message);
+    if (saving_) saving_->refused = true;
+    report();
+  };
   if (how == Start::standby) migration_ = from_.record.migration;
   launch("daemon", [this](rt::Cx& cx) { return run(cx); });
 }
@@ -31,6 +37,11 @@ void Instance::start(Start how, Ended ended) {
 void Instance::end(const Error& why) {
   if (ended_) return;
   const std::shared_ptr<Instance> self = shared_from_this();  // the host may hold the only other reference
+  if (closing_ && serving() && processed() > from_.record.checkpoint.position) {
+    log(LogLevel::error, "{} is closed without a checkpoint, so its next host {} the events since {}{}",
+        label(name_), settings().is_volatile ? "may lack" : "replays", from_.record.checkpoint.position,
+        trouble().second.empty() ? "" : ": " + printable_message(trouble().second));
+  }
   ended_ = why;
   tasks_.cancel();
   for (rt::Timer* timer : {&alarm_, &outcome_timer_, &checkpoint_timer_, &watchdog_}) timer->disarm();
@@ -148,8 +159,10 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
   if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
   control(EventKind::shutdown);
   log_until_ = kNever;
-  ASPEN_CO_CHECK(
-      co_await until(cx, [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; }));
+  // A full disk may refuse the last inputs.
+  std::ignore = co_await within(cx, kRecheckPeriod, [this, goal = core_.inbox.accepted()](rt::Cx& task) {
+    return until(task, [this, goal] { return core_.inbox.durable() >= goal; });
+  });
   core_.pause();
   if (core_.gate() > from_.record.checkpoint.position && !ASPEN_MUTANT("daemon-closes-unsaved") &&
       !co_await save(cx))

@@ -103,6 +103,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
     Chunker chunks = {};
     Result<> outcome = {};
     bool answered = false;
+    bool refused = false;  // by a full disk
   };
 
   // instance.cc: starting and ending.
@@ -185,6 +186,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // instance_trouble.cc: telling others what is wrong.
   void report();
   rt::Task<Result<>> write_report(rt::Cx& cx);
+  std::pair<Trouble, std::string> trouble() const;
   bool report_is_current() const;
 
   Services& services_;

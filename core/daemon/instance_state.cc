@@ -157,6 +157,7 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
       record.notes.state_version = version();
       record.notes.state_epoch = owner_.epoch;
       record.notes.unchecked = record.notes.accepted = false;
+      if (closing_ && saving.id.position == core_.gate()) record.notes.paused = true;
     }));
     ++services_.totals.checkpoints;
   } else {

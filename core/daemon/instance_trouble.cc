@@ -17,11 +17,22 @@ std::string Instance::why_stuck() const {
                      kStuckTime / kSecond);
 }
 
+std::pair<Trouble, std::string> Instance::trouble() const {
+  if (std::string stuck = why_stuck(); !stuck.empty()) return {Trouble::stuck, std::move(stuck)};
+  const Result<>& outcome = core_.snapshot_outcome();
+  const bool refused = saving_ && saving_->refused;
+  if (outcome && !refused) return {};
+  return {Trouble::unsaved,
+          fmt::format("{} gets no new checkpoint, so correct this before its host closes: {}", label(name_),
+                      refused ? "the disk is full" : outcome.error().message)};
+}
+
 bool Instance::report_is_current() const {
   const bool is_new = stage_ >= Stage::serving && core_.divergence().position > notes().tolerated.position;
   if (is_new || notes().waits_for != waits_for_) return false;
-  return notes().trouble == Trouble::diverged ||
-         why_stuck() == (notes().trouble == Trouble::stuck ? notes().problem : "");
+  if (notes().trouble == Trouble::diverged) return true;
+  const auto [kind, problem] = trouble();
+  return kind == notes().trouble && (kind != Trouble::stuck || problem == notes().problem);
 }
 
 void Instance::report() {
@@ -36,15 +47,14 @@ void Instance::report() {
 
 rt::Task<Result<>> Instance::write_report(rt::Cx& cx) {
   while (!leaving_ && !report_is_current()) {
-    const std::string stuck = why_stuck();
+    const std::pair<Trouble, std::string> current = trouble();
     const bool is_new = core_.divergence().position > notes().tolerated.position;
-    if (!stuck.empty()) log(LogLevel::warn, "{}", stuck);
+    if (current.first == Trouble::stuck) log(LogLevel::warn, "{}", current.second);
     const Result<> written = co_await update(cx, [&, callee = waits_for_](Record& record) {
       record.notes.waits_for = callee;
       if (is_new) record.notes.tolerated = core_.divergence();
       if (record.notes.trouble == Trouble::diverged) return;
-      record.notes.trouble = stuck.empty() ? Trouble::none : Trouble::stuck;
-      record.notes.problem = stuck;
+      std::tie(record.notes.trouble, record.notes.problem) = current;
     });
     if (!leaving_) ASPEN_CO_CHECK(written);
   }

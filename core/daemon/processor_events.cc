@@ -158,7 +158,10 @@ void Processor::add_effects(const Queued& item, const std::optional<Outcome>& fi
     outputs.add(std::move(cause), std::move(effect.data), settings().is_volatile ? item.epoch : 0);
   };
   if (first && !ASPEN_MUTANT("daemon-replay-renumbers-outputs")) {
-    for (const auto& [sequence, index] : match_outputs(*first, outcome)) {
+    const std::map<uint64_t, size_t> pairs = match_outputs(*first, outcome);
+    for (uint64_t sequence = first->sequence; sequence > first->sequence_before(); --sequence)
+      counted.outputs_dropped += sequence > from_.record.delivered && !pairs.contains(sequence) ? 1 : 0;
+    for (const auto& [sequence, index] : pairs) {
       outputs.continue_after(sequence - 1);
       add(index);
     }

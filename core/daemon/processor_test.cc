@@ -12,7 +12,8 @@ namespace {
 using Kind = Verdict::Kind;
 using Role = Processor::Role;
 
-// What the program does with an event. It raises if `reply` is "!", and sends to each letter of `outputs`.
+// What the program does with an event. It raises if `reply` is "!", and sends each letter of
+// `outputs` to the daemon of its name in lower case.
 struct Deed {
   std::string reply = "ok";
   std::string outputs = {};
@@ -40,7 +41,9 @@ struct Rig {
   Verdict run(const Deed& deed) {
     replaying = core.next(0).value().replaying;
     std::vector<Effect> effects;
-    for (const char to : deed.outputs) effects.push_back({EffectKind::send, std::string(1, to)});
+    for (const char to : deed.outputs)
+      effects.push_back(
+          {EffectKind::send, std::string(1, static_cast<char>(std::tolower(to))), Bytes(1, to)});
     if (deed.reply == "!") return core.finish(fail(code::REMOTE_ERROR, "boom"), {}, 0);
     return core.finish(deed.reply, std::move(effects), 0);
   }
@@ -49,11 +52,11 @@ struct Rig {
     core.commit_outcomes();
     return row;
   }
-  // Each destination with the numbers of its outputs.
+  // Each output with its number.
   std::string outputs() const {
     std::string text;
     for (const auto& [to, queue] : core.outputs.queues()) {
-      for (const Output& output : queue) text += to + std::to_string(output.sequence);
+      for (const Output& output : queue) text += output.data + std::to_string(output.sequence);
     }
     return text;
   }
@@ -130,6 +133,7 @@ TEST(Processor, ReplayedOutputsKeepTheirNumbersAndNewOnesFollow) {
   const std::vector<std::array<std::string, 3>> cases{
       {"ab", "ab", "a1b2z3"}, {"ab", "b", "b2z3"},     {"b", "ab", "b1z2"},
       {"aab", "", "z4"},      {"aba", "ba", "a1b2z4"}, {"", "aaa", "z1"},
+      {"a", "Aa", "a1z2"},    {"Aa", "a", "a2z3"},     {"ab", "Ab", "A1b2z3"},
   };
   for (const auto& [first, again, expected] : cases) {
     Rig before(0);
@@ -304,6 +308,7 @@ TEST(Notes, GiveThePhaseAndTheProblem) {
   };
   for (const Case& one : {Case{Trouble::none, Phase::running, true, false, "running", "^$"},
                           {Trouble::stuck, Phase::running, true, false, "stuck", "noted"},
+                          {Trouble::unsaved, Phase::running, true, false, "running", "noted"},
                           {Trouble::stuck, Phase::running, false, false, "recovering", "^$"},
                           {Trouble::diverged, Phase::recovering, true, true, "diverged", "noted"},
                           {Trouble::none, Phase::recovering, false, true, "failing", "cannot start: boom"},

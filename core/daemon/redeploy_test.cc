@@ -89,6 +89,7 @@ TEST_F(Redeploy, ADivergedDaemonWaitsForTheOldCodeOrAnOperator) {
   deploy(2, {output});
   EXPECT_THAT(member_.call("a"), ContainsRegex("^REMOTE_ERROR.*diverged: event 1 had other outputs"));
   EXPECT_EQ(member_.info().phase, "diverged");
+  EXPECT_THAT(member_.migrate(b_), ContainsRegex("^REMOTE_ERROR.*diverged"));
   deploy(1, {output, output});
   EXPECT_TRUE(eventually([&] { return member_.info().phase == "running"; }));
   EXPECT_EQ(member_.call("b"), "2");
@@ -126,6 +127,16 @@ TEST_F(Redeploy, AHostThatCannotStartAKindIsPassedOver) {
   EXPECT_EQ(a_.program->objects, 3U);
   a_.unregister();
   EXPECT_TRUE(eventually([&] { return member_.info().phase == "failing"; }));
+}
+
+TEST_F(Redeploy, ASnapshotThatFailsIsAProblemUntilOneSucceeds) {
+  host(a_, 1, WorkKind::snapshot);
+  ASSERT_EQ(a_.spawn(), "ok");
+  EXPECT_FALSE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d"));
+  EXPECT_TRUE(eventually([&] { return member_.info().problem.ends_with("boom"); }));
+  a_.program->raises = TestProgram::kNothing;
+  EXPECT_TRUE(a_.invoke(&Daemons::snapshot, DaemonNode::kPatience, "d"));
+  EXPECT_TRUE(eventually([&] { return member_.info().problem.empty(); }));
 }
 
 TEST_F(Redeploy, ASpawnCanWaitForAHost) {

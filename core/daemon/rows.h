@@ -84,7 +84,7 @@ struct Divergence {
   }
 };
 
-enum class Trouble : uint8_t { none = 0, stuck = 1, diverged = 2, fatal = 3 };
+enum class Trouble : uint8_t { none = 0, stuck = 1, diverged = 2, fatal = 3, unsaved = 4 };
 
 // The row after a Record. It is apart so that releases which do not know it can still use and host the
 // daemon; see attach_notes().
@@ -118,7 +118,7 @@ struct Notes {
     field("restore", self.restore);
     field("snapshot", self.snapshot);
     field("copy", self.copy);
-    field("trouble", self.trouble, {.max = std::to_underlying(Trouble::fatal)});
+    field("trouble", self.trouble, {.max = std::to_underlying(Trouble::unsaved)});
     field("problem", self.problem, kReasonField);
     field("waits_for", self.waits_for, kNameField);
     field("tolerated", self.tolerated);
@@ -284,7 +284,7 @@ struct Outcome {
   Kind kind = Kind::returned;
   uint32_t reply = 0;
   uint32_t effects = 0;
-  std::vector<uint32_t> outputs = {};  // their destinations
+  std::vector<uint64_t> outputs = {};  // the digest of each one's destination, above that of its data
   uint64_t sequence = 0;               // of the daemon's last output so far
 
   uint64_t sequence_before() const { return sequence - std::min<uint64_t>(sequence, outputs.size()); }

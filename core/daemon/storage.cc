@@ -32,8 +32,18 @@ Result<Stored> stored_from(const kv::Record& row, std::string_view name, uint64_
   return stored;
 }
 
+Bytes encode_record(Record record) {
+  std::vector<std::string>& tags = record.policy.placement.tags;
+  const Notes& notes = record.notes;
+  std::erase(tags, kCheckedTag);
+  if (((notes.version != 0 && !notes.paused) || notes.trouble == Trouble::diverged) &&
+      tags.size() < kRequiredTagsMax)
+    tags.emplace_back(kCheckedTag);
+  return codec::encode(record);
+}
+
 Bytes encode_rows(const Record& record) {
-  return codec::encode(record) + codec::encode(record.notes);
+  return encode_record(record) + codec::encode(record.notes);
 }
 
 Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
@@ -144,7 +154,7 @@ kv::Compare Storage::owned_by(const std::optional<Owner>& owner) const {
 
 kv::Transaction Storage::replace_record(const Stored& from) const {
   return {.compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
-          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), codec::encode(from.record)),
+          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), encode_record(from.record)),
                    store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
 }
 

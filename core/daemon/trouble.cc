@@ -39,6 +39,7 @@ std::string problem_of(const std::string& name, const Stored& stored) {
   if (notes.trouble == Trouble::diverged || is_stuck(stored)) return notes.problem;
   if (record.failure)
     return fmt::format("{} cannot start: {}; deploy code that can", label(name), record.failure->message);
+  if (stored.owner && notes.trouble == Trouble::unsaved) return notes.problem;
   if (notes.copy.running && notes.copy.attempts >= deaths_max(record.settings))
     return why_uncopyable(name, notes);
   if (notes.tolerated.position == 0) return {};

@@ -14,9 +14,15 @@ bool put_manages(const kv::Op& put, const kv::StateMachine& machine) {
     case Area::placement:
     case Area::audit:
       return true;
-    // The notes of a daemon that an earlier release made are new.
+    // What a daemon needs to finish its logged events and to close: their outcomes, and a small checkpoint.
+    case Area::daemon_quarantine:
+      return put.key.size() > 24 && put.key.substr(put.key.size() - 25, 17) == Bytes(17, '\0') &&
+             put.value.size() <= kSmallRowBytesMax;
+    case Area::daemon_checkpoint:
+      return put.key.ends_with(Bytes(8, '\0')) && put.value.size() <= kSmallRowBytesMax;
+    // Its notes say what is wrong.
     case Area::daemon_record:
-      if (put.key.back() == 0 && put.value.size() <= kRewriteGrowthBytesMax) return true;
+      if (put.key.back() == 0) return put.value.size() <= kSmallRowBytesMax;
       [[fallthrough]];
     // One for each object, whose data is elsewhere.
     case Area::blob:

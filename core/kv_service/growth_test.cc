@@ -30,6 +30,20 @@ TEST_F(Growth, AnObjectsRowMayBeRewrittenButNotCreated) {
   }
 }
 
+TEST_F(Growth, ADaemonMayStoreTheSmallRowsThatItNeedsToClose) {
+  const Bytes one = Bytes(7, '\0') + '\1';
+  const std::vector<std::tuple<Area, Bytes, bool>> rows{
+      {Area::daemon_record, Bytes(1, '\0'), true},
+      {Area::daemon_checkpoint, '\0' + one + one + Bytes(8, '\0'), true},
+      {Area::daemon_checkpoint, '\0' + one + one + one, false},
+      {Area::daemon_quarantine, Bytes(17, '\0') + one, true},
+      {Area::daemon_quarantine, '\0' + one + one, false}};
+  for (const auto& [area, suffix, allowed] : rows) {
+    EXPECT_EQ(manages({.then = {put(area, "a-long-name" + suffix, kSmallRowBytesMax)}}), allowed);
+    EXPECT_FALSE(manages({.then = {put(area, "a-long-name" + suffix, kSmallRowBytesMax + 1)}}));
+  }
+}
+
 TEST_F(Growth, DataCountsWhereverItIs) {
   const kv::Op row = put(Area::blob, "old", 100), data = put(Area::daemon_input, "old", 100);
   ASSERT_TRUE(write({row, data}));

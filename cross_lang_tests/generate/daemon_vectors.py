@@ -102,7 +102,7 @@ NOTES: Row = {
     "waits_for": "orders",
     "tolerated": {"position": 17, "text": "event 17 gave another reply"},
 }
-OUTCOME: Row = {"outcome_kind": 0, "reply": 2**32 - 1, "effects": 5, "outputs": [6, 7], "sequence": 9}
+OUTCOME: Row = {"outcome_kind": 0, "reply": 2**32 - 1, "effects": 5, "outputs": [6, 2**64 - 1], "sequence": 9}
 OUTCOMES: Row = {"message": 10, "first": 301, "outcomes": [OUTCOME]}
 
 
@@ -148,7 +148,7 @@ def daemon() -> Row:
             invalid("frame", "a phase of the source", request(STEP | {"phase": 2}), "out of range"),
             invalid("frame", "a long name", request(STEP, "n" * 256), "too long"),
             invalid("row", "phase 10", RECORD | {"phase": 10}, "out of range"),
-            invalid("row", "trouble 4", NOTES | {"trouble": 4}, "out of range"),
+            invalid("row", "trouble 5", NOTES | {"trouble": 5}, "out of range"),
             invalid("row", "a wide digest", OUTCOMES | {"outcomes": [OUTCOME | {"reply": 2**32}]}, "out of range"),
             invalid("row", "a newer format", RECORD | {"message": 99}, "unknown kind"),
         ],

@@ -138,12 +138,12 @@ rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
   bool any = false;
   for (const auto& [name, instance] : host_.instances()) {
     if (instance->kind() != kind || instance->following() || instance->closing()) continue;
-    if (instance->stage() == Instance::Stage::running && !instance->why_stuck().empty()) continue;
     any = true;
     services_.tasks.spawn("daemon shutdown",
                           [this, instance](rt::Cx& task) { return shut_down(task, instance); });
   }
   if (!any) co_return Result<>();
+  ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMin));  // for those tasks to begin
   co_return co_await wait_for_kind(cx, kind);
 }
 

@@ -21,7 +21,7 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
   ASPEN_CHECK(authorize_record(peer.membership, record));
   const Placement& placement = record.policy.placement;
   for (const std::string& tag : placement.tags) {
-    if (!peer.record.tags.contains(tag))
+    if (!peer.record.tags.contains(tag) && tag != kCheckedTag)
       return fail(Code::NOT_FOUND, "lacks the required tag {}", aspen::quoted(tag, module::kNameBytesMax));
   }
   if (!where.matches(peer.record))

@@ -63,7 +63,7 @@ Result<Rank> Placer::shortlist(const std::string& name, const Record& record,
     const bool unsuited = record.phase == Phase::recovering && record.epoch != 0
                               ? offer.version != record.notes.version
                               : offer.version < record.notes.version;
-    ordered[{{peer->state, offer.failing, unsuited},
+    ordered[{{peer->state, offer.failing, unsuited && !ASPEN_MUTANT("daemon-restarts-on-any-version")},
              preferred ? Hash{} : hash("aspen placement", {name, peer->id().view()})}] = peer->id();
   }
   Rank request{record.kind, record.policy.group, record.policy.placement.spread};

@@ -43,6 +43,10 @@ struct Exit {
   }
 };
 
+// In the placement of a daemon whose replay has to be checked. No host has it, but only those of release 0.1,
+// which cannot check, look for it.
+inline constexpr std::string_view kCheckedTag = "needs-aspen-0.2";
+
 struct Placement {
   std::vector<std::string> tags = {};  // a host needs all of them
   std::string spread = {};             // KEY: each value of the hosts' tags KEY=VALUE is a failure domain
