@@ -19,5 +19,7 @@ add_test(NAME test_counts_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOU
 add_test(NAME generated_errors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_errors --check)
 add_test(NAME gen_api_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_api_test.py)
 add_test(NAME generated_api COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_api --check)
+add_test(NAME gen_asyncio_test COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_asyncio_test.py)
+add_test(NAME generated_asyncio COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_asyncio --check)
 add_test(NAME generated_fixtures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/gen_fixtures --check)
 set_tests_properties(tidy lint_test PROPERTIES TIMEOUT 600)

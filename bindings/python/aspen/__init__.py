@@ -28,7 +28,8 @@ from ._admin import Admin
 from ._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
 from ._batch import NestedBatch
 from ._blob_calls import BlobInfo, BlobsCollected
-from ._blobs import BlobFiles, BlobReader, Blobs, BlobWriter
+from ._blob_io import BlobReader
+from ._blobs import BlobFiles, Blobs, BlobWriter
 from ._blocking import Batch, KeyValue, Node, connect, found, join, open
 from ._blocking import verify
 from ._calls import NodeOptions, inspect_ticket

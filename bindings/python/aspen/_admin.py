@@ -1,4 +1,7 @@
-"""The blocking API of forced actions, operators' signatures and the audit log."""
+"""The blocking API of forced actions, operators' signatures and the audit log.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 

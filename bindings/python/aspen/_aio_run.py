@@ -7,10 +7,12 @@ flight; an idle loop holds nothing of aspen's.
 from __future__ import annotations
 
 import asyncio
+import inspect
 import types
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Awaitable, Callable, Generator, Iterator
+from concurrent import futures
 from functools import partial
-from typing import Generic, Self, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from . import _calls, _lifetime, _native
 from ._types import Entry
@@ -112,6 +114,23 @@ async def run_read(call: _calls.Call[T]) -> T:
 def _queued(op: _native.Op, queue: _native.Queue, tag: int) -> _native.Op:
     op.set_queue(queue, tag)
     return op
+
+
+def handler_loop() -> asyncio.AbstractEventLoop:
+    return asyncio.get_running_loop()
+
+
+async def sleep(seconds: float) -> None:
+    await asyncio.sleep(seconds)
+
+
+async def wait_for(future: futures.Future[Any], timeout: float | None) -> bool:
+    done, _ = await asyncio.wait([asyncio.wrap_future(future)], timeout=timeout)
+    return bool(done)
+
+
+async def result_of(result: Awaitable[T] | T) -> T:
+    return await result if inspect.isawaitable(result) else result
 
 
 class Items(Generic[T]):

@@ -1,8 +1,10 @@
-"""The blocking API of blobs. A `timeout` is in seconds, and applies to each part of a large transfer."""
+"""The blocking API of blobs. A `timeout` is in seconds, and applies to each part of a large transfer.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
-import io
 import os
 from collections.abc import Iterable, Iterator
 
@@ -14,12 +16,13 @@ from ._blob_calls import (
     Listing,
     Ranges,
     Readable,
-    ReaderBase,
     WriterBase,
     parts_of,
     put_options,
     whole,
 )
+# asyncio: from ._blob_io import BlobReader, Source, async_parts_of
+from ._blob_io import BlobReader
 from ._handles import Handle
 from ._run import run, walk
 from ._types import Bytes
@@ -49,48 +52,6 @@ class BlobWriter(WriterBase, Handle):
             self._close()
 
 
-class BlobReader(ReaderBase, io.BufferedIOBase):
-    """An open blob: a seekable binary file with `digest` and `size`. Every byte that it returns is verified."""
-
-    def readable(self) -> bool:
-        """True."""
-        return True
-
-    def seekable(self) -> bool:
-        """True."""
-        return True
-
-    def read1(self, size: int = -1, /) -> bytes:
-        """Reads up to `size` bytes from one chunk; empty at the end."""
-        if self.closed:
-            raise ValueError("the blob reader is closed")
-        size = self._wanted(size)
-        if size and (call := self._fetch()):
-            run(call)
-        return self._take(size)
-
-    def read(self, size: int | None = -1, /) -> bytes:
-        """Reads `size` bytes, or fewer at the end; by default all the rest. An error leaves the position unchanged."""
-        start, size = self._position, self._wanted(size)
-        try:
-            return b"".join(iter(lambda: self.read1(start + size - self._position), b""))
-        except BaseException:
-            self._position = start
-            raise
-
-    def peek(self, size: int = 0, /) -> bytes:
-        """Some of the next bytes, without moving the position."""
-        part = self.read1(max(size, io.DEFAULT_BUFFER_SIZE))
-        self._position -= len(part)
-        return part
-
-    def close(self) -> None:
-        """Closes the reader. Safe to call again."""
-        self._handle.close()
-        self._chunk = b""
-        super().close()
-
-
 class BlobFiles(Handle):
     """Provides a directory as outside storage until it is closed."""
 
@@ -106,6 +67,7 @@ class Blobs(BlobsBase):
 
     def put(
         self,
+        # asyncio: data: Source,
         data: Bytes | Readable | Iterable[Bytes],
         replicas: int | None = None,
         *,
@@ -114,6 +76,7 @@ class Blobs(BlobsBase):
         channel: str | None = None,
         timeout: float | None = None,
     ) -> str:
+        # asyncio doc: {} It also takes an asynchronous file or iterable. A plain file is read on a thread.
         """Stores bytes, a binary file or an iterable of bytes, and returns the digest once it is durable.
 
         It gets `replicas` copies, by default three, and the pin `pin`, by default "default", for `ttl` seconds or for
@@ -121,11 +84,12 @@ class Blobs(BlobsBase):
         """
         if (small := whole(data)) is not None:
             return run(self._put(small, put_options(replicas, pin, ttl, channel), timeout))
+        # asyncio: parts = async_parts_of(data)
         parts = parts_of(data)
-        with self.create(replicas, pin=pin, ttl=ttl, channel=channel, timeout=timeout) as writer:
-            for part in parts:
-                writer.write(part)
-            return writer.finish()
+        with self.create(replicas, pin=pin, ttl=ttl, channel=channel, timeout=timeout) as writer:  # asyncio: await
+            for part in parts:  # asyncio: await
+                writer.write(part)  # asyncio: await
+            return writer.finish()  # asyncio: await
 
     def create(
         self,
@@ -141,7 +105,7 @@ class Blobs(BlobsBase):
 
     def get(self, digest: str, offset: int = 0, length: int | None = None, *, timeout: float | None = None) -> bytes:
         """The verified bytes of a blob, or of a range. Errors: NotFound, Corrupt (no intact copy), Unavailable."""
-        return b"".join(walk(Ranges(self._node, digest, offset, length, timeout)))
+        return b"".join(list(walk(Ranges(self._node, digest, offset, length, timeout))))
 
     def open(self, digest: str, *, timeout: float | None = None) -> BlobReader:
         """Opens a blob as a seekable binary file, which needs little memory. Errors: NotFound."""

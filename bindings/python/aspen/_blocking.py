@@ -1,4 +1,9 @@
-"""The blocking node."""
+"""The blocking node.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+# asyncio module: return Items
 
 from __future__ import annotations
 
@@ -20,6 +25,7 @@ from ._directory import Directory, Path
 from ._draft import ATTEMPTS, fenced
 from ._fence import Fence
 from ._group import Group, open_group
+from ._group_worker import ended
 from ._lease import Lease
 from ._index import IndexEntry, IndexInfo
 from ._keeping import Quota
@@ -51,6 +57,7 @@ class Batch(_batch.BatchBuilder):
 
 
 class KeyValue:
+    # asyncio doc: The store of a node, as `aspen.KeyValue`: the same calls, results, limits and errors.
     """The store of a node: `node.kv`.
 
     Keys are 1 to `aspen.LIMITS["KEY_BYTES"]` bytes, values up to `aspen.LIMITS["VALUE_BYTES"]`; `str` is taken as
@@ -82,6 +89,7 @@ class KeyValue:
         a lease (`NodeOptions.lease_reads`). With a `revision`: as the store was right after it. Errors: Compacted when
         that is forgotten, InvalidArgument when it has not happened yet.
         """
+        # asyncio: return run_read(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
         return run(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
 
     def put(
@@ -176,7 +184,9 @@ class KeyValue:
         staleness: float | None = None,
         lease_read: bool = False,
         timeout: float | None = None,
+    # asyncio: ) -> Range:
     ) -> Iterator[Entry]:
+        # asyncio doc: As `aspen.KeyValue.range`, for `async for`.
         """The entries with `prefix`, or from `start` (inclusive) to `end` (exclusive), in key order.
 
         At most `limit` of them. Fetched reply by reply as the iterator advances: each reply is consistent in
@@ -184,24 +194,27 @@ class KeyValue:
         them are of that one, and the errors as of `get`.
         """
         node = self._node._native
-        return walk(
-            _calls.scan(
-                node, prefix, start, end, limit, reverse, keys_only, revision, stale, staleness, lease_read, timeout
-            )
+        scan = _calls.scan(
+            node, prefix, start, end, limit, reverse, keys_only, revision, stale, staleness, lease_read, timeout
         )
+        # asyncio: return Range(self._node, scan)
+        return walk(scan)
 
     def batch(self) -> Batch:
+        # asyncio doc: As `aspen.KeyValue.batch`; `await` its `apply`.
         """An empty transaction: `node.kv.batch().check(k, ABSENT).put(k, v).delete(j).apply()`."""
         return Batch(self._node._native)
 
     def transact(
         self,
+        # asyncio: fn: Callable[[Transaction], Awaitable[T] | T],
         fn: Callable[[Transaction], T],
         *,
         attempts: int = ATTEMPTS,
         fence: Fence | None = None,
         timeout: float | None = None,
     ) -> T:
+        # asyncio doc: As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await.
         """Calls `fn` with a Transaction, commits what it did, and gives what it gave.
 
         When others have meanwhile changed what it read, or the revision it reads at is forgotten, `fn` is called again
@@ -213,6 +226,7 @@ class KeyValue:
         return transact(self._node, fenced(fn, fence), attempts, timeout)
 
     def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
+        # asyncio doc: As `aspen.KeyValue.branch`: `async with await node.kv.branch("app/") as branch:`.
         """A copy of the keys with `prefix`, as they are now, to be read and changed and then committed."""
         return open_branch(self._node, None, prefix, timeout)
 
@@ -231,6 +245,7 @@ class KeyValue:
         buffer: int | None = None,
         timeout: float | None = None,
     ) -> Watch:
+        # asyncio doc: As `aspen.KeyValue.watch`: `async with await node.kv.watch("user/") as watch:`.
         """Tells what changes in the keys with `prefix`, from `start` to `end`, or in one `key`, from now on.
 
         With a `revision`: from this one on, past or to come. With `previous`, events tell what was there before; with
@@ -244,6 +259,7 @@ class KeyValue:
         return Watch(self._node, *run(call))
 
     def grant(self, ttl: float, *, timeout: float | None = None) -> Lease:
+        # asyncio doc: As `aspen.KeyValue.grant`: `async with await node.kv.grant(10) as lease:`.
         """A new lease of `ttl` seconds, for the `lease` of puts: `with node.kv.grant(10) as lease:`.
 
         Errors: InvalidArgument (the ttl), LimitExceeded (too many leases).
@@ -255,6 +271,7 @@ class KeyValue:
         return Lease(self._node, number)
 
     def leases(self, *, timeout: float | None = None) -> Iterator[LeaseInfo]:
+        # asyncio doc: As `aspen.KeyValue.leases`, for `async for`.
         """All leases, by number."""
         return walk(_leases.Leases(self._node, timeout))
 
@@ -359,6 +376,7 @@ class KeyValue:
 
 
 class Node(Collections, Coordination, Messaging):
+    # asyncio doc: As `aspen.Node`, awaited. Closed by `async with` or `close`.
     """A node of this process: `aspen.open`, `found`, `join` or `connect`. Closed by `with` or `close`.
 
     Any thread may use it. It does not survive a fork: open or connect again in the child.
@@ -442,6 +460,7 @@ class Node(Collections, Coordination, Messaging):
     def open_group(
         self, number: int, machine: StateMachine, *, found: bool = False, timeout: float | None = None
     ) -> Group:
+        # asyncio doc: As `aspen.Node.open_group`; the machine's methods are ordinary functions, called on this event loop.
         """Takes part in the group `number`, whose members carry out the same commands with a `machine` each.
 
         The number is the program's choice, from 2 to 2^62-1. `found` is True on one node, once: that begins the group,
@@ -455,7 +474,7 @@ class Node(Collections, Coordination, Messaging):
     def close(self) -> None:
         """Leaves: hands leadership on, ends all operations with Shutdown, flushes. Safe to call again."""
         try:
-            self._drain_services()
+            self._drain_services()  # asyncio: await
             hand_over(self)
         finally:
             if not self._closed:
@@ -463,7 +482,7 @@ class Node(Collections, Coordination, Messaging):
                 run(_calls.close(self._native))
                 self._handle = None  # its thread and descriptors go too, not only when this object does
         for worker in list(self._workers):
-            worker.ended()
+            ended(worker)
 
     def __enter__(self) -> Self:
         return self

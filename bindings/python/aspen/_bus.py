@@ -1,4 +1,7 @@
-"""The blocking API of the event bus. A `timeout` is in seconds, and 10 when None."""
+"""The blocking API of the event bus. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -86,6 +89,7 @@ class Bus(BusBase, Handle):
 
 
 class Buses(NodeBase):
+    # asyncio doc: The event bus methods of `aspen.aio.Node`.
     """The event bus methods of a node."""
 
     def bus(

@@ -1,4 +1,10 @@
-"""The blocking API of collections and the service registry. A `local` read needs no quorum and may be stale."""
+"""The blocking API of collections and the service registry. A `local` read needs no quorum and may be stale.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+# asyncio module: copy docstrings
+# asyncio module: return Items
 
 from __future__ import annotations
 

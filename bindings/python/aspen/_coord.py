@@ -1,4 +1,7 @@
-"""The blocking API of coordination. Calls that wait their turn have no default `timeout`; for others it is 10 s."""
+"""The blocking API of coordination. Calls that wait their turn have no default `timeout`; for others it is 10 s.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +38,9 @@ class Held(calls.HeldBase, Handle):
             run(self._wait_lost(timeout))
         return self.lost
 
+    # asyncio: def _close(self) -> None:
+    # asyncio:     self._free()
+    # asyncio: def __exit__(self, *exception: object) -> None:
     def _close(self) -> None:
         with suppress(AspenError):
             self.release()

@@ -1,4 +1,7 @@
-"""The blocking API of event logs. A `timeout` is in seconds, and 10 when None."""
+"""The blocking API of event logs. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from ._fold_calls import FoldOptions
 from ._handles import Handle
 from ._lifetime import NodeBase
 from ._reader import Reader
-from ._run import run, walk
+from ._run import handler_loop, run, walk
 from ._types import Bytes
 
 S = TypeVar("S")
@@ -115,11 +118,12 @@ class EventLog(EventLogBase, Handle):
         timeout: float | None = None,
         **options: Unpack[FoldOptions],
     ) -> Fold[S]:
+        # asyncio doc: {} The function is a plain one, and runs on this event loop.
         """Starts calling `function(state, record)` for each record, in order, on a thread of its own.
 
         The function must be deterministic. It returns the new state, or changes the state and returns None.
         """
-        return Fold(run(_fold_calls.open_fold(self, function, initial, options, None, timeout)))
+        return Fold(run(_fold_calls.open_fold(self, function, initial, options, handler_loop(), timeout)))
 
     def configure(self, *, timeout: float | None = None, **settings: Unpack[EventLogSettings]) -> EventLogInfo:
         """Creates the log, or changes the given settings. Its durability cannot be changed."""

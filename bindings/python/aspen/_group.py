@@ -1,65 +1,24 @@
-"""Groups with a state machine of the program's own, blocking."""
+"""Groups with a state machine of the program's own, blocking.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
-import threading
 from typing import Self
 
 from . import _machine, _native
+from ._group_worker import Worker, ended, start, stop
 from ._lifetime import ExcType, NodeBase, Traceback
 from ._machine import GroupLeader, StateMachine
 from ._run import run
 from ._types import Bytes
 
 
-class Worker(threading.Thread):
-    """Carries out a machine's jobs until its group is closed, or `stop`.
-
-    It holds nothing of the node, which can so be forgotten, and the engine's machine for as long as it runs.
-    """
-
-    def __init__(self, machine: StateMachine, jobs: _native.Machine) -> None:
-        super().__init__(name="aspen state machine", daemon=True)  # it ends with a node, and that at exit
-        self._machine = machine
-        self._jobs: _native.Machine | None = jobs
-        self._op: _native.Op | None = None
-        self._stopped = False
-
-    def run(self) -> None:
-        try:
-            while self._work():
-                pass
-        finally:
-            self._jobs = self._op = None
-
-    def _work(self) -> bool:
-        assert self._jobs is not None  # until it has ended
-        self._op = op = self._jobs.next(None, 0)
-        if self._stopped:
-            op.cancel()
-        op.wait_off_main()
-        if op.status() != 0:
-            return False
-        _machine.carry_out(self._machine, op)
-        return True
-
-    def stop(self) -> None:
-        """For a group that is not open."""
-        self._stopped = True
-        if (op := self._op) is not None:
-            op.cancel()
-        self.ended()
-
-    def ended(self, timeout: float | None = None) -> None:
-        """Waits until it has, unless a method of the machine asks. Errors: DeadlineExceeded."""
-        if threading.current_thread() is self:
-            return
-        self.join(timeout)
-        if self.is_alive():
-            raise _machine.still_at_work()
-
-
 class Group(_machine.GroupBase[Worker]):
+    # asyncio doc: As `aspen.Group`, awaited: `async with await node.open_group(7, Sum(), found=True) as group:`.
+    # asyncio doc:
+    # asyncio doc: The machine works on the event loop that opened it, many commands at a time, and stops when that ends.
     """A node's part in a group: `with node.open_group(7, Sum(), found=True) as group:`, where Sum is a StateMachine.
 
     Leaving the block closes it. Any thread may use it.
@@ -105,7 +64,9 @@ class Group(_machine.GroupBase[Worker]):
         if not (self._closed or self._node.closed):
             run(_machine.close(self._node, self.number, timeout))
             self._closed = True
-        self._worker.ended(timeout)
+        # asyncio: if not self._node._inherited:
+        # asyncio:     ended(self._worker, timeout)
+        ended(self._worker, timeout)
 
     def leave(self, *, timeout: float | None = None) -> None:
         """Takes this node out of the group for good, closes it, and forgets its commands and state.
@@ -115,7 +76,7 @@ class Group(_machine.GroupBase[Worker]):
         """
         run(_machine.leave(self._node, self.number, timeout))
         self._closed = True
-        self._worker.ended(timeout)
+        ended(self._worker, timeout)
 
     def __enter__(self) -> Self:
         return self
@@ -126,14 +87,13 @@ class Group(_machine.GroupBase[Worker]):
 
 def open_group(node: NodeBase, number: int, machine: StateMachine, found: bool, timeout: float | None) -> Group:
     opening = _machine.Opening(node, number, machine, found, timeout)
-    worker = Worker(machine, opening.jobs)
-    worker.start()
+    worker = start(machine, opening.jobs)
     node._workers.add(worker)
     try:
         run(opening)
     except BaseException:
         if opening.has_opened():
             run(_machine.close(node, number, None))
-        worker.stop()
+        stop(worker)  # asyncio: await
         raise
     return Group(node, number, worker)

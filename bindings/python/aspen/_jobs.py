@@ -1,4 +1,7 @@
-"""The blocking API of jobs. A `timeout` is in seconds, and 10 when None, except for a result."""
+"""The blocking API of jobs. A `timeout` is in seconds, and 10 when None, except for a result.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from ._job_attempt import Workflow
 from ._job_calls import HookInfo, JobBase, JobInfo, JobKindInfo, JobLogLine, JobOptions, ScheduleInfo
 from ._lifetime import NodeBase
 from ._queue import Worker
-from ._run import run, walk
+from ._run import handler_loop, run, walk
 from ._types import Bytes
 
 
@@ -98,16 +101,18 @@ class Jobs:
         tags: Iterable[str] | None = None,
         timeout: float | None = None,
     ) -> Worker:
+        # asyncio doc: {} An `async def` function runs on this event loop, a plain one on threads.
         """Starts calling `function(payload)` on up to `concurrency` threads. What it returns is the job's result.
 
         `tags` add to the node's. If this process dies, its jobs are retried after `lease`, 10 s by default.
         """
         limits = concurrency, lease, tags
-        return Worker(run(_job_worker.work(self._node, kind, function, False, limits, None, timeout)))
+        return Worker(run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout)))
 
     def workflow(
         self,
         kind: str,
+        # asyncio: function: Callable[[Any, Any], object],
         function: Callable[[Any, Workflow], object],
         concurrency: int = 1,
         *,
@@ -117,7 +122,7 @@ class Jobs:
     ) -> Worker:
         """Like `worker`, but calls `function(payload, flow)`, whose steps are recorded."""
         limits = concurrency, lease, tags
-        return Worker(run(_job_worker.work(self._node, kind, function, True, limits, None, timeout)))
+        return Worker(run(_job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout)))
 
     def schedule(
         self,

@@ -1,4 +1,9 @@
-"""Leases, blocking."""
+"""Leases, blocking.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+# asyncio module: return Items
 
 from __future__ import annotations
 
@@ -13,6 +18,7 @@ from .errors import AspenError, NotFound
 
 
 class Lease(_leases.LeaseBase):
+    # asyncio doc: As `aspen.Lease`, awaited: `async with await node.kv.grant(10) as lease:`.
     """Time that keys are attached to: they go, all in one step, when it has run out or is revoked. Its number.
 
         with node.kv.grant(10) as lease:                # seconds; kept alive until the end of the block
@@ -33,6 +39,7 @@ class Lease(_leases.LeaseBase):
         return run(_leases.info(self._node, self, timeout))
 
     def keys(self, *, timeout: float | None = None) -> Iterator[bytes]:
+        # asyncio doc: As `aspen.Lease.keys`, for `async for`.
         """The keys that are attached, in order."""
         return walk(_leases.Keys(self._node, self, timeout))
 

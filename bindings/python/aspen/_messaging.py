@@ -1,4 +1,7 @@
-"""The blocking API of the mesh, RPC and daemons. A `timeout` is in seconds, and 10 when None."""
+"""The blocking API of the mesh, RPC and daemons. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ from ._queue import Queues
 from ._reader import Reader
 from ._revocation import Revocation, RevokedMember
 from ._rpc_node import RpcMethods
-from ._run import run, walk
+from ._run import handler_loop, run, walk
 from ._supervision import Supervised, Supervising
 from ._types import Bytes
 from ._wasm import Wasm
@@ -138,7 +141,7 @@ class DaemonHandle(Supervised, Handle):
 
     def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
         """Like `snapshot`, but streams the state to a buffered binary file."""
-        for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):
+        for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):  # asyncio: await
             file.write(part)
 
     def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
@@ -161,6 +164,7 @@ class Daemons(Supervising):
         self._node = node
 
     def register(self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None) -> Registration:
+        # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
         """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
 
         Raise `version` whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first
@@ -168,7 +172,7 @@ class Daemons(Supervising):
 
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        return Registration(run(_daemon_host.register(self._node, kind, factory, version, None, timeout)))
+        return Registration(run(_daemon_host.register(self._node, kind, factory, version, handler_loop(), timeout)))
 
     def spawn(
         self,
@@ -208,11 +212,13 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
 
     @property
     def blobs(self) -> Blobs:
+        # asyncio doc: As `aspen.Node.blobs`.
         """Large objects, addressed by their content."""
         return Blobs(self)
 
     @property
     def wasm(self) -> Wasm:
+        # asyncio doc: As `aspen.Node.wasm`.
         """Sandboxed WebAssembly guests."""
         return Wasm(self)
 

@@ -1,4 +1,7 @@
-"""The blocking API of channels and typed streams. A `timeout` is in seconds, and 10 when None."""
+"""The blocking API of channels and typed streams. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 

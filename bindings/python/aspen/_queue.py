@@ -1,9 +1,11 @@
-"""The blocking API of queues and workers. A `timeout` is in seconds, and 10 when None, except for a take."""
+"""The blocking API of queues and workers. A `timeout` is in seconds, and 10 when None, except for a take.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from concurrent import futures
 from typing import Self
 
 from . import _native, _queue_calls, _queue_worker
@@ -12,7 +14,7 @@ from ._handles import Handle
 from ._job_worker import JobRunner
 from ._lifetime import ExcType, NodeBase, Traceback
 from ._queue_calls import DeadLetter, ItemBase, QueueBase, QueueInfo
-from ._run import run, walk
+from ._run import handler_loop, run, wait_for, walk
 from ._types import Bytes
 
 
@@ -56,7 +58,7 @@ class Worker(Serving):
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the worker is closed and its handlers have returned, or the node closes. False on timeout."""
-        return bool(futures.wait([self._dispatcher.ended], timeout).done)
+        return wait_for(self._dispatcher.ended, timeout)
 
     def __exit__(self, *exception: object) -> None:
         self.close()
@@ -127,8 +129,9 @@ class Queue(QueueBase[QueueItem], Handle):
         *,
         timeout: float | None = None,
     ) -> Worker:
+        # asyncio doc: {} An `async def` handler runs on this event loop, a plain one on threads.
         """Starts calling `handler` on up to `concurrency` threads. A return acks the item and an exception nacks it."""
-        return Worker(run(_queue_worker.work(self, handler, concurrency, visibility, None, timeout)))
+        return Worker(run(_queue_worker.work(self, handler, concurrency, visibility, handler_loop(), timeout)))
 
     def dead_letters(self, *, timeout: float | None = None) -> Iterator[DeadLetter]:
         """The items that used up their attempts or were rejected, by id."""

@@ -1,4 +1,7 @@
-"""The blocking API of RPC."""
+"""The blocking API of RPC.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +16,9 @@ from ._reader import Reader
 from ._rpc import ServiceInfo
 from ._rpc_options import CallOptions
 from ._rpc_server import Handlers
-from ._run import run
-from .errors import AspenError, Cancelled
+from ._rpc_upload import upload
+from ._run import handler_loop, run
+from .errors import AspenError
 
 
 class Stream(Reader[Any]):
@@ -37,17 +41,6 @@ class Duplex(Stream):
     def finish(self, *, timeout: float | None = None) -> None:
         """Ends the request. The rest of the reply can still be read."""
         run(_rpc.finish(self._source, timeout))
-
-
-def _upload(call: Duplex, parts: Iterator[object]) -> Any:
-    with call:
-        for part in _rpc.in_parts(parts):
-            try:
-                call.send(part)
-            except Cancelled:  # the handler has answered early
-                break
-        call.finish()
-        return call.next()
 
 
 class Service(Serving):
@@ -73,6 +66,11 @@ class RpcMethods(NodeBase):
         grace: float | None = None,
         timeout: float | None = None,
     ) -> Service:
+        # asyncio doc: {}
+        # asyncio doc:
+        # asyncio doc: An `async def` handler runs as a task on this event loop, is cancelled with its call, and reads a
+        # asyncio doc: streamed request with `async for`. A plain function runs on a thread. The service closes when the
+        # asyncio doc: loop cancels its tasks.
         """Provides a service. `handlers` maps each method name to a function from request to reply.
 
         A generator streams its reply, and a streamed request is an iterator. A request that does not fit the
@@ -84,11 +82,12 @@ class RpcMethods(NodeBase):
         """
         self._has_served = True
         limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
-        return Service(run(_rpc_server.serve(self, name, handlers, None, limits, timeout)))
+        return Service(run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout)))
 
     def call(
         self, target: str, request: object = None, *, timeout: float | None = None, **options: Unpack[CallOptions]
     ) -> Any:
+        # asyncio doc: {} An async iterator is sent in parts too.
         """Calls "service.method" and returns the reply. Bytes travel raw, and anything else as JSON.
 
         Waits for a provider until `timeout` (10 s when None). An iterator or a binary file is sent in parts, with
@@ -97,8 +96,9 @@ class RpcMethods(NodeBase):
         Errors: RemoteError (the handler raised), BadRequest, NotFound (the method), Overloaded, DeadlineExceeded,
         ConnectionLost. The error's `applied` says whether the handler may have run.
         """
+        # asyncio: if isinstance(request, (Iterator, AsyncIterator)):
         if isinstance(request, Iterator):
-            return _upload(Duplex(run(_rpc.open_call(self, target, timeout, options, duplex=False))), request)
+            return upload(Duplex(run(_rpc.open_call(self, target, timeout, options, duplex=False))), request)
         return run(_rpc.call(self, target, request, timeout, options))
 
     def call_stream(

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import inspect
+import time
 from collections.abc import Iterator
-from typing import TypeVar
+from concurrent import futures
+from typing import Any, TypeVar
 
 from . import _calls, _lifetime
 
@@ -26,3 +30,24 @@ def run(call: _calls.Call[T]) -> T:
 def walk(pages: _calls.Pages[T]) -> Iterator[T]:
     while (call := pages.call()) is not None:
         yield from run(call)
+
+
+def handler_loop() -> asyncio.AbstractEventLoop | None:
+    """Where a program's `async def` handlers run. The blocking API has only threads."""
+    return None
+
+
+def sleep(seconds: float) -> None:
+    time.sleep(seconds)
+
+
+def wait_for(future: futures.Future[Any], timeout: float | None) -> bool:
+    return bool(futures.wait([future], timeout).done)
+
+
+def result_of(result: T) -> T:
+    """Checks what the function of a transaction returned."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("the function of a blocking transaction must not be async; aspen.aio takes such")
+    return result

@@ -1,16 +1,17 @@
-"""Optimistic transactions and branches, blocking."""
+"""Optimistic transactions and branches, blocking.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
-import inspect
-import time
 from collections.abc import Callable, Iterator
 from typing import Self, TypeVar
 
 from . import _draft
 from ._keys import to_bytes
 from ._lifetime import ExcType, NodeBase, Traceback
-from ._run import run, walk
+from ._run import result_of, run, sleep, walk
 from ._types import Bytes, Entry
 from .errors import Compacted
 
@@ -34,12 +35,16 @@ class _Reads(_draft.Draft):
         reverse: bool = False,
         keys_only: bool = False,
         timeout: float | None = None,
+    # asyncio: ) -> Range:
     ) -> Iterator[Entry]:
+        # asyncio doc: As `aspen.Transaction.range`, for `async for`.
         """As `KeyValue.range`. What counts as read is as far as the replies went."""
+        # asyncio: return Range(self, self._scan(prefix, start, end, limit, reverse, keys_only, timeout))
         return walk(self._scan(prefix, start, end, limit, reverse, keys_only, timeout))
 
 
 class Transaction(_Reads):
+    # asyncio doc: As `aspen.Transaction`, its reads awaited.
     """A transaction that reads before it knows what to write: what `KeyValue.transact` calls its function with.
 
     All its reads see the store at one revision, with its own changes over it. It is carried out only if nothing
@@ -51,17 +56,17 @@ class Transaction(_Reads):
     __slots__ = ()
 
 
-def transact(node: NodeBase, fn: Callable[[Transaction], T], attempts: int, timeout: float | None) -> T:
+def transact(
+    # asyncio: node: NodeBase, fn: Callable[[Transaction], Awaitable[T] | T], attempts: int, timeout: float | None
+    node: NodeBase, fn: Callable[[Transaction], T], attempts: int, timeout: float | None
+) -> T:
     _draft.check_attempts(attempts)
     for attempt in range(attempts):
         if attempt > 0:
-            time.sleep(_draft.pause(attempt - 1))
+            sleep(_draft.pause(attempt - 1))
         transaction = Transaction(node, node._native.transaction(), timeout)
         try:
-            result = fn(transaction)
-            if inspect.iscoroutine(result):
-                result.close()
-                raise TypeError("the function of a blocking transaction must not be async; aspen.aio takes such")
+            result = result_of(fn(transaction))
             if run(transaction._commit_call(None))[0]:
                 return result
         except Compacted:
@@ -73,6 +78,7 @@ def transact(node: NodeBase, fn: Callable[[Transaction], T], attempts: int, time
 
 
 class Branch(_Reads):
+    # asyncio doc: As `aspen.Branch`, its reads and commit awaited.
     """A copy of the keys with a prefix, which costs nothing: `with node.kv.branch("app/") as branch:`.
 
     It sees them as they were when it was made, with its own changes over them. Leaving the block commits it, as one
@@ -106,6 +112,7 @@ class Branch(_Reads):
         return revision
 
     def discard(self) -> None:
+        # asyncio doc: Forgets the changes. Safe to call again.
         """Forgets the changes. Safe to call again."""
         self._end()
 

@@ -1,4 +1,7 @@
-"""The blocking API of WebAssembly guests. A `timeout` is in seconds."""
+"""The blocking API of WebAssembly guests. A `timeout` is in seconds.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
 
 from __future__ import annotations
 
