@@ -25,7 +25,7 @@ GO_LOAD = f"{ROOT}/bench/go/binding_load"
 def install() -> None:
     """Installs the packages into build/demo, unless they are newer than the engine and the bindings."""
     folders = [f"{ROOT}/bindings/{name}" for name in ("python/aspen", "python/src", "node/lib", "node/src")]
-    sources = [Path(demo_support.BUILD, "lib/libaspen.so"), *(p for f in folders for p in Path(f).glob("[!.]*.*"))]
+    sources = [Path(demo_support.BUILD, "lib/libaspen.so"), *(p for f in folders for p in Path(f).rglob("[!.]*.*"))]
     if not sources[0].exists():
         sys.exit(f"bench: there is no {sources[0]}; run `make build`")
     changed = max(path.stat().st_mtime for path in sources)

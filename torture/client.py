@@ -19,7 +19,8 @@ import threading
 import time
 
 import aspen
-from aspen import _blocking, _calls, _native
+from aspen import _native
+from aspen._base import _calls, _run
 from workload import Plan
 
 CONNECT_SECONDS = 120
@@ -130,7 +131,7 @@ def perform(node, client, op, timeout_s):
     call = call_of(node, op, int(timeout_s * 1e9))
     line = {"client": client, **op, "call": time.monotonic_ns()}
     try:
-        line["reply"] = _blocking.run(call)
+        line["reply"] = _run.run(call)
         line["outcome"] = "ok"
     except aspen.AspenError as error:
         line["outcome"] = error.applied

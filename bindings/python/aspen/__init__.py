@@ -18,27 +18,27 @@ seconds. Keys and values are bytes; `str` is taken as UTF-8.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Literal
 
 from . import _native, aio
 from . import tuple as tuple
-from ._admin import Admin
-from ._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
-from ._batch import NestedBatch
-from ._blob_calls import BlobInfo, BlobsCollected
-from ._blob_io import BlobReader
-from ._blobs import BlobFiles, Blobs, BlobWriter
-from ._blocking import Batch, KeyValue, Node, connect, found, join, open
-from ._blocking import verify
-from ._calls import NodeOptions, inspect_ticket
-from ._changes import Event, WatchBatch
-from ._bus import Bus, BusSubscription
-from ._bus_calls import BusEvent, BusPage, BusStatistics
-from ._channels import ChannelPolicy, Message, PublishReport, SubscriptionStatistics
-from ._collection_calls import CollectionChange, Endpoint, PriorityItem
-from ._collections import (
+from ._admin._admin import Admin
+from ._admin._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
+from ._kv._batch import NestedBatch
+from ._blobs._blob_calls import BlobInfo, BlobsCollected
+from ._blobs._blob_io import BlobReader
+from ._blobs._blobs import BlobFiles, Blobs, BlobWriter
+from ._node._node import Batch, KeyValue, Node, connect, found, join, open
+from ._node._node import verify
+from ._base._calls import NodeOptions, inspect_ticket
+from ._kv._changes import Event, WatchBatch
+from ._bus._bus import Bus, BusSubscription
+from ._bus._bus_calls import BusEvent, BusPage, BusStatistics
+from ._channels._channels import ChannelPolicy, Message, PublishReport, SubscriptionStatistics
+from ._collections._collection_calls import CollectionChange, Endpoint, PriorityItem
+from ._collections._collections import (
     Cell,
     CollectionWatch,
     OnceCell,
@@ -49,49 +49,50 @@ from ._collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
-from ._coord import Barrier, Counter, Election, Held, LeaderWatch, Leadership, RateLimiter, Semaphore, Sequence
-from ._coord_calls import Leader
-from ._daemon_event import DaemonEvent
-from ._daemon_host import Daemon
-from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
-from ._directory import Directory
-from ._event_log import EventLog, LogReader
-from ._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
-from ._fence import Fence
-from ._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
-from ._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
-from ._fold_calls import FoldInfo, FoldOptions, FoldUpdate
-from ._group import Group
-from ._index import IndexEntry, IndexInfo
-from ._job_attempt import JobAttempt, PermanentError, Workflow, current_job
-from ._job_calls import HookInfo, JobInfo, JobKindInfo, JobLogLine, JobOptions, ScheduleInfo
-from ._jobs import Job, Jobs
-from ._keeping import Quota
-from ._keeping import Problem, Verification
-from ._keys import KeyRange
-from ._lease import Lease
-from ._leases import LeaseInfo
-from ._log import log_to_logging
-from ._machine import Command, GroupLeader, StateMachine
-from ._mesh import FindOptions, MeshPeer, PeerVerdict
-from ._messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
-from ._network import NetworkOptions
-from ._model_calls import Memory, ModelChange, ModelQuery, Task
-from ._monitor import Finding, Health
-from ._paths import NatStatus, Ping
-from ._pubsub import Consumer, Producer, Subscription
-from ._queue import Queue, QueueItem, Worker
-from ._queue_calls import DeadLetter, QueueInfo
-from ._revocation import Revocation, RevokedMember
-from ._rpc import ServiceInfo
-from ._rpc_context import CallContext, StatusError, current_call
-from ._rpc_node import Duplex, Service, Stream
-from ._rpc_options import CallOptions
-from ._schema import DecodeError
-from ._supervision import DaemonExits, DaemonGroup
-from ._transaction import Branch, Transaction
-from ._typed_streams import ConsumerInfo, TypedMessage
-from ._types import (
+from ._coord._coord import Barrier, Counter, Election, Held, LeaderWatch, Leadership, RateLimiter, Semaphore, Sequence
+from ._coord._coord_calls import Leader
+from ._daemons._daemon_event import DaemonEvent
+from ._daemons._daemon_host import Daemon
+from ._daemons._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, QuarantinedEvent, SpawnOptions
+from ._kv._directory import Directory
+from ._event_log._event_log import EventLog, LogReader
+from ._event_log._event_log_calls import Appended, EventLogInfo, EventLogSettings, EventRecord, LogRecovery
+from ._base._fence import Fence
+from ._daemons._fleet import Child, DaemonExit, DaemonGroupInfo, DaemonMember, HostInfo
+from ._event_log._fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
+from ._event_log._fold_calls import FoldInfo, FoldOptions, FoldUpdate
+from ._groups._group import Group
+from ._kv._index import IndexEntry, IndexInfo
+from ._jobs._job_attempt import JobAttempt, PermanentError, Workflow, current_job
+from ._jobs._job_calls import HookInfo, JobInfo, JobKindInfo, JobLogLine, JobOptions, ScheduleInfo
+from ._jobs._jobs import Job, Jobs
+from ._node._keeping import Quota
+from ._node._keeping import Problem, Verification
+from ._base._keys import KeyRange
+from ._kv._lease import Lease
+from ._kv._leases import LeaseInfo
+from ._monitor._log import log_to_logging
+from ._groups._machine import Command, GroupLeader, StateMachine
+from ._mesh._mesh import FindOptions, MeshPeer, PeerVerdict
+from ._daemons._daemon_node import DaemonHandle, Daemons, Registration
+from ._mesh._mesh_node import Mesh, MeshWatch
+from ._base._network import NetworkOptions
+from ._event_log._model_calls import Memory, ModelChange, ModelQuery, Task
+from ._monitor._monitor import Finding, Health
+from ._mesh._paths import NatStatus, Ping
+from ._channels._pubsub import Consumer, Producer, Subscription
+from ._queue._queue import Queue, QueueItem, Worker
+from ._queue._queue_calls import DeadLetter, QueueInfo
+from ._mesh._revocation import Revocation, RevokedMember
+from ._rpc._rpc import ServiceInfo
+from ._rpc._rpc_context import CallContext, StatusError, current_call
+from ._rpc._rpc_node import Duplex, Service, Stream
+from ._rpc._rpc_options import CallOptions
+from ._base._schema import DecodeError
+from ._daemons._supervision import DaemonExits, DaemonGroup
+from ._kv._transaction import Branch, Transaction
+from ._channels._typed_streams import ConsumerInfo, TypedMessage
+from ._base._types import (
     BatchResult,
     Bytes,
     CasResult,
@@ -112,9 +113,9 @@ from ._types import (
     Status,
     TicketInfo,
 )
-from ._wasm import Wasm, WasmHost
-from ._wasm_calls import WasmDeployment, WasmGrant, WasmResult
-from ._watch import Watch
+from ._wasm._wasm import Wasm, WasmHost
+from ._wasm._wasm_calls import WasmDeployment, WasmGrant, WasmResult
+from ._kv._watch import Watch
 from .errors import (
     AlreadyExists,
     AspenError,
@@ -162,156 +163,6 @@ LIMITS: Mapping[str, int] = MappingProxyType(_native.limits())
 
 ABSENT = Expect.ABSENT
 PRESENT = Expect.PRESENT
-
-_WRITES: Collection[type] = (Batch, BatchResult, CasResult, Change, DeleteRangeResult, DeleteResult, PutResult)
-_READS: Collection[type] = (Entry, Expect, KeyRange, KeyValue, NestedBatch, NestedResult, RangeResult, Revision)
-_LONG_LIVED: Collection[type] = (
-    Branch,
-    Command,
-    Event,
-    Group,
-    Cell,
-    CollectionWatch,
-    OnceCell,
-    PriorityQueue,
-    Registry,
-    RegistryWatch,
-    ReplicatedList,
-    ReplicatedMap,
-    ReplicatedSet,
-    CollectionChange,
-    Endpoint,
-    PriorityItem,
-    GroupLeader,
-    Lease,
-    LeaseInfo,
-    StateMachine,
-    Transaction,
-    Watch,
-    WatchBatch,
-)
-_KEEPING: Collection[type] = (
-    Directory,
-    GroupStatus,
-    IndexEntry,
-    IndexInfo,
-    NodeOptions,
-    Problem,
-    Verification,
-    Quota,
-)
-_MESSAGING: Collection[type] = (
-    Admin,
-    AuditEntry,
-    ForcedAction,
-    OperatorKey,
-    Operators,
-    Barrier,
-    BlobFiles,
-    BlobInfo,
-    BlobReader,
-    BlobWriter,
-    Blobs,
-    BlobsCollected,
-    Wasm,
-    WasmDeployment,
-    WasmGrant,
-    WasmHost,
-    WasmResult,
-    Bus,
-    BusEvent,
-    BusPage,
-    BusStatistics,
-    BusSubscription,
-    CallContext,
-    CallOptions,
-    Duplex,
-    StatusError,
-    Child,
-    Counter,
-    Daemon,
-    DaemonEvent,
-    DaemonExit,
-    DaemonExits,
-    DaemonGroup,
-    DaemonGroupInfo,
-    DaemonHandle,
-    DaemonInfo,
-    DaemonStatistics,
-    CausalLink,
-    QuarantinedEvent,
-    Daemons,
-    Finding,
-    Health,
-    DaemonMember,
-    HostInfo,
-    Election,
-    Fence,
-    Held,
-    HookInfo,
-    Job,
-    JobAttempt,
-    JobInfo,
-    JobKindInfo,
-    JobLogLine,
-    JobOptions,
-    Jobs,
-    PermanentError,
-    ScheduleInfo,
-    Workflow,
-    Leader,
-    LeaderWatch,
-    Leadership,
-    Mesh,
-    MeshPeer,
-    PeerVerdict,
-    RateLimiter,
-    Revocation,
-    RevokedMember,
-    MeshWatch,
-    Message,
-    Migration,
-    NatStatus,
-    Ping,
-    EventLog,
-    Fold,
-    FoldWatch,
-    LogReader,
-    LogRecovery,
-    Memories,
-    ModelWatch,
-    Tasks,
-    Appended,
-    EventLogInfo,
-    FoldInfo,
-    FoldUpdate,
-    EventRecord,
-    Memory,
-    ModelChange,
-    Task,
-    DeadLetter,
-    Queue,
-    QueueInfo,
-    QueueItem,
-    Worker,
-    Registration,
-    Semaphore,
-    Sequence,
-    Service,
-    ServiceInfo,
-    Stream,
-    Consumer,
-    Producer,
-    ChannelPolicy,
-    ConsumerInfo,
-    DecodeError,
-    PublishReport,
-    SubscriptionStatistics,
-    TypedMessage,
-    Subscription,
-)
-for _class in (*_WRITES, *_READS, *_LONG_LIVED, *_KEEPING, *_MESSAGING, Member, Node, Peer, Status, Subspace, TicketInfo):
-    _class.__module__ = __name__  # where users find them
 
 _LEVELS = {"debug": 0, "info": 1, "warn": 2, "error": 3}
 
@@ -567,3 +418,7 @@ __all__ = [
     "parse_node_id",
     "verify",
 ]
+
+for _public in map(globals().get, __all__):
+    if callable(_public) and _public.__module__.startswith(("aspen._", "aspen.tuple")):
+        _public.__module__ = __name__  # where users find them, and what pickles name

@@ -10,13 +10,13 @@ end, which it does at once, before CancelledError goes on. A cancelled write may
 
 from __future__ import annotations
 
-from ._aio_admin import Admin
-from ._aio_blob_io import BlobReader
-from ._aio_blobs import BlobFiles, Blobs, BlobWriter
-from ._aio_blocking import *  # programs also reach records and AspenError as `aio.NAME`
-from ._aio_blocking import Batch, KeyValue, Node, connect, found, join, open, verify
-from ._aio_bus import Bus, BusSubscription
-from ._aio_collections import (
+from ._admin._aio_admin import Admin
+from ._blobs._aio_blob_io import BlobReader
+from ._blobs._aio_blobs import BlobFiles, Blobs, BlobWriter
+from ._node._aio_node import *  # programs also reach records and AspenError as `aio.NAME`
+from ._node._aio_node import Batch, KeyValue, Node, connect, found, join, open, verify
+from ._bus._aio_bus import Bus, BusSubscription
+from ._collections._aio_collections import (
     Cell,
     CollectionWatch,
     OnceCell,
@@ -27,7 +27,7 @@ from ._aio_collections import (
     ReplicatedMap,
     ReplicatedSet,
 )
-from ._aio_coord import (
+from ._coord._aio_coord import (
     Barrier,
     Counter,
     Election,
@@ -38,21 +38,22 @@ from ._aio_coord import (
     Semaphore,
     Sequence,
 )
-from ._aio_event_log import EventLog, LogReader
-from ._aio_fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
-from ._aio_group import Group
-from ._aio_jobs import Job, Jobs
-from ._aio_lease import Lease
-from ._aio_messaging import DaemonHandle, Daemons, Mesh, MeshWatch, Registration
-from ._aio_pubsub import Consumer, Producer, Subscription
-from ._aio_queue import Queue, QueueItem, Worker
-from ._aio_rpc_node import Duplex, Service, Stream
-from ._aio_run import Items, Range
-from ._aio_supervision import DaemonExits, DaemonGroup
-from ._aio_transaction import Branch, Transaction
-from ._aio_wasm import Wasm, WasmHost
-from ._aio_watch import Watch
-from ._job_attempt import AsyncWorkflow as Workflow
+from ._event_log._aio_event_log import EventLog, LogReader
+from ._event_log._aio_fold import Fold, FoldWatch, Memories, ModelWatch, Tasks
+from ._groups._aio_group import Group
+from ._jobs._aio_jobs import Job, Jobs
+from ._kv._aio_lease import Lease
+from ._daemons._aio_daemon_node import DaemonHandle, Daemons, Registration
+from ._mesh._aio_mesh_node import Mesh, MeshWatch
+from ._channels._aio_pubsub import Consumer, Producer, Subscription
+from ._queue._aio_queue import Queue, QueueItem, Worker
+from ._rpc._aio_rpc_node import Duplex, Service, Stream
+from ._base._aio_run import Items, Range
+from ._daemons._aio_supervision import DaemonExits, DaemonGroup
+from ._kv._aio_transaction import Branch, Transaction
+from ._wasm._aio_wasm import Wasm, WasmHost
+from ._kv._aio_watch import Watch
+from ._jobs._job_attempt import AsyncWorkflow as Workflow
 
 __all__ = [
     "Admin",
@@ -125,71 +126,5 @@ __all__ = [
     "Workflow",
 ]
 
-for _class in (
-    Batch,
-    KeyValue,
-    Node,
-    connect,
-    found,
-    join,
-    open,
-    verify,
-    Admin,
-    Barrier,
-    BlobFiles,
-    BlobReader,
-    BlobWriter,
-    Blobs,
-    Branch,
-    Bus,
-    BusSubscription,
-    DaemonExits,
-    DaemonGroup,
-    Counter,
-    Election,
-    EventLog,
-    Fold,
-    FoldWatch,
-    LogReader,
-    Memories,
-    ModelWatch,
-    Tasks,
-    Group,
-    Cell,
-    CollectionWatch,
-    OnceCell,
-    PriorityQueue,
-    Registry,
-    RegistryWatch,
-    ReplicatedList,
-    ReplicatedMap,
-    ReplicatedSet,
-    Held,
-    Items,
-    Job,
-    Jobs,
-    Workflow,
-    LeaderWatch,
-    Leadership,
-    Lease,
-    Range,
-    RateLimiter,
-    Semaphore,
-    Sequence,
-    Transaction,
-    Wasm,
-    WasmHost,
-    Watch,
-    DaemonHandle,
-    Daemons,
-    Mesh,
-    MeshWatch,
-    Registration,
-    Duplex,
-    Service,
-    Stream,
-    Consumer,
-    Producer,
-    Subscription,
-):
+for _class in map(globals().get, __all__):
     _class.__module__ = __name__  # where users find them

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal
 from ._errors import ERRORS
 
 if TYPE_CHECKING:
-    from ._keys import KeyRange
+    from ._base._keys import KeyRange
 
 Applied = Literal["no", "maybe"]
 

@@ -26,7 +26,7 @@ import struct
 import uuid
 from typing import Any, TypeAlias, Union
 
-from ._keys import KeyRange
+from ._base._keys import KeyRange
 from .errors import AspenError, InvalidArgument, LimitExceeded, Unsupported
 
 #: The most bytes of a packed tuple with its prefix. As a key it is also at most `aspen.LIMITS["KEY_BYTES"]`.

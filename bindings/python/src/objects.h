@@ -1,5 +1,5 @@
 // The objects of aspen.h as Python sees them: Queue, Op, Node, Batch, Txn. One method per C function; what
-// they mean, their defaults and their errors are decided in Python (aspen/_calls.py).
+// they mean, their defaults and their errors are decided in Python (aspen/_base/_calls.py).
 //
 // Keys and values are `bytes` and are copied by the engine before a call returns. A call that the C library
 // refuses outright (it would be a fault of this package) raises RuntimeError; everything else is the status

@@ -11,7 +11,7 @@ from typing import Any
 import aspen
 import pytest
 from aspen import aio
-from aspen._handles import AsyncHandle
+from aspen._base._handles import AsyncHandle
 from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
 
 ADAPTED = (aio.Node, aio.KeyValue, aio.Batch, aio.Blobs, aio.Branch, aio.Group, aio.Mesh, aio.Daemons, AsyncHandle)

@@ -9,7 +9,8 @@ from typing import Any
 
 import aspen
 import pytest
-from aspen import _aio_run, aio
+from aspen import aio
+from aspen._base import _aio_run
 
 
 def leftovers() -> int:

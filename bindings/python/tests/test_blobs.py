@@ -7,7 +7,8 @@ import zipfile
 
 import aspen
 import pytest
-from aspen import _blob_calls, aio
+from aspen import aio
+from aspen._blobs import _blob_calls
 
 ABC = "6437b3ac38465133ffb63b75273a8db548c558465d79db03fd359c6cd5bd9d85"  # printf abc | b3sum
 DATA = random.Random(1).randbytes(2**21 + 5)

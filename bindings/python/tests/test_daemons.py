@@ -5,7 +5,8 @@ import threading
 
 import aspen
 import pytest
-from aspen import _pool, aio
+from aspen import aio
+from aspen._base import _pool
 from support import WAIT, Counter, wait_until
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import aspen
 import pytest
-from aspen import _batch, _draft
+from aspen._kv import _batch, _draft
 
 PACKAGE = Path(aspen.__file__).parent
 

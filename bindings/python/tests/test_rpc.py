@@ -10,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import aspen
 import pytest
-from aspen import _rpc_server, aio
+from aspen import aio
+from aspen._rpc import _rpc_server
 from support import WAIT, error_code, rows, wait_until
 
 

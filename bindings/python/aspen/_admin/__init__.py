@@ -1,0 +1,1 @@
+"""Forced actions, operators' signatures and the audit log."""

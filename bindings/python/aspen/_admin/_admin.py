@@ -1,0 +1,54 @@
+"""The blocking API of forced actions, operators' signatures and the audit log.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Unpack
+
+from .._base._lifetime import NodeBase
+from .._base._run import run
+from . import _admin_calls
+from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
+
+
+class Admin:
+    """`generate_key`, `inspect` and `sign` need no network. The other methods need the admin permission."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def force(self, action: Action, target: str = "", **options: Unpack[ForceOptions]) -> ForcedAction:
+        """Forces an action on the daemon `target` or, without one, on placement or the operators.
+
+        If signatures are required, pass `dry_run=True`, have the result's `request` signed, and `submit` it.
+        """
+        return run(_admin_calls.force(self._node, action, target, options))
+
+    def submit(
+        self, request: str, signatures: Iterable[str], *, dry_run: bool = False, timeout: float | None = None
+    ) -> ForcedAction:
+        """Carries out a signed request. Raises `AlreadyExists` if it has been carried out before."""
+        return run(_admin_calls.submit(self._node, request, signatures, dry_run, timeout))
+
+    def inspect(self, request: str, *, timeout: float | None = None) -> ForcedAction:
+        """Decodes a request, to see what a signature would allow."""
+        return run(_admin_calls.inspect(self._node, request, timeout))
+
+    def sign(self, request: str, secret: str, *, timeout: float | None = None) -> str:
+        """An operator's signature of the request."""
+        return run(_admin_calls.sign(self._node, request, secret, timeout))
+
+    def generate_key(self, *, timeout: float | None = None) -> OperatorKey:
+        """A new key pair, which is stored nowhere."""
+        return run(_admin_calls.generate_key(self._node, timeout))
+
+    def operators(self, *, timeout: float | None = None) -> Operators:
+        """Who must sign forced actions."""
+        return run(_admin_calls.operators(self._node, timeout))
+
+    def audit(self, *, timeout: float | None = None) -> list[AuditEntry]:
+        """The administrative actions, oldest first: the latest 1,000 of each kind."""
+        return run(_admin_calls.audit(self._node, timeout))

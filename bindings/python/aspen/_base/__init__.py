@@ -1,0 +1,1 @@
+"""What all capabilities share: calls, waiting, handles, readers and handler threads."""

@@ -1,0 +1,158 @@
+"""Takes inbound work from the engine and hands it to the program's code, for services and daemon hosts.
+
+One thread (blocking) or task (asyncio) per dispatcher fetches the work. It never runs the program's code, and it keeps
+the dispatcher and its node alive. Plain functions run in a Pool, and coroutines as tasks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from typing import Any
+
+from ..errors import GrantExpired, Overloaded, PermissionDenied, Shutdown
+from . import _aio_run, _run
+from ._calls import Call
+from ._handles import AsyncHandle, Closable, Handle
+from ._lifetime import NodeBase
+
+Loop = asyncio.AbstractEventLoop | None  # None on a blocking node
+
+log = logging.getLogger("aspen")
+
+_POLL_SECONDS = 0.02
+_CLEANUP_SECONDS = 1.0  # how long closing a node waits for a dispatcher, and for its cancelled tasks
+
+_fetchers: set[asyncio.Task[None]] = set()  # an event loop holds its tasks only weakly
+
+
+def describe(error: BaseException) -> str:
+    try:
+        message = str(error)
+    except Exception:
+        message = ""
+    return f"{type(error).__name__}: {message}" if message else type(error).__name__
+
+
+def is_async(function: object) -> bool:
+    return inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
+
+
+def check_function(function: object, what: str, loop: Loop) -> None:
+    if not callable(function):
+        raise TypeError(f"{what} is {type(function).__name__}; it must be callable")
+    if loop is None and is_async(function):
+        raise TypeError(f"{what} is async; open the node with aspen.aio, or use a plain function")
+
+
+class Dispatcher(ABC):
+    def __init__(self, node: NodeBase, name: str, handle: Closable, loop: Loop) -> None:
+        self.node = node
+        self.name = name
+        self.close = handle.close
+        self._loop = loop
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    @abstractmethod
+    def _fetch(self) -> Call[bool]:
+        """Dispatches one batch. The result is false once the handle is closed."""
+
+    @abstractmethod
+    def _abandon(self) -> None:
+        """Drops waiting work and cancels running work."""
+
+    async def _contained(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> None:
+        """The body of a task that runs `job`. `fail` gets what it raises, unless the task is cancelled."""
+        task = asyncio.current_task()
+        assert task is not None
+        self._tasks.add(task)
+        try:
+            await job()
+        except (KeyboardInterrupt, GeneratorExit):
+            raise
+        except BaseException as error:
+            if isinstance(error, asyncio.CancelledError) and task.cancelling():
+                raise
+            fail(error)
+        finally:
+            self._tasks.discard(task)
+
+    def _start_task(self, job: Callable[[], Awaitable[None]], fail: Callable[[BaseException], None]) -> Future[None]:
+        """Runs `_contained` on the event loop, from any thread."""
+        if self._loop is None:
+            raise TypeError("the result is asynchronous; open the node with aspen.aio")
+        return asyncio.run_coroutine_threadsafe(self._contained(job, fail), self._loop)
+
+    def _fetch_blocking(self) -> bool:
+        return _run.run(self._fetch())
+
+    def run(self) -> None:
+        try:
+            more = True
+            while more:
+                try:
+                    more = self._fetch_blocking()
+                except Overloaded:  # the program has too many operations in flight
+                    time.sleep(_POLL_SECONDS)
+        except Shutdown:
+            pass
+        except (GrantExpired, PermissionDenied) as error:
+            log.error("%s stopped: %s", self.name, error)
+        finally:
+            self.close()
+            self._abandon()
+
+    async def run_async(self) -> None:
+        try:
+            more = True
+            while more:
+                try:
+                    more = await _aio_run.run(self._fetch())
+                except Overloaded:
+                    await asyncio.sleep(_POLL_SECONDS)
+        except Shutdown:
+            pass
+        except (GrantExpired, PermissionDenied) as error:
+            log.error("%s stopped: %s", self.name, error)
+        finally:
+            self.close()
+            self._abandon()
+        if self._tasks:
+            await asyncio.wait(self._tasks, timeout=_CLEANUP_SECONDS)
+
+
+class _Fetcher(threading.Thread):
+    def ended(self) -> None:
+        """Node.close calls this on each of its workers."""
+        self.join(_CLEANUP_SECONDS)
+
+
+class Serving(Handle):
+    def __init__(self, dispatcher: Dispatcher) -> None:
+        self._dispatcher = dispatcher
+        self.name = dispatcher.name
+        thread = _Fetcher(target=dispatcher.run, name=f"aspen {self.name}", daemon=True)
+        thread.start()
+        dispatcher.node._workers.add(thread)
+
+    def _close(self) -> None:
+        self._dispatcher.close()
+
+
+class AsyncServing(AsyncHandle):
+    def __init__(self, dispatcher: Dispatcher) -> None:
+        self._dispatcher = dispatcher
+        self.name = dispatcher.name
+        task = asyncio.create_task(dispatcher.run_async(), name=f"aspen {self.name}")
+        _fetchers.add(task)
+        task.add_done_callback(_fetchers.discard)
+        dispatcher.node._workers.add(task)
+
+    def _close(self) -> None:
+        self._dispatcher.close()

@@ -1,0 +1,166 @@
+"""Reads the engine's batches one item at a time, for subscriptions, mesh watches and streaming calls.
+
+A batch is fetched only when the previous one is used up, because the engine paces senders by these fetches.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Generic, Self, TypeVar
+
+from .. import _native
+from ..errors import Applied, Cancelled, DeadlineExceeded, Shutdown
+from . import _aio_run, _run
+from ._calls import Call, _nothing, to_nanoseconds
+from ._handles import AsyncHandle, Closable, Handle
+from ._lifetime import NodeBase
+
+T = TypeVar("T")
+
+_FETCH_NS_MIN = 1_000_000  # lets a very short timeout poll
+
+
+@dataclass
+class Source(Generic[T]):
+    """The state of a reader. Except for `close`, use it under the reader's lock."""
+
+    node: NodeBase
+    description: str
+    handle: Closable
+    submit: Callable[[int, _native.Queue | None, int], _native.Op]
+    read: Callable[[_native.Op], list[T]]
+    finite: bool = False  # it has an end of its own, so the node's shutdown truncates it
+    closed: bool = False
+    items: deque[T] = field(default_factory=deque)
+    _finished: bool = False
+    _op: _native.Op | None = None
+
+    def ready(self) -> bool:
+        """Whether `items` has an item. Raises if no more will come."""
+        if self.closed:
+            raise Cancelled(f"{self.description} is closed")
+        # The result is collected here, not by the fetch: a cancelled fetch can still succeed.
+        if self._op is not None and self._op.status() == 0:
+            self.items = deque(self.read(self._op))
+            self._finished = not self.items
+        self._op = None
+        if self._finished:
+            raise EOFError(f"{self.description} has ended") if self.finite else Shutdown("the node is closed")
+        return bool(self.items)
+
+    def holds_unread(self) -> bool:
+        """Whether an item was fetched and not yet returned, as after a cancelled read. Needs no lock."""
+        op = self._op
+        return not self.closed and (bool(self.items) or (op is not None and op.status() == 0))
+
+    def fetch(self, deadline_ns: int | None) -> Call[None]:
+        def submit(queue: _native.Queue | None, tag: int) -> _native.Op:
+            timeout_ns = 0 if deadline_ns is None else max(deadline_ns - time.monotonic_ns(), _FETCH_NS_MIN)
+            self._op = self.submit(timeout_ns, queue, tag)
+            return self._op
+
+        return Call(submit, _nothing)
+
+    def ends_iteration(self, error: Exception) -> bool:
+        return self.closed or isinstance(error, EOFError if self.finite else Shutdown)
+
+    def timed_out(self, timeout: float | None) -> DeadlineExceeded:
+        applied: Applied = "maybe" if self.finite else "no"  # a streaming call's handler is running
+        return DeadlineExceeded(f"{self.description} delivered nothing within {timeout} s", applied=applied)
+
+    def close(self) -> None:
+        self.closed = True
+        self.handle.close()
+
+
+def _deadline_ns(timeout: float | None) -> int | None:
+    return None if timeout is None else time.monotonic_ns() + to_nanoseconds(timeout)
+
+
+def _has_passed(deadline_ns: int | None) -> bool:
+    return deadline_ns is not None and time.monotonic_ns() >= deadline_ns
+
+
+class Reader(Handle, Generic[T]):
+    def __init__(self, source: Source[T]) -> None:
+        self._source = source
+        self._lock = threading.Lock()
+
+    def _close(self) -> None:
+        self._source.close()
+
+    def next(self, timeout: float | None = None) -> T:
+        """Waits for the next item, by default without a time limit. Concurrent readers get different items.
+
+        Errors: DeadlineExceeded (nothing is lost), Cancelled (the handle is closed), Shutdown (the node is).
+        """
+        source, deadline_ns = self._source, _deadline_ns(timeout)
+        source.node._refuse_inherited()
+        if not self._lock.acquire(timeout=-1 if timeout is None else min(timeout, threading.TIMEOUT_MAX)):
+            raise source.timed_out(timeout)
+        try:
+            while not source.ready():
+                _run.run(source.fetch(deadline_ns))
+            return source.items.popleft()
+        except DeadlineExceeded:
+            if _has_passed(deadline_ns):
+                raise source.timed_out(timeout) from None
+            raise  # the deadline of a streaming call
+        finally:
+            self._lock.release()
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> T:
+        try:
+            return self.next()
+        except (Cancelled, Shutdown, EOFError) as error:
+            if self._source.ends_iteration(error):
+                raise StopIteration from None
+            raise
+
+
+class AsyncReader(AsyncHandle, Generic[T]):
+    def __init__(self, source: Source[T]) -> None:
+        self._source = source
+        self._lock = asyncio.Lock()
+
+    def _close(self) -> None:
+        self._source.close()
+
+    async def next(self, timeout: float | None = None) -> T:
+        """As `aspen.Subscription.next`. Cancelling the task loses nothing."""
+        source, deadline_ns = self._source, _deadline_ns(timeout)
+        source.node._refuse_inherited()
+        try:
+            async with asyncio.timeout(timeout):
+                await self._lock.acquire()
+        except TimeoutError:
+            raise source.timed_out(timeout) from None
+        try:
+            while not source.ready():
+                await _aio_run.run(source.fetch(deadline_ns))
+            return source.items.popleft()
+        except DeadlineExceeded:
+            if _has_passed(deadline_ns):
+                raise source.timed_out(timeout) from None
+            raise  # the deadline of a streaming call
+        finally:
+            self._lock.release()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> T:
+        try:
+            return await self.next()
+        except (Cancelled, Shutdown, EOFError) as error:
+            if self._source.ends_iteration(error):
+                raise StopAsyncIteration from None
+            raise

@@ -1,0 +1,114 @@
+"""Typed stream records and operations."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from typing import Any, Generic, Literal, TypedDict, TypeVar, cast
+
+from .. import _native
+from .._base._arguments import require_list, to_name
+from .._base._calls import Call, _nothing, to_nanoseconds, to_optional_number
+from .._base._lifetime import NodeBase
+from .._base._schema import DecodeError, Decoder, decoder, to_plain
+from ..errors import InvalidArgument
+from ._channels import Message, Options, publish_options, to_count
+
+T = TypeVar("T")
+S = TypeVar("S")
+
+_JSON = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_plain)
+
+
+@dataclass
+class TypedMessage(Message, Generic[T]):
+    """A message of a typed stream. Its `data` is JSON, whichever encoding the producer chose."""
+
+    _error: str = field(repr=False)
+    _decoder: Decoder = field(repr=False)
+
+    @cached_property
+    def value(self) -> T:
+        """The value as the consumer's type. Raises DecodeError, which names the field; the stream goes on."""
+        return cast(T, self._decoder(self._parse()))
+
+    def decode(self, declared: type[S]) -> S:
+        """The value as another type, such as that of a snapshot."""
+        return cast(S, decoder(declared)(self._parse()))
+
+    def _parse(self) -> Any:
+        if self._error:
+            raise DecodeError(self._error)
+        return json.loads(self.data)
+
+
+@dataclass(frozen=True, slots=True)
+class ConsumerInfo:
+    """A subscription as a producer's node sees it."""
+
+    node: str
+    subscription: int
+    state: str
+    """Either "active", or why not: "denied", "tags", "subnet" or "consumer_limit"."""
+    sent: int
+    sent_bytes: int
+    dropped: int
+    queued_bytes: int
+
+
+class ProduceOptions(TypedDict, total=False):
+    encoding: Literal["json", "cbor"]
+    to: str | None
+    consumer_tags: Iterable[str] | None
+    consumers_max: int | None
+    bytes_per_second: int | None
+
+
+def typed_message(declared: type[T]) -> Callable[..., TypedMessage[T]]:
+    return partial(TypedMessage, _decoder=decoder(declared))
+
+
+def _encode(value: object) -> bytes:
+    try:
+        return _JSON.encode(value).encode()
+    except (ValueError, RecursionError) as error:
+        raise InvalidArgument(f"the value cannot be encoded as JSON: {error}") from None
+
+
+@dataclass
+class Sink:
+    """The state and the operations of a producer."""
+
+    node: NodeBase  # keeps it open
+    handle: _native.Producer
+    check: Decoder
+
+    def send(self, values: Iterable[object], *options: Any) -> Call[None]:
+        require_list(values, "values")
+        encoded = [_encode(value) for value in values]
+        for text in encoded:
+            self.check(json.loads(text))
+        return Call(partial(_native.producer_send, self.handle, encoded, *publish_options(*options)), _nothing)
+
+    def set_snapshot(self, state: object, timeout: float | None) -> Call[None]:
+        return Call(partial(_native.producer_snapshot, self.handle, _encode(state), to_nanoseconds(timeout)), _nothing)
+
+    def consumers(self, count: int, timeout: float | None) -> Call[list[ConsumerInfo]]:
+        return Call(
+            partial(_native.producer_consumers, self.handle, to_count(count, "count"), to_nanoseconds(timeout)),
+            lambda op: [ConsumerInfo(*row) for row in _native.read_consumer_info_list(op)],
+        )
+
+
+def produce(node: NodeBase, name: str, declared: type, options: ProduceOptions, timeout: float | None) -> Call[Sink]:
+    given, check = Options(options, ProduceOptions), decoder(declared)
+    cbor = given.choice("encoding", ("cbor", "json", None)) == 0
+    consumers = given.text("to"), given.tags("consumer_tags"), given.count("consumers_max")
+    rate = to_optional_number(options.get("bytes_per_second"), "bytes_per_second")
+    arguments = to_name(name, "name"), cbor, *consumers, rate, to_nanoseconds(timeout)
+    return Call(
+        partial(_native.channel_produce, node._native, *arguments),
+        lambda op: Sink(node, _native.take_producer(op), check),
+    )

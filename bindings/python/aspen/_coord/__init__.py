@@ -1,0 +1,1 @@
+"""Locks, elections, barriers, counters, sequences and rate limiters."""

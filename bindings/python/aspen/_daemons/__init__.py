@@ -1,0 +1,1 @@
+"""Daemons, their supervision and their placement."""

@@ -1,0 +1,331 @@
+"""Runs the daemons of one kind that this node hosts."""
+
+from __future__ import annotations
+
+import inspect
+import io
+import os
+import threading
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Awaitable, Callable
+from concurrent.futures import CancelledError, Future
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, BinaryIO, NamedTuple
+
+from .. import _native
+from .._base._arguments import to_name
+from .._base._calls import Call, to_nanoseconds
+from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._intake import Intake
+from .._base._keys import to_bytes
+from .._base._lifetime import NodeBase
+from .._base._pool import Pool
+from .._base._types import Bytes
+from .._coord._coord_calls import to_integer
+from ..errors import AspenError
+from ._daemon_event import (
+    EVENT_KINDS,
+    PART_BYTES,
+    DaemonEvent,
+    Effect,
+    RestoredVersion,
+    Running,
+    StateReader,
+    StateWriter,
+    in_daemon,
+)
+
+KIND_THREADS_MAX = 1024  # a daemon holds a thread only while it has work
+_LINGER_SECONDS = 0.05  # that a worker without work waits for the next batch itself
+
+
+class Daemon(ABC):
+    """The base class of a daemon kind: `node.daemons.register("counter", Counter)`.
+
+    A kind defines `process`, `snapshot` or `snapshot_to`, and `restore` or `restore_from`. An instance runs one method
+    at a time, not always on the same thread. With `aspen.aio`, those without a file may be `async def`. Events are
+    replayed after a crash and during a migration, so `process` must be deterministic, and its side effects can repeat.
+    """
+
+    restored_version = RestoredVersion()
+
+    @abstractmethod
+    def process(self, event: DaemonEvent) -> Bytes | None | Awaitable[Bytes | None]:
+        """Handles a message or a timer and returns the reply.
+
+        If it raises, the caller gets RemoteError and the daemon keeps running. Changes made before that stay.
+        """
+
+    def snapshot(self) -> Bytes | Awaitable[Bytes]:
+        """Returns the whole state, in a format that every host of the kind can restore."""
+        raise NotImplementedError
+
+    def restore(self, state: bytes) -> None | Awaitable[None]:
+        """Loads a snapshot into a new instance. `self.restored_version` is the version of the code that took it."""
+        raise NotImplementedError
+
+    def snapshot_to(self, file: BinaryIO) -> None:
+        """Replaces `snapshot` for a large state: writes it to a file that streams to the store."""
+        raise NotImplementedError
+
+    def restore_from(self, file: BinaryIO) -> None:
+        """Replaces `restore` for a large state: reads it from a file that streams from the store."""
+        raise NotImplementedError
+
+    def on_exit(self, event: DaemonEvent) -> None | Awaitable[None]:
+        """The daemon `event.source` exited with the reason in `event.data`. Replayed like `process`.
+
+        `event.kind` is "exit" for a trapped link and "down" for a monitor.
+        """
+        return None
+
+    def on_control(self, event: DaemonEvent) -> None | Awaitable[None]:
+        """A notice from the host. It is not replayed, so it must not change the state.
+
+        `event.kind` is "drain", "shutdown", "backpressure_on" or "backpressure_off".
+        """
+        return None
+
+
+Factory = Callable[[], Daemon]
+
+
+class _Work(NamedTuple):
+    id: int
+    kind: int
+    instance: int
+    name: str
+    data: bytes
+    channel: str
+    position: int
+    missed: int
+    event: int
+    source: str
+    cause: bytes
+    time_ns: int
+    size: int
+    replaying: bool
+    version: int
+
+
+@dataclass(slots=True)
+class _Instance(Running):
+    daemon: Daemon | None = None
+    queue: deque[_Work] = field(default_factory=deque)
+    controls: int = 0  # at the front of the queue
+    scheduled: bool = False  # a job in the pool will empty the queue
+    destroyed: bool = False
+    warned: bool = False
+    task: Future[None] | None = None
+
+    def end_event(self) -> list[Effect]:
+        event, self.event = self.event, None
+        if event is None:
+            return []
+        effects, event._effects = event._effects, None
+        return effects or []
+
+
+def _defines(daemon: object, method: str) -> bool:
+    function = getattr(daemon, method, None)
+    return function is not None and getattr(function, "__func__", function) is not getattr(Daemon, method)
+
+
+def _check_methods(daemon: object, name: str, loop: Loop) -> None:
+    for choices in (["process"], ["snapshot", "snapshot_to"], ["restore", "restore_from"]):
+        if not any(_defines(daemon, method) for method in choices):
+            raise TypeError(f"{name} has no {choices[0]}(); a daemon needs process, snapshot and restore")
+    for method in ("process", "snapshot", "restore", "on_exit", "on_control"):
+        if _defines(daemon, method):
+            check_function(getattr(daemon, method), f"{name}.{method}", loop)
+    for method in ("snapshot_to", "restore_from"):
+        if is_async(getattr(daemon, method, None)):
+            raise TypeError(f"{name}.{method} is async; its file blocks, so it must be a plain function")
+
+
+class Host(Dispatcher):
+    def __init__(self, node: NodeBase, kind: str, handle: _native.DaemonHost, factory: Factory, loop: Loop) -> None:
+        super().__init__(node, kind, handle, loop)
+        node._hosts_daemons = True
+        self._handle = handle
+        self._factory = factory
+        self._pool = Pool(f"aspen daemon {kind}", KIND_THREADS_MAX)
+        self._instances: dict[int, _Instance] = {}
+        self._lock = threading.Lock()  # guards each instance's `queue` and `scheduled`
+        self._next = partial(_native.daemon_host_next, handle, 0)
+        self._intake = Intake(self._next) if loop is None else None
+        self._lingering = threading.Lock()
+
+    def _fetch(self) -> Call[bool]:
+        return Call(self._next, self._dispatch)
+
+    def _fetch_blocking(self) -> bool:
+        assert self._intake is not None
+        return self._intake.take(self._dispatch, None) is not False
+
+    def _dispatch(self, op: _native.Op, kept: list[_Instance] | None = None) -> bool:
+        """With `kept`, the first instance that gets work is added to it and not to the pool."""
+        batch = [] if self.node.closed else _native.read_daemon_work_list(op)
+        for work in map(_Work._make, batch):
+            if work.kind == _native.WORK_KIND_DESTROY:
+                self._destroy(work.instance)
+                continue
+            if work.instance not in self._instances:
+                self._instances[work.instance] = _Instance()
+            instance = self._instances[work.instance]
+            with self._lock:
+                if work.kind == _native.WORK_KIND_CONTROL:
+                    instance.queue.insert(instance.controls, work)
+                    instance.controls += 1
+                else:
+                    instance.queue.append(work)
+                scheduled, instance.scheduled = instance.scheduled, True
+            if scheduled:
+                continue
+            if kept is None or kept:
+                self._pool.submit(work.instance, partial(self._work, instance))
+            else:
+                kept.append(instance)
+        return bool(batch)
+
+    def _work(self, first: _Instance) -> None:
+        pid, kept = os.getpid(), [first]
+        while kept:
+            entered = in_daemon.set(kept[-1])
+            self._work_off(kept.pop())
+            in_daemon.reset(entered)  # an idle thread must not keep a daemon alive
+            # After a fork in a handler, the work is the parent's.
+            if self._intake is None or os.getpid() != pid or not self._lingering.acquire(blocking=False):
+                return
+            try:
+                self._intake.take(partial(self._dispatch, kept=kept), _LINGER_SECONDS)
+            except AspenError:
+                pass  # the next operation fails too, and the fetcher gets that one
+            finally:
+                self._lingering.release()
+
+    def _abandon(self) -> None:
+        self._pool.close()
+        for id in list(self._instances):
+            self._destroy(id)
+
+    def _destroy(self, id: int) -> None:
+        """Skips the queue: the engine no longer wants those answers, and the instance may be hung."""
+        if instance := self._instances.pop(id, None):
+            instance.destroyed = True
+            with self._lock:
+                instance.queue.clear()
+            self._pool.discard(id)
+            if instance.task is not None:
+                instance.task.cancel()
+
+    def _work_off(self, instance: _Instance) -> None:
+        while True:
+            with self._lock:
+                if instance.destroyed or not instance.queue:
+                    instance.scheduled = False
+                    return
+                work = instance.queue.popleft()
+                instance.controls -= work.kind == _native.WORK_KIND_CONTROL
+            try:
+                result = self._invoke(instance, work)
+                if result is not None and not isinstance(result, (bytes, str)) and inspect.isawaitable(result):
+                    self._answer_from_loop(instance, work, result)
+                else:
+                    self._answer(instance, work, result)
+            except BaseException as error:
+                self._fail(instance, work, error)
+
+    def _invoke(self, instance: _Instance, work: _Work) -> object:
+        if work.kind == _native.WORK_KIND_CREATE:
+            return self._factory()
+        if instance.daemon is None:
+            raise RuntimeError("the daemon's constructor failed")
+        if work.kind == _native.WORK_KIND_RESTORE:
+            instance.restored_version = work.version
+            return self._restore(instance.daemon, work)
+        if work.kind == _native.WORK_KIND_SNAPSHOT:
+            return self._snapshot(instance.daemon, work)
+        details = EVENT_KINDS[work.event], work.source or None, work.cause, work.time_ns / 1e9
+        event = DaemonEvent(work.data, work.channel or None, work.position, work.missed, work.name, *details)
+        event.replaying = work.replaying
+        if work.kind == _native.WORK_KIND_CONTROL:
+            event._effects = None
+            return instance.daemon.on_control(event) if _defines(instance.daemon, "on_control") else None
+        instance.event = event
+        if work.event <= _native.DAEMON_EVENT_TIMER:
+            return instance.daemon.process(event)
+        return instance.daemon.on_exit(event) if _defines(instance.daemon, "on_exit") else None
+
+    def _restore(self, daemon: Daemon, work: _Work) -> object:
+        if not hasattr(type(daemon), "restored_version"):  # it is not derived from Daemon
+            with suppress(TypeError, AttributeError):  # an immutable class
+                type(daemon).restored_version = RestoredVersion()
+        with io.BufferedReader(StateReader(self._handle, work.id, work.data, work.size)) as file:
+            if not _defines(daemon, "restore_from"):
+                return daemon.restore(file.read(work.size))
+            daemon.restore_from(file)
+        return None
+
+    def _snapshot(self, daemon: Daemon, work: _Work) -> object:
+        if not _defines(daemon, "snapshot_to"):
+            return daemon.snapshot()
+        with io.BufferedWriter(StateWriter(self._handle, work.id), PART_BYTES) as file:
+            daemon.snapshot_to(file)
+        return b""
+
+    def _answer_from_loop(self, instance: _Instance, work: _Work, result: Awaitable[object]) -> None:
+        async def answer() -> None:
+            self._answer(instance, work, await result)
+
+        instance.task = self._start_task(answer, partial(self._fail, instance, work))
+        if instance.destroyed:  # before _destroy could see the task
+            instance.task.cancel()
+        try:
+            instance.task.result()
+        except (CancelledError, KeyboardInterrupt):
+            # The event is half applied, so this state must never be used again. Another host replays the event.
+            if not instance.destroyed:
+                instance.destroyed = True
+                self.close()
+
+    def _answer(self, instance: _Instance, work: _Work, result: Any) -> None:
+        answer = b""
+        if work.kind == _native.WORK_KIND_CREATE:
+            _check_methods(result, type(result).__name__, self._loop)
+            instance.daemon = result
+        elif work.kind == _native.WORK_KIND_SNAPSHOT:
+            answer = to_bytes(result, "the result of snapshot()")
+        elif work.kind == _native.WORK_KIND_PROCESS and result is not None:
+            answer = to_bytes(result, "the result of process()")
+        for effect in instance.end_event():
+            _native.daemon_host_emit(self._handle, work.id, *effect)
+        _native.daemon_host_answer(self._handle, work.id, answer)
+
+    def _fail(self, instance: _Instance, work: _Work, error: BaseException) -> None:
+        instance.end_event()
+        message = describe(error)
+        if not instance.warned and not self.node.closed:
+            # No caller sees the failure of a checkpoint, a sent event or a channel message.
+            instance.warned = True
+            log.warning("daemon %r raised %.300r; tracebacks and later errors are logged at DEBUG", work.name, message)
+        log.debug("daemon %r failed", work.name, exc_info=error)
+        _native.daemon_host_fail(self._handle, work.id, message)
+
+
+def register(
+    node: NodeBase, kind: str, factory: Factory, version: int, loop: Loop, timeout: float | None
+) -> Call[Host]:
+    if isinstance(factory, Daemon):
+        raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")
+    check_function(factory, "the daemon factory", loop)
+    if isinstance(factory, type):
+        _check_methods(factory, factory.__name__, loop)
+    arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_nanoseconds(timeout)
+    return Call(
+        partial(_native.daemon_register, node._native, *arguments),
+        lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
+    )

@@ -1,0 +1,126 @@
+"""The blocking API of daemons. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import BinaryIO, Unpack
+
+from .._base._dispatcher import Serving
+from .._base._handles import Handle
+from .._base._lifetime import NodeBase
+from .._base._run import handler_loop, run, walk
+from .._base._types import Bytes
+from . import _daemon_host, _daemons
+from ._daemon_host import Factory
+from ._daemons import CausalLink, DaemonInfo, DaemonStatistics, Migration, Output, QuarantinedEvent, SpawnOptions
+from ._supervision import Supervised, Supervising
+
+
+class Registration(Serving):
+    """Keeps a node hosting a daemon kind until it or the node is closed. The daemons then move to other hosts."""
+
+
+class DaemonHandle(Supervised, Handle):
+    """Reaches a daemon wherever it runs. Closing the handle does not stop the daemon.
+
+    Every method raises NotFound once the daemon is stopped.
+    """
+
+    def call(self, data: Bytes = b"", *, timeout: float | None = None) -> bytes:
+        """Sends an event and returns the reply. Errors: RemoteError (`process` raised), LimitExceeded.
+
+        A node's events arrive in order, and each acknowledged event is applied exactly once.
+        """
+        return run(_daemons.call(self._node, self.name, data, timeout))
+
+    def send(self, data: Bytes = b"", *, timeout: float | None = None) -> None:
+        """Sends an event and returns when it is durable, without waiting for the reply."""
+        run(_daemons.send(self._node, self.name, data, timeout))
+
+    def subscribe(self, pattern: str, *, timeout: float | None = None) -> None:
+        """Delivers the messages of the channels that match `pattern` to the daemon, as events."""
+        run(_daemons.subscribe(self._node, self.name, pattern, timeout))
+
+    def migrate(self, to: str | None = None, *, timeout: float | None = None) -> Migration:
+        """Moves the running daemon to the node with id `to`, or to any other host of its kind.
+
+        Errors: NotFound (no such host), RemoteError (`snapshot` or `restore` raised). The daemon then stays put.
+        """
+        return run(_daemons.migrate(self._node, self.name, to, timeout))
+
+    def info(self, *, timeout: float | None = None) -> DaemonInfo:
+        """The daemon's current host, epoch, phase and subscriptions."""
+        return run(_daemons.info(self._node, self.name, timeout))
+
+    def statistics(self, *, timeout: float | None = None) -> DaemonStatistics:
+        """Asks the daemon's host for its statistics. Works while the daemon is busy."""
+        return run(_daemons.statistics(self._node, self.name, timeout))
+
+    def snapshot(self, *, timeout: float | None = None) -> bytes:
+        """Takes a checkpoint and returns the state, for `spawn(..., snapshot=)`. Errors: RemoteError."""
+        return b"".join(list(walk(_daemons.SnapshotParts(self._node, self.name, timeout))))
+
+    def snapshot_to(self, file: BinaryIO, *, timeout: float | None = None) -> None:
+        """Like `snapshot`, but streams the state to a buffered binary file."""
+        for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):  # asyncio: await
+            file.write(part)
+
+    def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
+        """The events that were set aside because they crashed the daemon, oldest first."""
+        return list(walk(_daemons.Quarantine(self._node, self.name, timeout)))
+
+    def discard(self, id: int, *, timeout: float | None = None) -> None:
+        """Deletes a quarantined event."""
+        run(_daemons.discard(self._node, self.name, id, timeout))
+
+    def stop(self, *, timeout: float | None = None) -> None:
+        """Stops the daemon and deletes its state."""
+        run(_daemons.stop(self._node, self.name, timeout))
+
+
+class Daemons(Supervising):
+    """Named, stateful event processors that survive their host: `node.daemons`."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def register(self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None) -> Registration:
+        # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
+        """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
+
+        Raise `version` whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first
+        run in a reply or an output. With version 0 it stops only if one of them raises and the other does not.
+
+        Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
+        """
+        return Registration(run(_daemon_host.register(self._node, kind, factory, version, handler_loop(), timeout)))
+
+    def spawn(
+        self,
+        kind: str,
+        name: str,
+        on: str | None = None,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[SpawnOptions],
+    ) -> DaemonHandle:
+        """Starts a daemon on the node with id `on`, or on any host of `kind`. See SpawnOptions.
+
+        Errors: NotFound (no such host), AlreadyExists (the name), RemoteError (the constructor raised).
+        """
+        return DaemonHandle(self._node, run(_daemons.spawn(self._node, kind, name, on, options, timeout)))
+
+    def get(self, name: str, *, timeout: float | None = None) -> DaemonHandle:
+        """A handle to an existing daemon. Errors: NotFound."""
+        return DaemonHandle(self._node, run(_daemons.info(self._node, name, timeout)))
+
+    def verify(self, outputs: Iterable[Output], *, timeout: float | None = None) -> list[CausalLink]:
+        """Checks daemons' outputs, in order of arrival. Raises Corrupt if one is changed, missing or repeated."""
+        return run(_daemons.verify(self._node, outputs, timeout))
+
+    def list(self, *, timeout: float | None = None) -> list[DaemonInfo]:
+        """All daemons, sorted by name."""
+        return list(walk(_daemons.Listing(self._node, timeout)))

@@ -1,0 +1,1 @@
+"""Event logs, and the folds and models over them."""

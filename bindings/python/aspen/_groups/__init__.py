@@ -1,0 +1,1 @@
+"""Raft groups with a program's own state machine."""

@@ -1,0 +1,136 @@
+"""Runs a function over the jobs of a kind. The engine bounds the concurrency and retries through outages."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from .. import _native
+from .._base._arguments import to_name, to_tags
+from .._base._calls import Call, to_nanoseconds
+from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._lifetime import NodeBase
+from .._base._pool import Pool
+from .._rpc._rpc_options import to_count
+from ._job_attempt import AsyncWorkflow, JobAttempt, PermanentError, Request, Suspended, Workflow, current
+from ._job_calls import decode, encode
+
+Handler = Callable[..., Any]
+
+
+class JobRunner(Dispatcher):
+    def __init__(
+        self, node: NodeBase, kind: str, handler: Handler, workflow: bool, concurrency: int, loop: Loop, op: _native.Op
+    ) -> None:
+        self._handle = _native.take_jobs_worker(op)
+        super().__init__(node, kind, self._handle, loop)
+        self._handler = handler
+        self._async = is_async(handler)
+        self._attempt_type = (AsyncWorkflow if self._async else Workflow) if workflow else JobAttempt
+        self._pool = Pool(f"aspen jobs {kind}", concurrency)
+        self._attempts: dict[int, JobAttempt] = {}
+        self._running: dict[int, asyncio.Task[None]] = {}
+        self.ended: Future[None] = Future()
+        self.ended.set_running_or_notify_cancel()  # so that a cancelled wait does not cancel it
+
+    def _fetch(self) -> Call[bool]:
+        return Call(partial(_native.jobs_worker_next, self._handle, 0), self._dispatch)
+
+    def _dispatch(self, op: _native.Op) -> bool:
+        requests = _native.read_jobs_request_list(op)
+        for request in requests:
+            if not request[1]:
+                self._start(request)
+            elif attempt := self._attempts.get(request[0]):
+                attempt._cancel()
+                # A workflow finishes its step, which must be recorded to be compensated.
+                if self._attempt_type is JobAttempt and (task := self._running.get(attempt._token)):
+                    task.cancel()
+        return bool(requests)
+
+    def _start(self, request: Request) -> None:
+        attempt = self._attempts[request[0]] = self._attempt_type(self._handle, request)
+        if self._async:  # only an asyncio node has such a handler, and it dispatches on its event loop
+            job = self._contained(partial(self._run_async, attempt), partial(self._fail, attempt))
+            task = self._running[attempt._token] = asyncio.create_task(job)
+            task.add_done_callback(partial(self._on_task_done, attempt))
+            return
+        try:
+            self._pool.submit(attempt._token, partial(contextvars.copy_context().run, self._run, attempt))
+        except RuntimeError as error:
+            self._fail(attempt, error)
+
+    def _on_task_done(self, attempt: JobAttempt, task: asyncio.Task[None]) -> None:
+        del self._running[attempt._token]
+        if task.cancelled():
+            self._fail(attempt, asyncio.CancelledError())
+
+    def _invoke(self, attempt: JobAttempt) -> Any:
+        current.set(attempt)
+        payload = decode(attempt._payload, attempt._json)
+        return self._handler(payload) if type(attempt) is JobAttempt else self._handler(payload, attempt)
+
+    def _run(self, attempt: JobAttempt) -> None:
+        try:
+            if isinstance(attempt, Workflow) and attempt._compensating:
+                with suppress(Exception, Suspended):  # the replay ends where the workflow failed
+                    self._invoke(attempt)
+                attempt._compensate()
+                self._succeed(attempt, None)
+            else:
+                self._succeed(attempt, self._invoke(attempt))
+        except BaseException as error:
+            self._fail(attempt, error)
+
+    async def _run_async(self, attempt: JobAttempt) -> None:
+        if isinstance(attempt, AsyncWorkflow) and attempt._compensating:
+            with suppress(Exception, Suspended):
+                await self._invoke(attempt)
+            await attempt._compensate()
+            self._succeed(attempt, None)
+        else:
+            self._succeed(attempt, await self._invoke(attempt))
+
+    def _succeed(self, attempt: JobAttempt, result: object) -> None:
+        _native.jobs_worker_succeed(self._handle, attempt._token, *encode(result, "result"))
+        self._attempts.pop(attempt._token, None)
+
+    def _fail(self, attempt: JobAttempt, error: BaseException) -> None:
+        if not isinstance(error, Suspended):
+            log.info("job %s failed", attempt.id, exc_info=error)
+        _native.jobs_worker_fail(self._handle, attempt._token, describe(error), isinstance(error, PermanentError))
+        self._attempts.pop(attempt._token, None)
+
+    def _abandon(self) -> None:
+        self._pool.close()
+        for attempt in list(self._attempts.values()):
+            attempt._cancel()
+        for task in self._running.values():
+            task.cancel()
+        self.ended.set_result(None)
+
+
+def work(
+    node: NodeBase,
+    kind: str,
+    handler: Handler,
+    workflow: bool,
+    limits: tuple[int, float | None, Iterable[str] | None],
+    loop: Loop,
+    timeout: float | None,
+) -> Call[JobRunner]:
+    check_function(handler, "the handler", loop)
+    if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+        raise TypeError("the handler is a generator, whose body would never run; use a plain function")
+    concurrency, lease, tags = limits
+    options = to_count(concurrency, "concurrency"), to_nanoseconds(lease, "lease"), to_tags(tags), workflow
+    return Call(
+        partial(_native.jobs_work, node._native, to_name(kind, "job kind"), *options, to_nanoseconds(timeout)),
+        partial(JobRunner, node, kind, handler, workflow, concurrency or 1, loop),
+    )

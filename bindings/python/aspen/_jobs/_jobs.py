@@ -1,0 +1,178 @@
+"""The blocking API of jobs. A `timeout` is in seconds, and 10 when None, except for a result.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+import builtins
+from collections.abc import Callable, Iterable, Iterator
+from datetime import datetime
+from typing import Any, Literal, Unpack
+
+from .. import _native
+from .._base._lifetime import NodeBase
+from .._base._run import handler_loop, run, walk
+from .._base._types import Bytes
+from .._queue._queue import Worker
+from . import _job_calls, _job_worker
+from ._job_attempt import Workflow
+from ._job_calls import HookInfo, JobBase, JobInfo, JobKindInfo, JobLogLine, JobOptions, ScheduleInfo
+
+
+class Job(JobBase):
+    """A handle to a job, by its `id`. Every method raises NotFound once the job's retention has ended."""
+
+    def result(self, timeout: float | None = None) -> Any:
+        """Waits for the job's result, by default without a time limit. Errors: RemoteError if it failed, Cancelled."""
+        return run(self._result(timeout))
+
+    def cancel(self, *, timeout: float | None = None) -> bool:
+        """Cancels the job and asks its handler to stop. False if it had ended or was ending."""
+        return run(self._cancel(timeout))
+
+    def info(self, *, timeout: float | None = None) -> JobInfo:
+        """The job's state, progress and payload."""
+        return run(self._info(timeout))
+
+    def logs(self, after: int = 0, *, timeout: float | None = None) -> list[JobLogLine]:
+        """The last 1,000 lines of its log, or those of them whose number is above `after`."""
+        return run(self._logs(after, timeout))
+
+
+class Jobs:
+    """The jobs of the network: `node.jobs`. Payloads and results are bytes, or values that travel as JSON."""
+
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def submit(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        delay: float = 0,
+        dedup_id: str | None = None,
+        after: Iterable[JobBase | str] = (),
+        timeout: float | None = None,
+        **options: Unpack[JobOptions],
+    ) -> Job:
+        """Returns once the job is durable. It starts after `delay`, and when the jobs of `after` have succeeded.
+
+        While a job with the same `dedup_id` is retained, that one is returned instead.
+        """
+        call = _job_calls.submit(self._node, kind, [payload], delay, dedup_id, after, timeout, options)
+        return self.get(run(call)[0])
+
+    def submit_many(
+        self,
+        kind: str,
+        payloads: Iterable[object],
+        *,
+        delay: float = 0,
+        after: Iterable[JobBase | str] = (),
+        timeout: float | None = None,
+        **options: Unpack[JobOptions],
+    ) -> builtins.list[Job]:
+        """Submits up to 1,000 jobs of 1 MiB in total: all of them, or none."""
+        call = _job_calls.submit(self._node, kind, payloads, delay, None, after, timeout, options)
+        return [self.get(id) for id in run(call)]
+
+    def get(self, id: str) -> Job:
+        """A handle to the job with this id."""
+        return Job(self._node, id)
+
+    def list(
+        self, kind: str | None = None, state: str | None = None, *, timeout: float | None = None
+    ) -> Iterator[JobInfo]:
+        """The retained jobs, by kind and number."""
+        return walk(_job_calls.listing(self._node, kind, state, timeout))
+
+    def kinds(self, *, timeout: float | None = None) -> builtins.list[JobKindInfo]:
+        """The counts of each kind."""
+        return [*walk(_job_calls.kinds(self._node, timeout))]
+
+    def worker(
+        self,
+        kind: str,
+        function: Callable[[Any], object],
+        concurrency: int = 1,
+        *,
+        lease: float | None = None,
+        tags: Iterable[str] | None = None,
+        timeout: float | None = None,
+    ) -> Worker:
+        # asyncio doc: {} An `async def` function runs on this event loop, a plain one on threads.
+        """Starts calling `function(payload)` on up to `concurrency` threads. What it returns is the job's result.
+
+        `tags` add to the node's. If this process dies, its jobs are retried after `lease`, 10 s by default.
+        """
+        limits = concurrency, lease, tags
+        return Worker(run(_job_worker.work(self._node, kind, function, False, limits, handler_loop(), timeout)))
+
+    def workflow(
+        self,
+        kind: str,
+        # asyncio: function: Callable[[Any, Any], object],
+        function: Callable[[Any, Workflow], object],
+        concurrency: int = 1,
+        *,
+        lease: float | None = None,
+        tags: Iterable[str] | None = None,
+        timeout: float | None = None,
+    ) -> Worker:
+        """Like `worker`, but calls `function(payload, flow)`, whose steps are recorded."""
+        limits = concurrency, lease, tags
+        return Worker(run(_job_worker.work(self._node, kind, function, True, limits, handler_loop(), timeout)))
+
+    def schedule(
+        self,
+        kind: str,
+        payload: object = None,
+        *,
+        every: float | None = None,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        missed: Literal["once", "skip", "all"] = "once",
+        name: str = "default",
+        timeout: float | None = None,
+        **options: Unpack[JobOptions],
+    ) -> None:
+        """Creates or replaces a schedule, which submits a job at each tick. `cron` is in UTC without a `time_zone`."""
+        times = every, cron, time_zone, missed
+        run(_job_calls.schedule(self._node, (kind, name), payload, times, timeout, options))
+
+    def unschedule(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
+        """Removes a schedule. Errors: NotFound."""
+        run(_job_calls.remove(_native.jobs_schedule_remove, self._node, (kind, name), timeout))
+
+    def schedules(self, *, timeout: float | None = None) -> builtins.list[ScheduleInfo]:
+        """All schedules, by kind and name."""
+        return [*walk(_job_calls.schedules(self._node, timeout))]
+
+    def cron_ticks(
+        self, cron: str, count: int = 1, *, time_zone: str | None = None, after: datetime | None = None
+    ) -> builtins.list[datetime]:
+        """The first `count` times that `cron` matches after `after`, or after now."""
+        return run(_job_calls.cron_ticks(self._node, cron, count, time_zone, after))
+
+    def hook(
+        self,
+        kind: str,
+        *,
+        prefix: Bytes | None = None,
+        members: bool = False,
+        name: str = "default",
+        timeout: float | None = None,
+        **options: Unpack[JobOptions],
+    ) -> None:
+        """Creates or replaces a hook, which submits a job for each change of a key with `prefix`, or of the members."""
+        run(_job_calls.hook(self._node, (kind, name), prefix, members, timeout, options))
+
+    def unhook(self, kind: str, name: str = "default", *, timeout: float | None = None) -> None:
+        """Removes a hook. Errors: NotFound."""
+        run(_job_calls.remove(_native.jobs_hook_remove, self._node, (kind, name), timeout))
+
+    def hooks(self, *, timeout: float | None = None) -> builtins.list[HookInfo]:
+        """All hooks, by kind and name."""
+        return run(_job_calls.hooks(self._node, timeout))

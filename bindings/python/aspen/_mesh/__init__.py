@@ -1,0 +1,1 @@
+"""The mesh: peers, paths and revocation."""

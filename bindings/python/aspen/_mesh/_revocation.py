@@ -1,0 +1,54 @@
+"""Revocation records and operations."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+
+from .. import _native
+from .._base._calls import Call, to_nanoseconds, to_text
+from .._base._lifetime import NodeBase
+from .._daemons._daemon_event import refuse_in_daemon
+
+
+@dataclass(frozen=True, slots=True)
+class Revocation:
+    """A revoked ticket or node."""
+
+    id: str
+    """A ticket id (ticket-...) or a node id."""
+    by: str
+    """The node that asked for it."""
+    time: float
+    """Unix time in seconds."""
+
+
+@dataclass(frozen=True, slots=True)
+class RevokedMember:
+    """What was revoked with a removed member."""
+
+    revoked: list[str]
+    """The node's id, then its ticket's if that was revoked."""
+    warning: str
+    """Why its ticket was not revoked; otherwise empty."""
+
+
+def _revocation(id: str, by: str, time_ms: int) -> Revocation:
+    return Revocation(id, by, time_ms / 1000)
+
+
+def revoke(node: NodeBase, target: str, timeout: float | None) -> Call[Revocation]:
+    refuse_in_daemon()
+    submit = partial(_native.revoke, node._native, to_text(target, "target"), to_nanoseconds(timeout))
+    return Call(submit, lambda op: _revocation(*_native.read_revocation(op)))
+
+
+def revoke_member(node: NodeBase, node_id: str, timeout: float | None) -> Call[RevokedMember]:
+    refuse_in_daemon()
+    submit = partial(_native.revoke_member, node._native, to_text(node_id, "node_id"), to_nanoseconds(timeout))
+    return Call(submit, lambda op: RevokedMember(*_native.read_revoked_member(op)))
+
+
+def revocations(node: NodeBase, timeout: float | None) -> Call[list[Revocation]]:
+    submit = partial(_native.revocations, node._native, to_nanoseconds(timeout))
+    return Call(submit, lambda op: [_revocation(*row) for row in _native.read_revocation_list(op)])

@@ -1,0 +1,1 @@
+"""The node, which puts the capabilities together."""

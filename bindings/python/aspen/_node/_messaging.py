@@ -1,0 +1,91 @@
+"""The methods by which a node reaches its capabilities. A `timeout` is in seconds, and 10 when None.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from .._admin._admin import Admin
+from .._base._run import run
+from .._blobs._blobs import Blobs
+from .._bus._bus import Buses
+from .._channels._pubsub import PubSub
+from .._daemons._daemon_node import Daemons
+from .._event_log._event_log import EventLogs
+from .._jobs._jobs import Jobs
+from .._mesh import _revocation
+from .._mesh._mesh_node import Mesh
+from .._mesh._revocation import Revocation, RevokedMember
+from .._monitor import _monitor
+from .._monitor._monitor import Finding, Health
+from .._queue._queue import Queues
+from .._rpc._rpc_node import RpcMethods
+from .._wasm._wasm import Wasm
+
+
+class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
+    """The methods of `aspen.Node` that reach other programs."""
+
+    @property
+    def mesh(self) -> Mesh:
+        """The nodes of the network."""
+        return Mesh(self)
+
+    @property
+    def blobs(self) -> Blobs:
+        # asyncio doc: As `aspen.Node.blobs`.
+        """Large objects, addressed by their content."""
+        return Blobs(self)
+
+    @property
+    def wasm(self) -> Wasm:
+        # asyncio doc: As `aspen.Node.wasm`.
+        """Sandboxed WebAssembly guests."""
+        return Wasm(self)
+
+    @property
+    def admin(self) -> Admin:
+        """Forced actions, operators' signatures and the audit log."""
+        return Admin(self)
+
+    @property
+    def jobs(self) -> Jobs:
+        """The jobs of the network."""
+        return Jobs(self)
+
+    @property
+    def daemons(self) -> Daemons:
+        """The daemons of the network."""
+        return Daemons(self)
+
+    def health(self, *, timeout: float | None = None) -> Health:
+        """Asks every member to confirm the quorum. An unreachable member is a result, not an error."""
+        return run(_monitor.health(self, timeout))
+
+    def check_ready(self, *, timeout: float | None = None) -> None:
+        """Raises `Unavailable` with the cause unless this node can use the store now."""
+        return run(_monitor.check_ready(self, timeout))
+
+    def diagnose(self, *, timeout: float | None = None) -> list[Finding]:
+        """Runs the checks of `aspen doctor`."""
+        return run(_monitor.diagnose(self, timeout))
+
+    def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
+        """Metrics in Prometheus's text format, of "self", "members", "peers" (all other nodes) or a node id."""
+        return run(_monitor.metrics(self, of, timeout))
+
+    def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
+        """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.
+
+        `target` is a ticket, a ticket id or a node id. Raises InvalidArgument if it would cut off a quorum or
+        this node.
+        """
+        return run(_revocation.revoke(self, target, timeout))
+
+    def revoke_member(self, node_id: str, *, timeout: float | None = None) -> RevokedMember:
+        """Removes a member and revokes it, with its ticket unless another member or this node depends on that."""
+        return run(_revocation.revoke_member(self, node_id, timeout))
+
+    def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
+        """The revoked tickets and nodes, oldest first."""
+        return run(_revocation.revocations(self, timeout))

@@ -1,0 +1,179 @@
+"""The blocking API of queues and workers. A `timeout` is in seconds, and 10 when None, except for a take.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import Self
+
+from .. import _native
+from .._base._dispatcher import Serving, describe
+from .._base._handles import Handle
+from .._base._lifetime import ExcType, NodeBase, Traceback
+from .._base._run import handler_loop, run, wait_for, walk
+from .._base._types import Bytes
+from .._jobs._job_worker import JobRunner
+from . import _queue_calls, _queue_worker
+from ._queue_calls import DeadLetter, ItemBase, QueueBase, QueueInfo
+
+
+class QueueItem(ItemBase):
+    """A delivery: `id`, `data`, `key`, `attempt` (from 1), a rising `token`, and the `reason` of the last failure.
+
+    `with item:` acknowledges it at the end of the block, or nacks it after an exception. Every method raises Fenced
+    if the delivery has ended: by an earlier ack or nack, or because the node was silent for the visibility timeout.
+    """
+
+    def ack(self, *, timeout: float | None = None) -> None:
+        """Removes the item from the queue."""
+        run(self._ack(timeout))
+
+    def nack(self, delay: float | None = None, *, reason: str = "", timeout: float | None = None) -> None:
+        """Retries the item after `delay` or the queue's back-off. After its last attempt it becomes a dead letter."""
+        run(self._nack(_native.NACK_ACTION_RETRY, delay, reason, timeout))
+
+    def reject(self, reason: str = "", *, timeout: float | None = None) -> None:
+        """Makes the item a dead letter without further attempts."""
+        run(self._nack(_native.NACK_ACTION_REJECT, None, reason, timeout))
+
+    def release(self, *, timeout: float | None = None) -> None:
+        """Returns the item to the front of the queue. The attempt does not count."""
+        run(self._nack(_native.NACK_ACTION_RELEASE, None, "", timeout))
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, type: ExcType, error: BaseException | None, traceback: Traceback) -> None:
+        if error is None and not self._settled:
+            self.ack()
+        elif error is not None and not self._node.closed:  # no wait, so `error` is neither delayed nor replaced
+            self._nack(_native.NACK_ACTION_RETRY, None, describe(error), None).submit(None, 0)
+
+
+class Worker(Serving):
+    """Takes items or jobs until it or its node is closed. The end of a `with` block waits up to 5 s for handlers."""
+
+    _dispatcher: _queue_worker.Runner | JobRunner
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Waits until the worker is closed and its handlers have returned, or the node closes. False on timeout."""
+        return wait_for(self._dispatcher.ended, timeout)
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+        if exception[0] is None:
+            self.wait(_queue_worker.EXIT_GRACE_SECONDS)
+
+
+class Queue(QueueBase[QueueItem], Handle):
+    """A durable work queue with at-least-once delivery. Closing the handle only cancels its takes."""
+
+    _item_type = QueueItem
+
+    def put(
+        self,
+        data: Bytes,
+        delay: float = 0,
+        key: Bytes | None = None,
+        dedup_id: Bytes | None = None,
+        *,
+        timeout: float | None = None,
+    ) -> int:
+        """Appends an item of up to 1 MiB, and returns its id once it is durable.
+
+        Items with the same `key` are delivered one at a time, in order. A repeated `dedup_id` adds nothing and returns
+        the original id. Errors: LimitExceeded (the queue is full), WrongKind, PermissionDenied.
+        """
+        return run(self._put([data], delay, key, dedup_id, timeout))[0]
+
+    def put_many(
+        self,
+        items: Iterable[Bytes],
+        delay: float = 0,
+        key: Bytes | None = None,
+        dedup_id: Bytes | None = None,
+        *,
+        timeout: float | None = None,
+    ) -> list[int]:
+        """Appends up to 1,000 items of 1 MiB in total: all of them, or none. `dedup_id` stands for the whole batch."""
+        return run(self._put(items, delay, key, dedup_id, timeout))
+
+    def take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem:
+        """Waits for an item, by default without a time limit. Errors: DeadlineExceeded (nothing is lost).
+
+        The node holds the item until its ack or nack. If the node dies, it is redelivered after `visibility` seconds.
+        """
+        with self._take(_native.queue_take, 1, visibility, timeout) as call:
+            return run(call)[0]
+
+    def take_many(self, count: int, visibility: float = 30, *, timeout: float | None = None) -> list[QueueItem]:
+        """Like `take`, for 1 to `count` items. Does not wait for the batch to fill."""
+        with self._take(_native.queue_take, count, visibility, timeout) as call:
+            return run(call)
+
+    def try_take(self, visibility: float = 30, *, timeout: float | None = None) -> QueueItem | None:
+        """Like `take`, but returns None if no item is ready."""
+        with self._take(_native.queue_try_take, 1, visibility, timeout) as call:
+            return next(iter(run(call)), None)
+
+    def ack_many(self, items: Iterable[QueueItem], *, timeout: float | None = None) -> None:
+        """Acknowledges up to 1,000 items: all of them, or after Fenced none."""
+        run(_queue_calls.ack(self._node, self.name, items, timeout))
+
+    def work(
+        self,
+        handler: Callable[[QueueItem], object],
+        concurrency: int = 1,
+        visibility: float = 30,
+        *,
+        timeout: float | None = None,
+    ) -> Worker:
+        # asyncio doc: {} An `async def` handler runs on this event loop, a plain one on threads.
+        """Starts calling `handler` on up to `concurrency` threads. A return acks the item and an exception nacks it."""
+        return Worker(run(_queue_worker.work(self, handler, concurrency, visibility, handler_loop(), timeout)))
+
+    def dead_letters(self, *, timeout: float | None = None) -> Iterator[DeadLetter]:
+        """The items that used up their attempts or were rejected, by id."""
+        return walk(_queue_calls.DeadLetters(self._node, self.name, timeout))
+
+    def redrive(self, id: int | None = None, *, timeout: float | None = None) -> int:
+        """Appends one dead letter, or all, to the queue again with no attempts counted. Returns how many."""
+        return run(self._move_dead(_native.queue_redrive, id, timeout))
+
+    def discard(self, id: int | None = None, *, timeout: float | None = None) -> int:
+        """Deletes one dead letter, or all. Returns how many."""
+        return run(self._move_dead(_native.queue_discard, id, timeout))
+
+    def info(self, *, timeout: float | None = None) -> QueueInfo:
+        """The queue's counts and settings."""
+        return run(self._info(timeout))
+
+    def delete(self, *, timeout: float | None = None) -> None:
+        """Deletes the queue with its items and settings. Errors: NotFound."""
+        run(self._delete(timeout))
+
+
+class Queues(NodeBase):
+    """The queue methods of a node."""
+
+    def queue(
+        self,
+        name: str,
+        attempts_max: int | None = None,
+        *,
+        items_max: int | None = None,
+        backoff: float | None = None,
+        dedup_window: float | None = None,
+    ) -> Queue:
+        """A handle to a queue, which its first put or take creates.
+
+        Each put and take stores the given settings for all the queue's users. A new queue has 5 attempts, space for
+        10 million items, a back-off that doubles from 0.1 s, and a deduplication window of 300 s.
+        """
+        return Queue(self, name, attempts_max, items_max, backoff, dedup_window)
+
+    def queues(self, *, timeout: float | None = None) -> list[QueueInfo]:
+        """All queues, sorted by name."""
+        return list(walk(_queue_calls.Listing(self, timeout)))

@@ -1,0 +1,83 @@
+"""Runs a function over a queue's items. The engine bounds the concurrency and retries through outages."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import Any
+
+from .. import _native
+from .._base._calls import Call
+from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._pool import Pool
+from ._queue_calls import ItemBase, QueueBase
+
+Handler = Callable[[Any], Any]
+
+EXIT_GRACE_SECONDS = 5.0
+
+
+class Runner(Dispatcher):
+    def __init__(self, queue: QueueBase[Any], handler: Handler, concurrency: int, loop: Loop, op: _native.Op) -> None:
+        self._handle = _native.take_worker(op)
+        super().__init__(queue._node, queue.name, self._handle, loop)
+        self._queue = queue
+        self._handler = handler
+        self._pool = Pool(f"aspen worker {queue.name}", concurrency)
+        self.ended: Future[None] = Future()
+        self.ended.set_running_or_notify_cancel()  # so that a cancelled wait does not cancel it
+
+    def _fetch(self) -> Call[bool]:
+        return Call(partial(_native.worker_next, self._handle, 0), self._dispatch)
+
+    def _dispatch(self, op: _native.Op) -> bool:
+        items = self._queue._items(op)
+        for item in items:
+            try:
+                if is_async(self._handler):
+                    self._run(item)
+                else:
+                    self._pool.submit(item.token, partial(self._run, item))
+            except RuntimeError as error:
+                self._fail(item, error)
+        return bool(items)
+
+    def _run(self, item: ItemBase) -> None:
+        try:
+            result = self._handler(item)
+            if inspect.isawaitable(result):
+                self._start_task(partial(self._await, item, result), partial(self._fail, item))
+            else:
+                _native.worker_finish(self._handle, item.token)
+        except BaseException as error:
+            self._fail(item, error)
+
+    async def _await(self, item: ItemBase, result: Awaitable[object]) -> None:
+        try:
+            await result
+        except BaseException as error:  # a cancellation too, which _start_task does not report
+            _native.worker_fail(self._handle, item.token, describe(error))
+            raise
+        _native.worker_finish(self._handle, item.token)
+
+    def _fail(self, item: ItemBase, error: BaseException) -> None:
+        log.info("%r failed", item, exc_info=error)
+        _native.worker_fail(self._handle, item.token, describe(error))
+
+    def _abandon(self) -> None:
+        self._pool.close()
+        for task in self._tasks:
+            task.cancel()
+        self.ended.set_result(None)
+
+
+def work(
+    queue: QueueBase[Any], handler: Handler, concurrency: int, visibility: float, loop: Loop, timeout: float | None
+) -> Call[Runner]:
+    check_function(handler, "the handler", loop)
+    if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+        raise TypeError("the handler is a generator, whose body would never run; use a plain function")
+    submit = queue._taker(_native.queue_work, concurrency, "concurrency", visibility, timeout)
+    return Call(submit, partial(Runner, queue, handler, concurrency or 1, loop))

@@ -1,0 +1,89 @@
+"""What an RPC handler knows about its call, and how it reports a status."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import threading
+import time
+from concurrent.futures import Future
+
+from .. import _native
+
+_STATUS_MAX = 65535
+_TRACE_HEADERS = ("traceparent", "tracestate")
+
+
+class StatusError(Exception):
+    """Raise it in a handler: the caller gets a RemoteError with this `status`, 1 to 65535."""
+
+    def __init__(self, status: int, message: str = "") -> None:
+        if not isinstance(status, int) or not 1 <= status <= _STATUS_MAX:
+            raise ValueError(f"status is {status!r}; it must be 1 to {_STATUS_MAX}")
+        super().__init__(status, message)
+        self.status = status
+        self.message = str(message)
+
+    def __str__(self) -> str:
+        return self.message
+
+
+class CallContext:
+    """The call that a handler is serving: `aspen.current_call()`."""
+
+    def __init__(self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str]) -> None:
+        self._id, kind, method, _, _, caller, timeout_ns, headers, idempotency_key = request
+        self.method = method
+        #: The caller's node id, proven by the connection's handshake.
+        self.caller = caller
+        self.headers = headers
+        #: The same in every attempt of a call; None if the caller gave none.
+        self.idempotency_key = idempotency_key or None
+        self._streams_request = kind in (_native.REQUEST_KIND_CLIENT_STREAM, _native.REQUEST_KIND_DUPLEX)
+        self._streams_reply = kind in (_native.REQUEST_KIND_STREAM, _native.REQUEST_KIND_DUPLEX)
+        self._started = False
+        self._deadline = time.monotonic() + timeout_ns / 1e9 if timeout_ns else None
+        self._cancelled = False
+        self._running = threading.Lock()  # held until a cancellation; an Event costs as much as the rest of a call
+        self._running.acquire()
+        self._task: Future[None] | asyncio.Task[None] | None = None
+
+    @property
+    def time_left(self) -> float | None:
+        """Seconds until the caller's deadline; None if it has none."""
+        return None if self._deadline is None else max(0.0, self._deadline - time.monotonic())
+
+    @property
+    def cancelled(self) -> bool:
+        """Whether the caller has stopped waiting, or this node has closed."""
+        return self._cancelled
+
+    def wait_cancelled(self, timeout: float | None = None) -> bool:
+        """Blocks the thread until the call is cancelled (True) or `timeout` seconds pass (False)."""
+        if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
+            self._running.release()
+        return self._cancelled
+
+    def _cancel(self) -> None:
+        """Requires: called once."""
+        self._cancelled = True
+        self._running.release()
+
+
+current: contextvars.ContextVar[CallContext] = contextvars.ContextVar("aspen.current_call")
+
+
+def current_call() -> CallContext:
+    """The call that the running RPC handler is serving. Raises RuntimeError outside a handler."""
+    call = current.get(None)
+    if call is None:
+        raise RuntimeError("aspen.current_call() works only inside an RPC handler")
+    return call
+
+
+def inherited_headers() -> dict[str, str]:
+    """The trace context that the running handler's own calls pass on."""
+    call = current.get(None)
+    if call is None or "traceparent" not in call.headers:
+        return {}
+    return {name: call.headers[name] for name in _TRACE_HEADERS if name in call.headers}

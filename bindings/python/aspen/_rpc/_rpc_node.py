@@ -1,0 +1,124 @@
+"""The blocking API of RPC.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any, Unpack
+
+from .._base._dispatcher import Serving
+from .._base._lifetime import NodeBase
+from .._base._reader import Reader
+from .._base._run import handler_loop, run
+from ..errors import AspenError
+from . import _rpc, _rpc_server
+from ._rpc import ServiceInfo
+from ._rpc_options import CallOptions
+from ._rpc_server import Handlers
+from ._rpc_upload import upload
+
+
+class Stream(Reader[Any]):
+    """Yields the parts of a streamed reply. Closing or dropping it cancels the call.
+
+    An error of the call is raised after the parts sent before it. `next` raises EOFError after the last part.
+    """
+
+
+class Duplex(Stream):
+    """A call that streams in both directions. One thread may send while another reads."""
+
+    def send(self, part: object, *, timeout: float | None = None) -> None:
+        """Sends a part, waiting while the handler is 1 MiB behind. After a timeout the part stays queued.
+
+        Once the call has ended it raises the call's error, or Cancelled if the handler has finished.
+        """
+        run(_rpc.send(self._source, part, timeout))
+
+    def finish(self, *, timeout: float | None = None) -> None:
+        """Ends the request. The rest of the reply can still be read."""
+        run(_rpc.finish(self._source, timeout))
+
+
+class Service(Serving):
+    """A service that runs until it or its node is closed. Running calls then have a grace period to finish."""
+
+    _dispatcher: _rpc_server.Server
+
+    def drain(self, *, timeout: float | None = None) -> None:
+        """Closes the service, and waits until its running calls have ended or the grace period is over."""
+        run(self._dispatcher.drain(timeout))
+
+
+class RpcMethods(NodeBase):
+    _has_served = False
+
+    def serve(
+        self,
+        name: str,
+        handlers: Handlers,
+        *,
+        concurrency_max: int | None = None,
+        queue_max: int = 0,
+        grace: float | None = None,
+        timeout: float | None = None,
+    ) -> Service:
+        # asyncio doc: {}
+        # asyncio doc:
+        # asyncio doc: An `async def` handler runs as a task on this event loop, is cancelled with its call, and reads a
+        # asyncio doc: streamed request with `async for`. A plain function runs on a thread. The service closes when the
+        # asyncio doc: loop cancels its tasks.
+        """Provides a service. `handlers` maps each method name to a function from request to reply.
+
+        A generator streams its reply, and a streamed request is an iterator. A request that does not fit the
+        parameter's annotation gets BadRequest. Handlers run on threads, may use the node, and can inspect
+        `aspen.current_call()`. With `concurrency_max`, that many run, `queue_max` calls wait and the rest are shed.
+        `grace` is the time that running calls get after a close: by default 5 s, or 2 s when the node closes.
+
+        Errors: AlreadyExists (this node serves the name), InvalidArgument, PermissionDenied.
+        """
+        self._has_served = True
+        limits = _rpc_server.to_limits(concurrency_max, queue_max, grace)
+        return Service(run(_rpc_server.serve(self, name, handlers, handler_loop(), limits, timeout)))
+
+    def call(
+        self, target: str, request: object = None, *, timeout: float | None = None, **options: Unpack[CallOptions]
+    ) -> Any:
+        # asyncio doc: {} An async iterator is sent in parts too.
+        """Calls "service.method" and returns the reply. Bytes travel raw, and anything else as JSON.
+
+        Waits for a provider until `timeout` (10 s when None). An iterator or a binary file is sent in parts, with
+        `timeout` as in `call_stream`. `aspen.CallOptions` lists the options.
+
+        Errors: RemoteError (the handler raised), BadRequest, NotFound (the method), Overloaded, DeadlineExceeded,
+        ConnectionLost. The error's `applied` says whether the handler may have run.
+        """
+        # asyncio: if isinstance(request, (Iterator, AsyncIterator)):
+        if isinstance(request, Iterator):
+            return upload(Duplex(run(_rpc.open_call(self, target, timeout, options, duplex=False))), request)
+        return run(_rpc.call(self, target, request, timeout, options))
+
+    def call_stream(
+        self, target: str, request: object = None, *, timeout: float | None = None, **options: Unpack[CallOptions]
+    ) -> Stream:
+        """Like `call`, for a method that replies in parts.
+
+        `timeout` is the deadline of the whole stream. With None it has none, but must find a provider within 10 s.
+        """
+        return Stream(run(_rpc.call_stream(self, target, request, timeout, options)))
+
+    def call_duplex(self, target: str, *, timeout: float | None = None, **options: Unpack[CallOptions]) -> Duplex:
+        """Like `call_stream`, for a call that streams in both directions."""
+        return Duplex(run(_rpc.open_call(self, target, timeout, options, duplex=True)))
+
+    def services(self, *, timeout: float | None = None) -> list[ServiceInfo]:
+        """The services that live nodes provide."""
+        return run(_rpc.services(self, timeout))
+
+    def _drain_services(self) -> None:
+        if self._has_served and not self.closed:
+            with suppress(AspenError):
+                run(_rpc_server.drain_all(self))

@@ -1,0 +1,212 @@
+"""Runs the handlers of a service."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping
+from contextlib import ExitStack
+from functools import partial
+from typing import Any
+
+from .. import _native
+from .._base import _aio_run, _run
+from .._base._arguments import to_name
+from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
+from .._base._lifetime import NodeBase
+from .._base._pool import Pool
+from .._base._reader import Source
+from ..errors import BadRequest
+from ._rpc import decode, encode, read_parts
+from ._rpc_context import CallContext, StatusError, current
+from ._rpc_options import to_count
+from ._rpc_requests import RequestType
+
+Handlers = Mapping[str, Callable[[Any], object]]
+Methods = dict[str, tuple[Callable[[Any], object], RequestType]]
+Limits = tuple[int, int, int]  # concurrency, queue, grace period in nanoseconds
+
+METHOD_THREADS_MAX = 256  # per method, so that one that hangs cannot starve the others
+
+
+class Server(Dispatcher):
+    def __init__(
+        self, node: NodeBase, name: str, handle: _native.Service, handlers: Methods, loop: Loop, threads_max: int
+    ) -> None:
+        super().__init__(node, name, handle, loop)
+        self._handle = handle
+        self._handlers = handlers
+        self._pools = {
+            method: Pool(f"aspen {name}.{method}", threads_max)
+            for method, (handler, _) in handlers.items()
+            if not is_async(handler)
+        }
+        self._calls: dict[int, CallContext] = {}  # neither answered nor cancelled
+
+    def drain(self, timeout: float | None) -> Call[None]:
+        return Call(partial(_native.service_drain, self._handle, to_nanoseconds(timeout)), _nothing)
+
+    def _fetch(self) -> Call[bool]:
+        return Call(partial(_native.service_next, self._handle, 0), self._dispatch)
+
+    def _dispatch(self, op: _native.Op) -> bool:
+        requests = _native.read_rpc_request_list(op)
+        for request in requests:
+            id, kind, method, data, encoding = request[:5]
+            if kind == _native.REQUEST_KIND_CANCEL:
+                self._cancel(id)
+                continue
+            call = self._calls[id] = CallContext(request)
+            invoke = partial(self._invoke, call, data, encoding)
+            if pool := self._pools.get(method):
+                try:
+                    pool.submit(id, partial(contextvars.copy_context().run, self._answer, call, invoke))
+                except RuntimeError as error:
+                    self._fail(call, error)
+            else:  # only an asyncio node has such handlers, and it dispatches on its event loop
+                job = self._contained(partial(self._answer_async, call, invoke), partial(self._fail, call))
+                call._task = asyncio.create_task(job)
+        return bool(requests)
+
+    def _abandon(self) -> None:
+        for pool in self._pools.values():
+            pool.close()
+        for id in list(self._calls):
+            self._cancel(id)
+
+    def _cancel(self, id: int) -> None:
+        if call := self._calls.pop(id, None):
+            call._cancel()
+            pool = self._pools.get(call.method)
+            if (pool is not None and pool.discard(id)) or call._task is not None:
+                self._give_up(call)
+
+    def _give_up(self, call: CallContext) -> None:
+        """Answers for a handler that will not, which frees its place under the concurrency limit."""
+        if call._task is not None:
+            call._task.cancel()
+        _native.service_fail(self._handle, call._id, "CancelledError")
+
+    def _invoke(self, call: CallContext, data: bytes, encoding: int) -> object:
+        current.set(call)
+        handler, takes = self._handlers[call.method]
+        if call._streams_request:
+            fetch = partial(_native.service_receive, self._handle, call._id)
+            request = takes.from_parts(Source(self.node, "the request", ExitStack(), fetch, read_parts, finite=True))
+        else:
+            request = takes.from_value(decode(data, encoding))
+        call._started = True
+        return handler(request)
+
+    def _answer(self, call: CallContext, invoke: Callable[[], object]) -> None:
+        try:
+            result = invoke()
+            if inspect.isawaitable(result) or isinstance(result, AsyncIterator):
+                self._move_to_loop(call, lambda: result)
+            elif isinstance(result, Iterator):
+                try:
+                    _require_streaming(call)
+                    for part in result:
+                        _run.run(self._send(call, part))
+                finally:
+                    _close_iterator(result)
+                self._finish(call)
+            else:
+                self._reply(call, result)
+        except BaseException as error:
+            self._fail(call, error)
+
+    def _move_to_loop(self, call: CallContext, invoke: Callable[[], object]) -> None:
+        call._task = self._start_task(partial(self._answer_async, call, invoke), partial(self._fail, call))
+        if call.cancelled:  # before _cancel could see the task
+            self._give_up(call)
+
+    async def _answer_async(self, call: CallContext, invoke: Callable[[], object]) -> None:
+        result = invoke()
+        if inspect.isawaitable(result):
+            result = await result
+        if isinstance(result, Iterator):
+            result = _as_async(result)
+        if isinstance(result, AsyncIterator):
+            try:
+                _require_streaming(call)
+                async for part in result:
+                    await _aio_run.run(self._send(call, part))
+            finally:
+                if isinstance(result, AsyncGenerator):
+                    await result.aclose()
+                _close_iterator(result)
+            self._finish(call)
+        else:
+            self._reply(call, result)
+
+    def _send(self, call: CallContext, part: object) -> Call[None]:
+        return Call(partial(_native.service_send, self._handle, call._id, *encode(part, "part"), 0), _nothing)
+
+    def _reply(self, call: CallContext, reply: object) -> None:
+        _native.service_reply(self._handle, call._id, *encode(reply, "reply"))
+        self._calls.pop(call._id, None)
+
+    def _finish(self, call: CallContext) -> None:
+        _native.service_finish(self._handle, call._id)
+        self._calls.pop(call._id, None)
+
+    def _fail(self, call: CallContext, error: BaseException) -> None:
+        log.debug("%s.%s failed", self.name, call.method, exc_info=error)
+        if isinstance(error, StatusError):
+            _native.service_fail_with_status(self._handle, call._id, error.status, error.message)
+        elif isinstance(error, BadRequest):
+            _native.service_reject(self._handle, call._id, str(error.message), call._started)
+        else:
+            _native.service_fail(self._handle, call._id, describe(error))
+        self._calls.pop(call._id, None)
+
+
+def _require_streaming(call: CallContext) -> None:
+    if not call._streams_reply:
+        raise TypeError("this method streams its reply; use call_stream or call_duplex")
+
+
+def _close_iterator(parts: object) -> None:
+    """Releases a generator, file or stream that a handler returned."""
+    if close := getattr(parts, "close", None):
+        close()
+
+
+async def _as_async(parts: Iterator[object]) -> AsyncIterator[object]:
+    try:
+        for part in parts:
+            yield part
+    finally:
+        _close_iterator(parts)
+
+
+def serve(
+    node: NodeBase, name: str, handlers: Handlers, loop: Loop, limits: Limits, timeout: float | None
+) -> Call[Server]:
+    if not isinstance(handlers, Mapping):
+        raise TypeError(f"handlers is {type(handlers).__name__}; it must be a dict of method names and functions")
+    methods: Methods = {}
+    for method, handler in handlers.items():
+        check_function(handler, f"the handler of {method!r}", loop)
+        methods[to_name(method, "method name")] = handler, RequestType(method, handler)
+    arguments = to_name(name, "service name"), list(methods), *limits, to_nanoseconds(timeout)
+    threads_max = max(METHOD_THREADS_MAX, limits[0])
+    return Call(
+        partial(_native.rpc_serve, node._native, *arguments),
+        lambda op: Server(node, name, _native.take_service(op), methods, loop, threads_max),
+    )
+
+
+def to_limits(concurrency_max: int | None, queue_max: int, grace: float | None) -> Limits:
+    return (
+        to_count(concurrency_max, "concurrency_max"),
+        to_count(queue_max, "queue_max", 0),
+        to_nanoseconds(grace, "grace"),
+    )
+
+
+def drain_all(node: NodeBase) -> Call[None]:
+    return Call(partial(_native.rpc_drain, node._native, 0), _nothing)

@@ -1,0 +1,71 @@
+"""The blocking API of WebAssembly guests. A `timeout` is in seconds.
+
+scripts/gen_asyncio writes the asyncio version of this file.
+"""
+
+from __future__ import annotations
+
+from typing import Unpack
+
+from .._base._handles import Handle
+from .._base._run import run
+from ._wasm_calls import Code, HostBase, Library, WasmBase, WasmDeployment, WasmGrant, WasmResult, WasmRole
+
+
+class WasmHost(HostBase, Handle):
+    """Runs a pool's guests until it or the node is closed. Its daemons then move to other hosts."""
+
+
+class Wasm(WasmBase):
+    """Sandboxed guests: `node.wasm`. `code` is a module's bytes, its `pathlib.Path`, or its blob's digest."""
+
+    def host(
+        self,
+        *,
+        concurrency: int | None = None,
+        instances: int | None = None,
+        library: Library = None,
+        timeout: float | None = None,
+        **grant: Unpack[WasmGrant],
+    ) -> WasmHost:
+        """Lets this node run a pool's guests, with at most the `WasmGrant`. It needs Wasmtime's C library: `library`,
+        ASPEN_WASMTIME, or the `wasmtime` package."""
+        return WasmHost(self._node, run(self._host(concurrency, instances, library, timeout, grant)))
+
+    def run(
+        self,
+        code: Code,
+        data: object = b"",
+        *,
+        entry: str = "run",
+        local: bool = False,
+        timeout: float | None = None,
+        **grant: Unpack[WasmGrant],
+    ) -> WasmResult:
+        """Runs a module once as a job of the pool, or with `local` on this node's host. `data` is bytes, or else
+        is sent as JSON. Raises `RemoteError` if the guest fails. Without a timeout it waits for a host."""
+        return run(self._run(code, data, entry, local, timeout, grant))
+
+    def deploy(
+        self,
+        name: str,
+        code: Code,
+        role: WasmRole,
+        *,
+        version: int = 0,
+        timeout: float | None = None,
+        **grant: Unpack[WasmGrant],
+    ) -> WasmDeployment:
+        """Has the pool's hosts provide a module as the job kind, service or daemon kind `name`. Needs `admin`.
+
+        `version` is that of a daemon kind, as in `Daemons.register`; another module needs another version.
+        """
+        return run(self._deploy(name, code, role, version, timeout, grant))
+
+    def remove(self, name: str, *, timeout: float | None = None) -> bool:
+        """Removes a deployment, and returns whether it existed."""
+        return run(self._remove(name, timeout))
+
+    def deployments(self, *, timeout: float | None = None) -> list[WasmDeployment]:
+        """The deployments of all pools, by name."""
+        return run(self._deployments(timeout))

@@ -1,0 +1,161 @@
+"""WebAssembly records and operations, shared by the blocking and the asyncio API."""
+
+from __future__ import annotations
+
+import importlib.util
+import os
+from collections.abc import Iterable
+from functools import partial
+from pathlib import Path
+from typing import Any, Literal, NamedTuple, TypedDict
+
+from .. import _native
+from .._base._arguments import require_list, to_name
+from .._base._calls import Call, to_nanoseconds, to_number, to_text
+from .._base._lifetime import NodeBase
+from .._coord._coord_calls import to_integer
+from .._jobs._job_calls import decode, encode
+from .._queue._queue_calls import _positive
+from ..errors import InvalidArgument
+
+Code = bytes | bytearray | memoryview | str | os.PathLike[str]
+WasmRole = Literal["job", "service", "daemon"]
+Library = str | os.PathLike[str] | None
+
+
+class WasmGrant(TypedDict, total=False):
+    """What a guest may do and use; for a host, the most that a guest can ask for."""
+
+    pool: str
+    """The group of hosts; by default "wasm"."""
+    allow: Iterable[str]
+    """Permissions such as "kv-read:app/"; by default none."""
+    memory_bytes: int
+    """Of each instance."""
+    fuel: int
+    """Of each job, call or event; an instruction takes about one unit."""
+    children: int
+    """Instances that a guest may spawn, at a time."""
+    time_limit: float
+    """Seconds for each job or call."""
+
+
+class WasmResult(NamedTuple):
+    """What a guest wrote."""
+
+    output: Any
+    """Bytes, or the decoded value if the guest marked it as JSON."""
+    fuel: int
+    """Used by the guest and its children."""
+    job: str | None
+    """The id of the job, which has the guest's log; None for a local run."""
+
+
+class WasmDeployment(NamedTuple):
+    """A module that a pool provides under a name. A limit of None is the default."""
+
+    name: str
+    role: str
+    digest: str
+    pool: str
+    allow: list[str]
+    memory_bytes: int | None
+    fuel: int | None
+    children: int
+    time_limit: float | None
+    methods: list[str]
+    """Of a service."""
+    hosts: int
+    """The live hosts of the pool that have seen it."""
+    version: int = 0
+    """Of a daemon kind."""
+
+
+def _to_deployment(
+    row: tuple[str, str, str, str, list[str], int, int, int, int, list[str], int, int],
+) -> WasmDeployment:
+    return WasmDeployment(*row[:5], row[5] or None, row[6] or None, row[7], row[8] / 1e9 or None, *row[9:])
+
+
+def _result(op: _native.Op) -> WasmResult:
+    output, json, fuel, job = _native.read_wasm_result(op)
+    return WasmResult(decode(output, json), fuel, job or None)
+
+
+def _grant(grant: WasmGrant) -> tuple[str, list[str], int, int, int, int]:
+    for unknown in grant.keys() - WasmGrant.__optional_keys__:
+        raise TypeError(f"unknown option {unknown!r}; the options are {', '.join(WasmGrant.__annotations__)}")
+    allow = grant.get("allow", ())
+    require_list(allow, "allow")
+    return (
+        to_name(grant.get("pool", ""), "pool"),
+        [to_name(entry, "permission") for entry in allow],
+        _positive(grant.get("memory_bytes"), "memory_bytes", 64),
+        _positive(grant.get("fuel"), "fuel", 64),
+        min(to_number(grant.get("children", 0), "children"), 2**32 - 1),
+        to_nanoseconds(grant.get("time_limit"), "time_limit"),
+    )
+
+
+def _code(code: Code) -> bytes:
+    if isinstance(code, os.PathLike):
+        return Path(code).read_bytes()
+    if isinstance(code, (bytes, bytearray, memoryview)):
+        return bytes(code)
+    if len(to_name(code, "code")) != 64:
+        raise InvalidArgument(f"{code[:80]!r} is not a blob's digest; pass a file as a pathlib.Path")
+    return code.encode()
+
+
+def _library(library: Library) -> str:
+    """The library in the `wasmtime` package, unless the user names one."""
+    if library is not None:
+        return to_text(library, "library")
+    package = None if os.environ.get("ASPEN_WASMTIME") else importlib.util.find_spec("wasmtime")
+    found = Path(package.origin).parent.glob("*/_libwasmtime.so") if package and package.origin else iter(())
+    return str(next(found, ""))
+
+
+class HostBase:
+    def __init__(self, node: NodeBase, handle: _native.WasmHost) -> None:
+        self._node, self._handle = node, handle
+        node._wasm_hosts.add(handle)
+        node._hosts_daemons = True
+
+    def _close(self) -> None:
+        self._node._wasm_hosts.discard(self._handle)
+        self._handle.close()
+
+
+class WasmBase:
+    def __init__(self, node: NodeBase) -> None:
+        self._node = node
+
+    def _host(
+        self, concurrency: int | None, instances: int | None, library: Library, timeout: float | None, grant: WasmGrant
+    ) -> Call[_native.WasmHost]:
+        own = _positive(concurrency, "concurrency"), _positive(instances, "instances"), _library(library)
+        submit = partial(_native.wasm_start_host, self._node._native, *_grant(grant), *own, to_nanoseconds(timeout))
+        return Call(submit, _native.take_wasm_host)
+
+    def _run(
+        self, code: Code, data: object, entry: str, local: bool, timeout: float | None, grant: WasmGrant
+    ) -> Call[WasmResult]:
+        arguments = _code(code), encode(data, "input")[0], *_grant(grant), to_name(entry, "entry"), local
+        return Call(partial(_native.wasm_run, self._node._native, *arguments, to_nanoseconds(timeout)), _result)
+
+    def _deploy(
+        self, name: str, code: Code, role: str, version: int, timeout: float | None, grant: WasmGrant
+    ) -> Call[WasmDeployment]:
+        arguments = to_name(name, "name"), _code(code), to_name(role, "role"), *_grant(grant)
+        version = to_integer(version, "version", low=0)
+        submit = partial(_native.wasm_deploy, self._node._native, *arguments, version, to_nanoseconds(timeout))
+        return Call(submit, lambda op: _to_deployment(_native.read_wasm_deployment(op)))
+
+    def _remove(self, name: str, timeout: float | None) -> Call[bool]:
+        submit = partial(_native.wasm_remove, self._node._native, to_name(name, "name"), to_nanoseconds(timeout))
+        return Call(submit, lambda op: _native.read_wasm_removed(op)[0])
+
+    def _deployments(self, timeout: float | None) -> Call[list[WasmDeployment]]:
+        submit = partial(_native.wasm_deployments, self._node._native, to_nanoseconds(timeout))
+        return Call(submit, lambda op: list(map(_to_deployment, _native.read_wasm_deployment_list(op))))
