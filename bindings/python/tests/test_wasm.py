@@ -26,7 +26,8 @@ def test_a_deployment_is_listed_and_removed(node, tmp_path):
     (tmp_path / "echo.wasm").write_bytes(ECHO)
     with node.wasm.host(pool="p", allow=["call"]):
         made = node.wasm.deploy("echo", tmp_path / "echo.wasm", "service", pool="p", allow=["call:a"], time_limit=2)
-        assert made == ("echo", "service", made.digest, "p", ["call:a"], None, None, 0, 2, ["run"], 1, 0)
+        assert made == ("echo", "service", made.digest, "p", ["call:a"], None, None, 0, 2, ["run"], 1)
+        assert made.version == 0
         assert node.wasm.deployments() == [made]
         assert node.call("echo.run", b"hi") == b"hi"
         assert node.wasm.run(made.digest, b"hi", pool="p", local=True)[::2] == (b"hi", None)

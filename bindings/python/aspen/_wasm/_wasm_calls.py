@@ -51,9 +51,7 @@ class WasmResult(NamedTuple):
     """The id of the job, which has the guest's log; None for a local run."""
 
 
-class WasmDeployment(NamedTuple):
-    """A module that a pool provides under a name. A limit of None is the default."""
-
+class _DeploymentTuple(NamedTuple):
     name: str
     role: str
     digest: str
@@ -67,14 +65,21 @@ class WasmDeployment(NamedTuple):
     """Of a service."""
     hosts: int
     """The live hosts of the pool that have seen it."""
+
+
+class WasmDeployment(_DeploymentTuple):
+    """A module that a pool provides under a name. A limit of None is the default."""
+
     version: int = 0
-    """Of a daemon kind."""
+    """Of a daemon kind. It is not an item of the tuple."""
 
 
 def _to_deployment(
     row: tuple[str, str, str, str, list[str], int, int, int, int, list[str], int, int],
 ) -> WasmDeployment:
-    return WasmDeployment(*row[:5], row[5] or None, row[6] or None, row[7], row[8] / 1e9 or None, *row[9:])
+    deployment = WasmDeployment(*row[:5], row[5] or None, row[6] or None, row[7], row[8] / 1e9 or None, *row[9:11])
+    deployment.version = row[11]
+    return deployment
 
 
 def _result(op: _native.Op) -> WasmResult:
