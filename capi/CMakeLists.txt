@@ -52,7 +52,14 @@ if(ASPEN_TESTS)
   target_link_libraries(capi_test_member PRIVATE aspen aspen_options Threads::Threads)
   add_dependencies(capi_test capi_test_member)
   add_test(NAME capi COMMAND capi_test --gtest_brief=1)
-  set_tests_properties(capi capi_c PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
+
+  # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
+  add_executable(capi_hpp_test hpp_test.cpp)
+  target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options GTest::gtest_main Threads::Threads)
+  target_compile_options(capi_hpp_test PRIVATE -pedantic $<$<CONFIG:Release>:-O0>)
+  set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
+  add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
+  set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
 
   # What the library exports, against the committed list and the committed ABI.
   aspen_shared(aspen_unstripped)

@@ -1,7 +1,7 @@
 """Fixtures for tests that run programs in several languages against a real cluster.
 
-A program NAME is programs/NAME.py, NAME.mjs, NAME/main.go or NAME.c. It finds the cluster through $ASPEN_TICKET.
-Run the tests with `scripts/test demo live`; the demo step installs the packages that they use.
+A program NAME is programs/NAME.py, NAME.mjs, NAME/main.go, NAME.c or NAME.cpp. It finds the cluster through
+$ASPEN_TICKET. Run the tests with `scripts/test demo live`; the demo step installs the packages that they use.
 """
 
 import functools
@@ -43,7 +43,9 @@ def command(language: str, name: str) -> list[str]:
         checked([go, "build", "-buildvcs=false", "-o", program, f"./{name}"], "go build", cwd=SOURCES)
     else:
         flags = [f"-I{ROOT}/capi/include", f"-L{BUILD}/lib", f"-Wl,-rpath,{BUILD}/lib", "-laspen", "-pthread"]
-        checked(["cc", "-Wall", "-Wextra", "-Werror", "-o", program, f"{SOURCES}/{name}.c", *flags], "cc")
+        compiler = ["cc"] if language == "c" else ["c++", "-std=c++20"]
+        path = f"{SOURCES}/{name}.{language}"
+        checked([*compiler, "-Wall", "-Wextra", "-Werror", "-o", program, path, *flags], compiler[0])
     return [program]
 
 

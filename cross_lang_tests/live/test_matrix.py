@@ -22,6 +22,7 @@ from demo_support import ASPEN
 FIXTURE = json.loads(Path(__file__).with_name("echo_sum.json").read_text(encoding="utf-8"))
 PROGRAMS = {
     "c": ("c", "echo_sum"),
+    "cpp": ("cpp", "echo_sum"),
     "python": ("python", "echo_sum"),
     "asyncio": ("python", "echo_sum_aio"),
     "node": ("node", "echo_sum"),

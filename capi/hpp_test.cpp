@@ -1,0 +1,310 @@
+// aspen.hpp on an embedded node. The interop matrix covers its RPC shapes and errors between processes.
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+#include <aspen.hpp>
+#include <filesystem>
+#include <latch>
+#include <ranges>
+
+namespace {
+
+using aspen::Code;
+using namespace std::chrono_literals;
+using namespace std::string_literals;
+
+// The tests share one node, and use different names.
+class Hpp : public testing::Test {
+ protected:
+  static void SetUpTestSuite() {
+    dir = testing::TempDir() + "aspen-hpp-XXXXXX";
+    ASSERT_NE(mkdtemp(dir.data()), nullptr);
+    shared = aspen::open(dir + "/data").get();
+  }
+  static void TearDownTestSuite() {
+    shared.reset();
+    std::filesystem::remove_all(dir);
+  }
+
+  static inline std::string dir;
+  static inline std::optional<aspen::Node> shared;
+  const aspen::Node node = shared.value();
+};
+
+aspen::Error thrown(const std::function<void()>& function) {
+  try {
+    function();
+  } catch (const aspen::Error& error) {
+    return error;
+  }
+  throw std::logic_error("nothing was thrown");
+}
+
+TEST_F(Hpp, FailuresAreExceptionsOrResults) {
+  const aspen::Result<aspen::DaemonInfo> missing = node.daemon_get("nobody").result();
+  ASSERT_FALSE(missing);
+  EXPECT_STREQ(missing.error().name(), "NOT_FOUND");
+  EXPECT_EQ(thrown([&] { missing.value(); }).code, Code::kNotFound);
+  EXPECT_EQ(thrown([&] { node.kv_put("", "v").get(); }).code, Code::kInvalidArgument);
+  EXPECT_EQ(node.counter_add("a\0b"s, 1).result().error().code, Code::kInvalidArgument);
+  EXPECT_EQ(node.counter_add("a", 2).result()->value, 2);
+  EXPECT_EQ(aspen::connect("nonsense").result().error().code, Code::kTicketInvalid);
+
+  aspen::Subscription first = node.channel_subscribe("moved").get();
+  const aspen::Subscription second = std::move(first);
+  EXPECT_EQ(first.next().result().error().code, Code::kInvalidArgument);  // NOLINT(bugprone-use-after-move)
+  const auto waiting = second.next();
+  EXPECT_FALSE(waiting.wait_for(1ms));
+  waiting.cancel();
+  EXPECT_EQ(waiting.result().error().code, Code::kCancelled);
+}
+
+TEST_F(Hpp, KeysAndBatches) {
+  EXPECT_FALSE(node.kv_get("k").get());
+  EXPECT_FALSE(node.kv_put("k", "a\0b"s).get().existed);
+  EXPECT_EQ(node.kv_put("k", {}, {.previous = true}).get().entries.at(0).value, "a\0b"s);
+  EXPECT_FALSE(node.kv_cas("k", aspen::If::absent(), "x").get().succeeded);
+  EXPECT_TRUE(node.kv_cas("k", aspen::If::value(""), "x").get().succeeded);
+  const aspen::Outcome outcome =
+      node.kv_apply(aspen::Batch().check("k", aspen::If::value("y")).erase("k").otherwise().get("k")).get();
+  EXPECT_EQ(outcome.failed_condition, 0);
+  EXPECT_EQ(outcome.results.back().entries.at(0).value, "x");
+  aspen::Batch batch;
+  batch.compare({.key = "k", .target = aspen::Comparison::Target::kVersion, .number = 3}).put("k2", "");
+  EXPECT_TRUE(node.kv_apply(batch).get().succeeded);
+  EXPECT_EQ(node.kv_delete_range("k", "k3").get().deleted, 2U);
+}
+
+TEST_F(Hpp, AScanReadsAllPagesAtOneRevision) {
+  for (const char* key : {"s/1", "s/2", "s/3"}) node.kv_put(key, "").get();
+  std::string keys;
+  for (const aspen::Entry& entry : node.kv_scan({.prefix = "s/", .limit = 1})) {
+    keys += entry.key;
+    node.kv_delete("s/3").get();
+  }
+  EXPECT_EQ(keys, "s/1s/2s/3");
+}
+
+TEST_F(Hpp, TransactionsRetryAndBranchesNameConflicts) {
+  node.kv_put("t", "a").get();
+  int runs = 0;
+  const int last = node.transact([&](aspen::Transaction& txn) {
+    txn.put("t", txn.get("t").get()->value + "!");
+    if (++runs == 1) node.kv_put("t", "b").get();
+    return runs;
+  });
+  EXPECT_EQ(last, 2);
+  EXPECT_EQ(node.kv_get("t").get()->value, "b!");
+
+  aspen::Transaction branch = node.txn_branch("t").get();
+  branch.put("t", "c");
+  node.transact([](aspen::Transaction& txn) { txn.erase("t"); });
+  EXPECT_EQ(branch.commit().get().conflicts.at(0).first, "t");
+}
+
+TEST_F(Hpp, LeasesAndWatches) {
+  aspen::Watch watch = node.watch_open({.prefix = "w/", .previous = true}).get();
+  const uint64_t lease = node.lease_grant(60s).get().id;
+  node.kv_put("w/1", "v", {.lease = lease}).get();
+  EXPECT_EQ(node.lease_info(lease).get().attached.entries.at(0).key, "w/1");
+  EXPECT_EQ(node.lease_revoke(lease).get().keys, 1U);
+  EXPECT_EQ(watch.read()->entry.lease, lease);
+  const aspen::WatchEvent deletion = watch.read().value();
+  EXPECT_TRUE(deletion.deleted);
+  EXPECT_EQ(deletion.previous->value, "v");
+  EXPECT_EQ(thrown([&] { watch.read(1ms); }).code, Code::kDeadlineExceeded);
+  const std::jthread closer([&] { watch.close(); });
+  EXPECT_FALSE(watch.read());
+}
+
+TEST_F(Hpp, TuplesIndexesDirectoriesQuotasAndBackups) {
+  const aspen::Tuple tuple = {"a",  -1,      UINT64_MAX,         1.5F,           2.5,
+                              true, nullptr, aspen::Binary{"b"}, aspen::Uuid{7}, aspen::Tuple{1, 2},
+                              3};
+  EXPECT_TRUE(aspen::unpack(aspen::pack(tuple, "p"), "p") == tuple);
+  EXPECT_LT(aspen::tuple_range({"u"}).first, aspen::pack({"u", 9}));
+  EXPECT_EQ(thrown([] { aspen::unpack("\x02open"); }).code, Code::kInvalidArgument);
+
+  node.index_create("by-n", "i/", "json:/n").get();
+  for (const char* key : {"i/1", "i/2"}) node.kv_put(key, R"({"n": 5})").get();
+  aspen::Scan found = node.index_scan("by-n", {.value = aspen::pack({5}), .limit = 1});
+  EXPECT_EQ(found.read()->index_value, aspen::pack({5}));
+  EXPECT_EQ(found.read()->key, "i/2");
+  EXPECT_FALSE(found.read());
+
+  const aspen::Directory users = node.directory_open(aspen::pack({"app", "users"})).get();
+  EXPECT_EQ(node.directory_list(aspen::pack({"app"})).get().entries.at(0).value, users.prefix);
+  EXPECT_TRUE(node.directory_remove(aspen::pack({"app"})).get());
+  node.quota_set("i/", 0, 2).get();
+  EXPECT_EQ(node.quota_list().get().at(0).keys_max, 2U);
+  node.backup(dir + "/backup").get();
+  EXPECT_NE(aspen::verify(dir + "/backup").get().find("backup"), std::string::npos);
+}
+
+TEST_F(Hpp, ARangeThatIsLeftEarlyLosesNothing) {
+  static_assert(std::ranges::input_range<aspen::Subscription>);
+  aspen::Subscription lines = node.channel_subscribe("lines").get();
+  node.channel_publish_many("lines", {"a", "b", "c"}).get();
+  EXPECT_EQ(lines.begin()->data, "a");
+  std::string rest;
+  for (const aspen::ChannelMessage& message : lines | std::views::take(2)) rest += message.data;
+  EXPECT_EQ(rest, "bc");
+  lines.close();
+  EXPECT_TRUE(lines.begin() == lines.end());
+}
+
+aspen::Task<std::string> call(aspen::Node node, std::string target) {
+  auto reply = node.rpc_call(target, "x");
+  co_return (co_await reply).data;
+}
+
+aspen::Task<std::string> call_twice(aspen::Node node) {
+  aspen::Task<std::string> first = call(node, "pair.meet");
+  aspen::Task<std::string> second = call(node, "pair.meet");
+  std::string both = co_await first;
+  both += co_await second;
+  auto missing = node.daemon_get("nobody");
+  co_await missing.completion();
+#ifdef __clang__
+  co_await node.kv_put("awaited", "", {.timeout = 60s});
+#endif
+  co_return both + missing.result().error().name();
+}
+
+TEST_F(Hpp, TasksAndMethodsRunConcurrently) {
+  std::latch both(2);
+  const auto meet = [&](const std::string& text) { return both.arrive_and_wait(), text; };
+  const auto fail = [](aspen::Call&) { throw aspen::StatusError(404, "gone"); };
+  const aspen::Server pair = node.serve("pair", {{"meet", meet}, {"fail", fail}});
+  EXPECT_EQ(call_twice(node).get(), "xxNOT_FOUND");
+  EXPECT_EQ(thrown([&] { call(node, "pair.fail").get(); }).status, 404U);
+}
+
+TEST_F(Hpp, DestroyingATaskCancelsItsCall) {
+  std::latch started(1), cancelled(1);
+  const auto hang = [&](aspen::Call& running) {
+    started.count_down();
+    if (running.wait_cancelled()) cancelled.count_down();
+  };
+  const aspen::Server slow = node.serve("slow", {{"hang", hang}});
+  {
+    const aspen::Task<std::string> task = call(node, "slow.hang");
+    started.wait();
+  }
+  cancelled.wait();
+  aspen::Loop::current().poll();
+  EXPECT_TRUE(aspen::Loop::current().idle());
+}
+
+TEST_F(Hpp, ClosingTheNodeEndsItsServers) {
+  const aspen::Node own = aspen::open(dir + "/own").get();
+  std::latch started(1);
+  const auto hang = [&](aspen::Call& running) { started.count_down(), running.wait_cancelled(); };
+  aspen::Server slow = own.serve("slow", {{"hang", hang}});
+  const auto pending = own.rpc_call("slow.hang", "");
+  started.wait();
+  own.close().get();
+  slow.wait();
+  EXPECT_FALSE(pending.result());
+  EXPECT_EQ(own.kv_get("k").result().error().code, Code::kShutdown);
+}
+
+struct Tape : aspen::Daemon {
+  std::string process(const aspen::Event& event) override {
+    if (event.data == "throw") throw std::runtime_error("torn");
+    if (event.data == "grow") text.resize(3'000'000, '.');
+    event.publish("tape", event.data);
+    text += event.data;
+    return std::to_string(text.size()) + " from " + std::to_string(restored_version);
+  }
+  std::string snapshot() override { return text; }
+  void restore(const std::string& state, uint32_t version) override {
+    text = state, restored_version = version;
+  }
+
+  std::string text;
+  uint32_t restored_version = 0;
+};
+
+TEST_F(Hpp, ADaemonKeepsItsStateAcrossVersions) {
+  aspen::Subscription outputs = node.channel_subscribe("tape").get();
+  {
+    const aspen::Server old = node.host<Tape>("tape", {.version = 1});
+    node.daemon_spawn("tape", "t").get();
+    EXPECT_EQ(node.daemon_call("t", "grow").get(), "3000004 from 0");
+    EXPECT_EQ(outputs.read()->data, "grow");
+    EXPECT_NE(std::string(node.daemon_call("t", "throw").result().error().what()).find("torn"),
+              std::string::npos);
+  }
+  const aspen::Server host = node.host("tape", [] { return std::make_unique<Tape>(); }, {.version = 2});
+  EXPECT_EQ(node.daemon_call("t", "x", {.timeout = 60s}).get(), "3000005 from 1");
+}
+
+TEST_F(Hpp, JobsAreRetriedUnlessTheErrorIsPermanent) {
+  const aspen::Server worker = node.work("double", [](aspen::Job& job) {
+    if (job.payload.empty()) throw aspen::PermanentError("empty");
+    if (job.attempt == 1) throw 7;
+    return aspen::json(job.payload + job.payload);
+  });
+  const auto jobs = node.jobs_submit("double", {"4", ""}, false, {.backoff = 1ms}).get();
+  const aspen::JobsValue value = node.jobs_result(jobs[0].id).get();
+  EXPECT_EQ(value.data, "44");
+  EXPECT_TRUE(value.json);
+  EXPECT_EQ(node.jobs_result(jobs[1].id).result().error().code, Code::kRemoteError);
+  EXPECT_EQ(node.jobs_get(jobs[1].id).get().attempt, 1U);
+}
+
+TEST_F(Hpp, AWorkflowRunsStepsOnceAndCompensatesThem) {
+  std::string trace;
+  {
+    const aspen::Server worker = node.workflow("trip", [&](aspen::Workflow& flow) {
+      const auto undo = [&trace](const aspen::Body& value) { trace += " undo " + value.data; };
+      flow.step("a", [&] { return trace += "a", "1"; }, undo);
+      flow.sleep(1ms);
+      flow.step("b", [&] { return trace += "b", "2"; }, undo);
+      throw aspen::PermanentError("full");
+    });
+    EXPECT_FALSE(node.jobs_result(node.jobs_submit("trip", {""}).get()[0].id).result());
+  }
+  EXPECT_EQ(trace, "ab undo 2 undo 1");
+}
+
+TEST_F(Hpp, AQueueItemIsRetriedAndThenAcknowledged) {
+  std::latch retried(1);
+  node.queue_put("q", {"item"}, {.backoff = 1ms}).get();
+  aspen::Server worker = node.consume("q", [&](const aspen::QueueItem& item) {
+    if (item.attempt == 1) throw std::runtime_error("later");
+    EXPECT_EQ(item.reason, "later");
+    retried.count_down();
+  });
+  retried.wait();
+  worker.close();
+  worker.wait();
+  while (node.queue_get("q").get().acked == 0) std::this_thread::sleep_for(1ms);
+  EXPECT_EQ(node.queue_get("q").get().in_flight, 0U);
+}
+
+struct Concatenation : aspen::StateMachine {
+  std::string apply(std::string_view command, uint64_t, aspen::Duration) override {
+    if (command.empty()) throw std::runtime_error("empty");
+    return text += command;
+  }
+  std::string query(std::string_view) override { return text; }
+  std::string save() override { return text; }
+  void load(std::string_view state) override { text = state; }
+
+  std::string text;
+};
+
+TEST_F(Hpp, AStateMachineIsRebuiltWhenItsGroupReopens) {
+  for (const char* expected : {"a", "aa"}) {
+    Concatenation machine, unused;
+    const aspen::Server group = node.replicate(7, machine, true);
+    EXPECT_EQ(thrown([&] { static_cast<void>(node.replicate(7, unused, true)); }).code, Code::kAlreadyExists);
+    EXPECT_EQ(node.group_propose(7, "a").get(), expected);
+    EXPECT_EQ(node.group_propose(7, "").result().error().code, Code::kInvalidArgument);
+    EXPECT_EQ(node.group_query(7, "").get(), expected);
+  }
+}
+
+}  // namespace

@@ -1,0 +1,259 @@
+// A node, and the ways to open one.
+#pragma once
+
+#include <cstdlib>
+
+#include "daemon.hpp"
+#include "job.hpp"
+#include "machine.hpp"
+#include "store.hpp"
+
+namespace aspen::inline v1 {
+
+enum class Mode : int32_t { kEmbedded = ASPEN_MODE_EMBEDDED, kFound, kJoin, kClient };
+
+// aspen_node_options_t explains each field.
+struct NodeOptions {
+  Mode mode{};
+  std::string dir{};
+  std::string listen{};
+  std::string advertise{};
+  std::string ticket{};
+  Duration open_timeout{};
+  Duration heartbeat{};
+  Duration election{};
+  uint64_t history_revisions{};
+  Duration history{};
+  Duration dead_voter{};
+  uint64_t journal_segment_bytes{};
+  uint32_t clock_drift_ppm_max{};
+  bool lease_reads{};
+  bool member_reads{};
+  std::string restore_from{};
+  uint64_t cache_bytes{};
+  Strings tags{};
+  std::string key_file{};
+  Strings capabilities{};
+  bool relay{};
+  bool port_mapping{};
+  bool mdns{};
+  uint64_t relay_bytes_per_second{};
+  std::string nat{};
+  Strings dht_bootstrap{};
+  std::string peers_file{};
+};
+
+// aspen_ticket_options_t explains each field.
+struct TicketOptions {
+  Duration timeout{};
+  uint32_t roles{};  // ASPEN_ROLE_*, added up
+  Duration valid{};
+  std::string prefix{};
+  std::optional<Strings> allow{};
+  std::optional<Strings> tags{};
+};
+
+// The store's operations are in store.hpp, and the other ones in operations_gen.hpp. Copies share one node,
+// which closes with the last of them.
+//
+// Thread safety: full.
+class Node : public detail::StoreOperations {
+ public:
+  explicit Node(std::shared_ptr<aspen_node_t> node) : StoreOperations(std::move(node)) {}
+  // For a node that something else owns, and keeps until the copies are gone.
+  static Node borrow(aspen_node_t* node) {
+    return Node(std::shared_ptr<aspen_node_t>(node, [](aspen_node_t*) {}));
+  }
+
+  std::string id() const { return aspen_node_id(handle()); }
+  std::string address() const { return aspen_node_address(handle()); }
+  // A JSON document.
+  Op<std::string> status(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments&, aspen_op_t** op) {
+      return aspen_node_status(handle(), options.timeout.count(), nullptr, 0, op);
+    });
+  }
+  Op<std::string> ticket_new(const TicketOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      aspen_ticket_options_t c;
+      aspen_ticket_options_init(&c, sizeof c);
+      c.timeout_ns = options.timeout.count();
+      c.roles = options.roles;
+      c.valid_ns = options.valid.count();
+      detail::set_bytes(c.prefix, c.prefix_size, options.prefix);
+      if (options.allow) c.allow = in.text_list(*options.allow), c.allow_count = options.allow->size();
+      if (options.tags) c.tags = in.text_list(*options.tags), c.tags_count = options.tags->size();
+      return aspen_ticket_new(handle(), &c, nullptr, 0, op);
+    });
+  }
+  // Moves its daemons to other hosts and leaves. Later operations fail with kShutdown.
+  Op<> close() const {
+    return detail::start(
+        [&](detail::Arguments&, aspen_op_t** op) { return aspen_node_close(handle(), nullptr, 0, op); });
+  }
+
+  // The functions below wait until the handlers are announced, and throw if that fails.
+
+  // Provides a service. When it is closed, running calls have the grace period, and are then cancelled.
+  Server serve(std::string_view name, Methods methods, const ServeOptions& options = {}) const {
+    Strings names;
+    for (const auto& method : methods) names.push_back(method.first);
+    return detail::run_server(rpc_serve(name, names, options).get(),
+                              detail::ServiceDispatcher{std::move(methods)});
+  }
+
+  // Hosts a kind of daemon. Raise options.version whenever process changes. When the host is closed, its
+  // daemons move to other hosts.
+  Server host(std::string_view kind, DaemonFactory create, DaemonRegisterOptions options = {}) const {
+    options.stream_restore = true;
+    return detail::run_server(daemon_register(kind, options).get(),
+                              detail::DaemonDispatcher(std::move(create)));
+  }
+  template <class Kind>
+  Server host(std::string_view kind, const DaemonRegisterOptions& options = {}) const {
+    return host(kind, [] { return std::make_unique<Kind>(); }, options);
+  }
+
+  // Runs jobs with `handler(Job&)`, which returns the result, or nothing. An exception fails the attempt.
+  // When the worker is closed, running attempts finish.
+  template <class Handler>
+  Server work(std::string_view kind, Handler handler, const JobsWorkOptions& options = {}) const {
+    auto run = [handler = std::move(handler)](Job& job) mutable {
+      return detail::returned_body([&] { return handler(job); });
+    };
+    return detail::run_server(jobs_work(kind, options).get(), detail::JobDispatcher<Job>{std::move(run)});
+  }
+  // Like work, with `handler(Workflow&)`.
+  template <class Handler>
+  Server workflow(std::string_view kind, Handler handler, JobsWorkOptions options = {}) const {
+    options.workflow = true;
+    auto run = [handler = std::move(handler)](Workflow& flow) mutable { return flow.run(handler); };
+    return detail::run_server(jobs_work(kind, options).get(),
+                              detail::JobDispatcher<Workflow>{std::move(run)});
+  }
+
+  // Takes a queue's items, up to options.count_max at once. Returning acknowledges the item, and an exception
+  // returns it for a retry.
+  Server consume(std::string_view queue, std::function<void(const QueueItem&)> handler,
+                 const QueueTakeOptions& options = {}) const {
+    auto dispatch = [handler = std::move(handler)](const Worker& worker, detail::Pool& pool,
+                                                   const QueueItem& item) {
+      pool.post(item.token, [&handler, &worker, item](const std::stop_token&) {
+        try {
+          handler(item);
+          worker.finish(item.token);
+        } catch (...) {
+          worker.fail(item.token, detail::exception_text());
+        }
+      });
+    };
+    return detail::run_server(queue_work(queue, options).get(), std::move(dispatch));
+  }
+
+  // Takes part in a Raft group, as aspen_group_open does, with a machine that is empty and outlives the
+  // Server. `found` is true on one node. The Server keeps the node open, and closes the group when it ends.
+  Server replicate(uint64_t group, StateMachine& machine, bool found, const KvOptions& options = {}) const {
+    aspen_machine_t* made = nullptr;
+    detail::check(aspen_machine_new(&made));
+    const std::shared_ptr<aspen_machine_t> jobs(made, aspen_machine_free);
+    const auto stop = std::make_shared<std::stop_source>();
+    const auto opened = std::make_shared<std::atomic<bool>>(false);
+    // The machine answers until the group has closed. A group that failed to open may be another Server's.
+    auto close = [node = *this, group, stop, opened] {
+      if (opened->exchange(false)) static_cast<void>(node.group_close(group).result());
+      stop->request_stop();
+    };
+    auto run = [&machine, jobs, stop, opened] {
+      try {
+        detail::run_machine(machine, jobs.get(), stop->get_token());
+      } catch (const Error& error) {
+        if (error.code == Code::kShutdown) *opened = false;
+        throw;
+      }
+    };
+    Server server(std::move(run), std::move(close));
+    Op<>(detail::start(options, [&](detail::Arguments&, const aspen_call_options_t* c, aspen_op_t** op) {
+      return aspen_group_open(handle(), group, made, found, c, nullptr, 0, op);
+    })).get();
+    *opened = true;
+    return server;
+  }
+};
+
+template <>
+struct detail::From<Node> {
+  static Node read(aspen_op_t* op) {
+    return Node(std::shared_ptr<aspen_node_t>(aspen_op_take_node(op), aspen_node_free));
+  }
+};
+
+// Opens a node of any mode.
+inline Op<Node> open_node(const NodeOptions& options) {
+  return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+    aspen_node_options_t c;
+    aspen_node_options_init(&c, sizeof c);
+    c.mode = static_cast<int32_t>(options.mode);
+    c.dir = in.optional_text(options.dir);
+    c.listen = in.optional_text(options.listen);
+    c.advertise = in.optional_text(options.advertise);
+    c.ticket = in.optional_text(options.ticket);
+    c.open_timeout_ns = options.open_timeout.count();
+    c.heartbeat_ns = options.heartbeat.count();
+    c.election_ns = options.election.count();
+    c.history_revisions = options.history_revisions;
+    c.history_ns = options.history.count();
+    c.dead_voter_ns = options.dead_voter.count();
+    c.journal_segment_bytes = options.journal_segment_bytes;
+    c.clock_drift_ppm_max = options.clock_drift_ppm_max;
+    c.lease_reads = options.lease_reads;
+    c.member_reads = options.member_reads;
+    c.restore_from = in.optional_text(options.restore_from);
+    c.cache_bytes = options.cache_bytes;
+    c.tags = in.text_list(options.tags), c.tags_count = options.tags.size();
+    c.key_file = in.optional_text(options.key_file);
+    c.capabilities = in.text_list(options.capabilities), c.capabilities_count = options.capabilities.size();
+    c.relay = options.relay;
+    c.port_mapping = options.port_mapping;
+    c.mdns = options.mdns;
+    c.relay_bytes_per_second = options.relay_bytes_per_second;
+    c.nat = in.optional_text(options.nat);
+    c.dht_bootstrap = in.text_list(options.dht_bootstrap),
+    c.dht_bootstrap_count = options.dht_bootstrap.size();
+    c.peers_file = in.optional_text(options.peers_file);
+    return aspen_node_open(&c, nullptr, 0, op);
+  });
+}
+
+// An embedded node: a durable store in `dir`, and no network.
+inline Op<Node> open(std::string_view dir, NodeOptions options = {}) {
+  options.mode = Mode::kEmbedded;
+  options.dir = dir;
+  return open_node(options);
+}
+
+// A client, which stores nothing. Without a ticket it reads ASPEN_TICKET.
+inline Op<Node> connect(std::string_view ticket = {}, NodeOptions options = {}) {
+  options.mode = Mode::kClient;
+  if (!ticket.empty()) options.ticket = ticket;
+  const char* exported = std::getenv("ASPEN_TICKET");
+  if (options.ticket.empty() && exported != nullptr) options.ticket = exported;
+  if (options.ticket.empty()) {
+    return detail::Pending(
+        Error(Code::kInvalidArgument, "no ticket; pass one, or export it as ASPEN_TICKET"));
+  }
+  return open_node(options);
+}
+
+// Checks a ticket without using it. Gives a JSON document.
+inline Op<std::string> ticket_inspect(std::string_view ticket) {
+  return detail::start(
+      [&](detail::Arguments& in, aspen_op_t** op) { return aspen_ticket_inspect(in.text(ticket), op); });
+}
+
+// Checks a data directory that no node is using, or a backup. Gives a JSON document.
+inline Op<std::string> verify(std::string_view dir) {
+  return detail::start(
+      [&](detail::Arguments& in, aspen_op_t** op) { return aspen_verify(in.text(dir), nullptr, 0, op); });
+}
+
+}  // namespace aspen::inline v1

@@ -1,0 +1,155 @@
+// Functions as the methods of an RPC service (Node::serve).
+#pragma once
+
+#include "operations_gen.hpp"
+#include "server.hpp"
+
+namespace aspen::inline v1 {
+
+// A reply, a part or a job's result. A string converts to raw bytes.
+struct Body : RpcBody {
+  Body() = default;
+  Body(RpcBody body) : RpcBody(std::move(body)) {}
+  Body(std::string bytes) : RpcBody{std::move(bytes)} {}
+  Body(std::string_view bytes) : Body(std::string(bytes)) {}
+  Body(const char* text) : Body(std::string(text)) {}
+};
+
+// A JSON document, which the other languages decode.
+inline Body json(std::string document) {
+  return RpcBody{std::move(document), Encoding::kJson};
+}
+
+// Thrown by a method, it reaches the caller as kRemoteError with this status, 1 to 65535.
+struct StatusError : std::runtime_error {
+  StatusError(uint16_t number, const std::string& message) : std::runtime_error(message), status(number) {}
+  uint16_t status;
+};
+
+// Thrown by a method, it reaches the caller as kBadRequest. Pass kNo if the call has had no effect.
+struct BadRequest : std::runtime_error {
+  explicit BadRequest(const std::string& message, Applied effect = Applied::kMaybe)
+      : std::runtime_error(message), applied(effect) {}
+  Applied applied;
+};
+
+// The call that a method is running. It is cancelled when the caller gives up or its deadline passes.
+class Call : public RpcRequest, public Cancellable {
+ public:
+  Call(RpcRequest request, const Service& service, std::stop_token token)
+      : RpcRequest(std::move(request)), Cancellable(std::move(token)), service_(service) {}
+
+  bool streams_request() const { return kind == RequestKind::kClientStream || kind == RequestKind::kDuplex; }
+  bool streams_reply() const { return kind == RequestKind::kStream || kind == RequestKind::kDuplex; }
+
+  // Sends a part of the reply, and waits while the caller is behind. Throws once the call has ended.
+  void send(const Body& part) const {
+    if (!streams_reply()) throw std::runtime_error("the method streams its reply; make a streaming call");
+    service_.send(call, part.data, part.encoding).get();
+  }
+
+ private:
+  const Service& service_;
+};
+
+// The parts of a request; a request that is not streamed has one. Reading throws if it was cut short.
+class Parts : public Stream<Parts, RpcBody> {
+ public:
+  Parts(const Call& call, const Service& service) : call_(call), service_(service) {}
+
+ private:
+  friend Stream;
+
+  std::vector<RpcBody> fetch(Duration timeout) {
+    if (call_.streams_request()) return service_.receive(call_.call, {timeout}).get();
+    if (std::exchange(fetched_, true)) return {};
+    return {RpcBody{call_.data, call_.encoding}};
+  }
+
+  const Call& call_;
+  const Service& service_;
+  bool fetched_ = false;
+};
+
+namespace detail {
+
+// What `function` returns, as a Body; nothing for void.
+template <class Function>
+std::optional<Body> returned_body(Function function) {
+  if constexpr (std::is_void_v<decltype(function())>) {
+    return function(), std::nullopt;
+  } else {
+    return Body(function());
+  }
+}
+
+}  // namespace detail
+
+// A function that takes (const std::string& request), (Call&), or (Call&, Parts&) for a streamed request. It
+// returns the reply, or nothing. Calls run concurrently, and an exception reaches the caller as kRemoteError.
+class Method {
+ public:
+  template <class Function>
+    requires std::is_invocable_v<Function&, const std::string&> || std::is_invocable_v<Function&, Call&> ||
+             std::is_invocable_v<Function&, Call&, Parts&>
+  Method(Function function)
+      : run_([function = std::move(function)](Call& call, [[maybe_unused]] Parts& parts) mutable {
+          return detail::returned_body([&] {
+            if constexpr (std::is_invocable_v<Function&, Call&, Parts&>) {
+              return function(call, parts);
+            } else {
+              if (call.streams_request())
+                throw BadRequest("the method takes one request, not a stream", Applied::kNo);
+              if constexpr (std::is_invocable_v<Function&, const std::string&>) {
+                return function(std::as_const(call.data));
+              } else {
+                return function(call);
+              }
+            }
+          });
+        }) {}
+
+  void answer(Call& call, const Service& service) const {
+    try {
+      if (call.cancelled()) throw std::runtime_error("the call ended before its method started");
+      Parts parts(call, service);
+      const std::optional<Body> reply = run_(call, parts);
+      if (!call.streams_reply()) {
+        return reply ? service.reply(call.call, reply->data, reply->encoding) : service.reply(call.call, "");
+      }
+      if (reply) call.send(*reply);
+      // A stream that was cut short must not look complete.
+      if (call.cancelled()) throw std::runtime_error("the call was cancelled");
+      service.finish(call.call);
+    } catch (const StatusError& error) {
+      service.fail_with_status(call.call, error.status, error.what());
+    } catch (const BadRequest& error) {
+      service.reject(call.call, error.what(), error.applied == Applied::kMaybe);
+    } catch (...) {
+      service.fail(call.call, detail::exception_text());
+    }
+  }
+
+ private:
+  std::function<std::optional<Body>(Call&, Parts&)> run_;
+};
+
+using Methods = std::map<std::string, Method>;
+
+namespace detail {
+
+struct ServiceDispatcher {
+  void operator()(const Service& service, Pool& pool, RpcRequest request) const {
+    const uint64_t id = request.call;
+    if (request.kind == RequestKind::kCancel) return pool.cancel(id);
+    pool.post(id, [this, &service, request = std::move(request)](std::stop_token token) mutable {
+      Call call(std::move(request), service, std::move(token));
+      methods.at(call.method).answer(call, service);
+    });
+  }
+
+  Methods methods;
+};
+
+}  // namespace detail
+}  // namespace aspen::inline v1

@@ -1,0 +1,71 @@
+// What arrives in batches, as a range of single items.
+#pragma once
+
+#include <iterator>
+
+#include "op.hpp"
+
+namespace aspen::inline v1 {
+
+// An input range that waits for each item. A loop that is left early loses nothing: the next one continues
+// after the last item that was looked at. Coroutines await the source's next() instead, which gives a batch
+// and bypasses the items buffered here.
+//
+// `Source` has fetch(timeout) or next(options); an empty batch is the end.
+// Thread safety: one reader at a time. Another thread may close the source, which ends the range.
+template <class Source, class Item>
+class Stream {
+ public:
+  // The next item, or nothing at the end. Throws kDeadlineExceeded after `timeout` (0: none).
+  std::optional<Item> read(Duration timeout = {}) {
+    if (position_ == batch_.size()) {
+      Source& source = static_cast<Source&>(*this);
+      if constexpr (requires { source.fetch(timeout); }) {
+        batch_ = source.fetch(timeout);
+      } else {
+        batch_ = source.next({.timeout = timeout}).get();
+      }
+      position_ = 0;
+    }
+    if (batch_.empty()) return std::nullopt;
+    return std::move(batch_[position_++]);
+  }
+
+  // Reads when it is looked at, not when it is advanced, so std::views::take(n) does not wait for item n + 1.
+  class Iterator {
+   public:
+    using value_type = Item;
+    using difference_type = std::ptrdiff_t;
+
+    explicit Iterator(Stream& stream) : stream_(&stream) {}
+    Item& operator*() const { return *current(); }
+    Item* operator->() const { return &*current(); }
+    Iterator& operator++() {
+      current();
+      loaded_ = false;
+      return *this;
+    }
+    void operator++(int) { ++*this; }
+    bool operator==(std::default_sentinel_t) const { return !current(); }
+
+   private:
+    std::optional<Item>& current() const {
+      if (!loaded_) item_ = stream_->read();
+      loaded_ = true;
+      return item_;
+    }
+
+    Stream* stream_;
+    mutable std::optional<Item> item_;
+    mutable bool loaded_ = false;
+  };
+
+  Iterator begin() { return Iterator(*this); }
+  std::default_sentinel_t end() const { return {}; }
+
+ private:
+  std::vector<Item> batch_;
+  size_t position_ = 0;
+};
+
+}  // namespace aspen::inline v1

@@ -1,0 +1,97 @@
+// The changes of a range of keys, as they happen.
+#pragma once
+
+#include <atomic>
+
+#include "store_types.hpp"
+#include "stream.hpp"
+
+namespace aspen::inline v1 {
+
+// aspen_watch_options_t: one key, or else a prefix, or else from `start` to the exclusive `end`.
+struct WatchOptions {
+  Duration timeout{};  // of the open
+  std::string key{};
+  std::string prefix{};
+  std::string start{};
+  std::string end{};
+  uint64_t revision{};  // the first that is delivered; 0: what follows the open
+  bool previous{};
+  bool no_puts{};
+  bool no_deletes{};
+  Duration progress{};
+  uint64_t buffer_bytes{};
+};
+
+struct WatchEvent {
+  bool deleted{};
+  uint64_t revision{};
+  Entry entry;  // of a delete: only the key
+  std::optional<Entry> previous;
+};
+
+// The events of whole revisions, or none for a progress mark. Everything up to `revision` was delivered.
+struct WatchBatch {
+  std::vector<WatchEvent> events;
+  uint64_t revision{};
+};
+
+template <>
+struct detail::From<WatchBatch> {
+  static WatchBatch read(aspen_op_t* op) {
+    WatchBatch batch{{}, aspen_op_revision(op)};
+    aspen_watch_event_t c;
+    for (size_t i = 0; aspen_op_watch_event(op, i, &c) == ASPEN_OK; ++i) {
+      batch.events.push_back({c.kind == ASPEN_EVENT_DELETE, c.revision, to_entry(c.entry, c.lease), {}});
+      if (c.has_previous != 0) batch.events.back().previous = to_entry(c.previous, 0);
+    }
+    return batch;
+  }
+};
+
+class Watch : public detail::Handle<aspen_watch_t, aspen_watch_free>, public Stream<Watch, WatchEvent> {
+ public:
+  Watch(aspen_watch_t* watch, uint64_t revision) : Handle(watch), opened_at_(revision) {}
+
+  // The revision before the first that is delivered.
+  uint64_t opened_at() const { return opened_at_; }
+  // One at a time. Cancelling it loses nothing.
+  Op<WatchBatch> next() const {
+    return detail::start(
+        [&](detail::Arguments&, aspen_op_t** op) { return aspen_watch_next(handle(), nullptr, 0, op); });
+  }
+  // From any thread. Ends the range; a next() that waits fails with kCancelled.
+  void close() const {
+    if (closed_) *closed_ = true;
+    aspen_watch_close(handle());
+  }
+
+ private:
+  friend Stream;
+
+  std::vector<WatchEvent> fetch(Duration timeout) const {
+    const auto began = std::chrono::steady_clock::now();
+    for (;;) {
+      const Op<WatchBatch> op = next();
+      const bool late =
+          timeout != Duration::zero() && !op.wait_for(timeout - (std::chrono::steady_clock::now() - began));
+      if (late) op.cancel();
+      Result<WatchBatch> batch = op.result();
+      if (!batch && closed_ && *closed_) return {};
+      if (late && (batch ? batch->events.empty() : batch.error().code == Code::kCancelled)) {
+        throw Error(Code::kDeadlineExceeded, "no key of the watch changed within the timeout");
+      }
+      if (!batch->events.empty()) return std::move(batch->events);
+    }
+  }
+
+  uint64_t opened_at_;
+  std::unique_ptr<std::atomic<bool>> closed_ = std::make_unique<std::atomic<bool>>(false);
+};
+
+template <>
+struct detail::From<Watch> {
+  static Watch read(aspen_op_t* op) { return Watch(aspen_op_take_watch(op), aspen_op_revision(op)); }
+};
+
+}  // namespace aspen::inline v1
