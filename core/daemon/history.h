@@ -6,7 +6,7 @@
 // Thread safety: none.
 #pragma once
 
-#include <deque>
+#include <list>
 #include <map>
 
 #include "core/daemon/rows.h"
@@ -56,8 +56,8 @@ class History {
  private:
   std::map<uint64_t, Outcome> expected_;
   uint64_t known_ = 0;
-  std::deque<std::pair<uint64_t, Outcome>> unstored_;  // by position
-  size_t sealed_ = 0;                                  // of those
+  std::list<std::pair<uint64_t, Outcome>> unstored_;  // by position
+  size_t sealed_ = 0;                                 // of those
   TimeNs due_ = kNever;
 };
 

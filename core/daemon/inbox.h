@@ -13,6 +13,7 @@
 #pragma once
 
 #include <deque>
+#include <list>
 
 #include "core/daemon/sender_table.h"
 
@@ -89,7 +90,7 @@ class Inbox {
   std::map<InputId, uint64_t> positions_;  // of senders' events in the backlog
   size_t backlog_bytes_ = 0;
   uint64_t shown_ = UINT64_MAX;
-  std::deque<Held> held_;
+  std::list<Held> held_;
 };
 
 }  // namespace aspen::daemon

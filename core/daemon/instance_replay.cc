@@ -71,7 +71,7 @@ rt::Task<Result<>> Instance::settle(rt::Cx& cx) {
 
 // It stays behind its source, so that only the source runs an event for the first time.
 rt::Task<Result<>> Instance::stand_by(rt::Cx& cx) {
-  core_.stand_by(Processor::Role::standby);
+  core_.stand_by();
   ASPEN_CO_CHECK(co_await open_subscriptions(cx));
   for (uint64_t contended = 0;;) {
     const uint64_t goal = step_.phase == Phase::restore ? 0 : step_.position;
@@ -117,7 +117,7 @@ void Instance::promote(Stored current) {
 }
 
 rt::Task<Result<>> Instance::await_promotion(rt::Cx& cx) {
-  core_.stand_by(Processor::Role::follower);
+  core_.stand_by();
   const auto promoted = [this](rt::Cx& task) { return until(task, [this] { return !following(); }); };
   const auto keep_up = [this](rt::Cx& task) {
     return first_of(task, std::bind_front(&Instance::tail_log, this),

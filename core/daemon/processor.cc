@@ -21,14 +21,14 @@ void Processor::restore(Checkpoint& checkpoint) {
   outputs.restore(checkpoint);
 }
 
-void Processor::stand_by(Role role) {
-  role_ = role;
+void Processor::stand_by() {
+  standing_by_ = true;
   gate_ = inbox.processed();
 }
 
 void Processor::take_over(const Notes& before) {
-  role_ = Role::owner;
-  before_ = before;
+  standing_by_ = false;
+  before_ = Before(before);
 }
 
 // A host that stores no outcomes may have used any sequence number that its inputs allowed.

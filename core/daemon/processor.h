@@ -32,8 +32,6 @@ struct Verdict {
 
 class Processor {
  public:
-  // A standby gives up at any difference, because its source can still hand over without a replay.
-  enum class Role : uint8_t { owner, standby, follower };
   static constexpr uint64_t kOpen = UINT64_MAX;
 
   // `from` and `owner` outlive it and are kept current. `version` is that of the program.
@@ -41,7 +39,7 @@ class Processor {
 
   void restore(Checkpoint& checkpoint);
   // A copy gets no input until set_gate().
-  void stand_by(Role role);
+  void stand_by();
   // `before` is what the previous owner left.
   void take_over(const Notes& before);
   // An earlier host has processed the inputs up to `position`.
@@ -113,6 +111,18 @@ class Processor {
     DurationNs work_time = 0;
     TimeNs since = kNever;
   };
+  // What the previous owner's notes said.
+  struct Before {
+    explicit Before(const Notes& notes)
+        : version(notes.version),
+          unchecked(notes.unchecked),
+          accepted(notes.accepted),
+          paused(notes.paused) {}
+    uint32_t version;
+    bool unchecked;
+    bool accepted;
+    bool paused;
+  };
   // A committed input, or with position 0 a snapshot, on its way through the program.
   struct Queued {
     uint64_t position = 0;
@@ -129,7 +139,7 @@ class Processor {
   size_t log_bytes() const { return unsaved_.bytes + covered_.bytes; }
   // Another host has finished the input, or will.
   bool is_copy(const Queued& item) const {
-    return role_ != Role::owner || item.position <= from_.record.checkpoint.position;
+    return standing_by_ || item.position <= from_.record.checkpoint.position;
   }
   bool is_replay(const Queued& item) const;
   bool tolerates(Difference difference, const Queued& item) const;
@@ -143,14 +153,14 @@ class Processor {
   const Stored& from_;
   const Owner& owner_;
   uint32_t version_;
-  Role role_ = Role::owner;
-  Notes before_;
+  bool standing_by_ = false;
+  Before before_;
   uint64_t survived_ = 0;
   bool miscounts_ = false;  // as a copy, it has numbered outputs without their outcomes
   Divergence divergence_;
 
   std::list<Queued> queued_;
-  std::deque<Queued> running_;
+  std::list<Queued> running_;
   uint64_t gate_ = kOpen;
   bool held_ = false;
   bool backpressure_ = false;

@@ -68,7 +68,6 @@ void Processor::excuse() {
 
 bool Processor::tolerates(Difference difference, const Queued& item) const {
   if (difference == Difference::none || ASPEN_MUTANT("daemon-replay-unchecked")) return true;
-  if (role_ == Role::standby) return false;
   if (before_.accepted) return true;
   if (version_ != 0 || before_.version != 0) return false;
   return difference < Difference::stopped_raising || item.excused;

@@ -10,7 +10,6 @@ namespace aspen::daemon {
 namespace {
 
 using Kind = Verdict::Kind;
-using Role = Processor::Role;
 
 // What the program does with an event. It raises if `reply` is "!", and sends each letter of
 // `outputs` to the daemon of its name in lower case.
@@ -68,14 +67,14 @@ struct Rig {
   bool replaying = false;
 };
 
-TEST(Processor, JudgesAReplayByItsVersionsAndItsRole) {
+TEST(Processor, JudgesAReplayByItsVersions) {
   struct Case {
     const char* name;
     uint32_t wrote, replays;
     Deed first, again;
     Kind verdict;
     bool noted = false;
-    Role role = Role::owner;
+    bool is_copy = false;
     bool accepted = false;
   };
   const Deed raises{"!"};
@@ -92,9 +91,9 @@ TEST(Processor, JudgesAReplayByItsVersionsAndItsRole) {
       {"unversioned outputs", 0, 0, {"a", "x"}, {"a"}, Kind::go_on, true},
       {"unversioned, raises", 0, 0, {"a"}, raises, Kind::diverge},
       {"unversioned, no longer raises", 0, 0, raises, {"a"}, Kind::diverge},
-      {"unversioned standby", 0, 0, {"a"}, {"b"}, Kind::diverge, false, Role::standby},
-      {"unversioned follower", 0, 0, {"a"}, {"b"}, Kind::go_on, true, Role::follower},
-      {"accepted", 1, 2, {"a"}, raises, Kind::go_on, false, Role::owner, true},
+      {"a copy", 1, 1, {"a"}, {"b"}, Kind::diverge, false, true},
+      {"an unversioned copy", 0, 0, {"a"}, {"b"}, Kind::go_on, true, true},
+      {"accepted", 1, 2, {"a"}, raises, Kind::go_on, false, false, true},
   };
   for (const Case& one : cases) {
     SCOPED_TRACE(one.name);
@@ -103,7 +102,7 @@ TEST(Processor, JudgesAReplayByItsVersionsAndItsRole) {
     before.run(one.first);
     EXPECT_FALSE(before.replaying);
     Rig after(one.replays, 2, {.version = one.wrote, .accepted = one.accepted});
-    if (one.role != Role::owner) after.core.stand_by(one.role);
+    if (one.is_copy) after.core.stand_by();
     after.core.set_gate(1);
     after.core.history.expect(before.store(), 0);
     after.replay(batch);
