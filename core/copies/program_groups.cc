@@ -101,8 +101,12 @@ rt::Task<Result<ProgramGroups::Rows>> ProgramGroups::read_rows(rt::Cx& cx, bool 
 rt::Task<Result<>> ProgramGroups::keep_rows(rt::Cx& cx) {
   for (;;) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kRegisterPeriod)));
-    (void)co_await rt::timeout(cx, kRowTime, [this](rt::Cx& task) { return update_rows(task); });
+    (void)co_await try_update_rows(cx);
   }
+}
+
+rt::Task<Result<>> ProgramGroups::try_update_rows(rt::Cx& cx) {
+  co_return co_await rt::timeout(cx, kRowTime, [this](rt::Cx& task) { return update_rows(task); });
 }
 
 rt::Task<Result<>> ProgramGroups::unlist(rt::Cx& cx, uint64_t group) {

@@ -44,6 +44,9 @@ class ProgramGroups final : public module::Module, private module::Custodian {
   rt::Task<Result<>> forget(rt::Cx& cx, const Census& census, uint64_t group);
   // Lists the groups that this member has a part in. That is also done every kRegisterPeriod.
   rt::Task<Result<>> update_rows(rt::Cx& cx);
+  // The same in a bounded time. A closing member calls it, or a group that it has just joined would go
+  // unnoticed.
+  rt::Task<Result<>> try_update_rows(rt::Cx& cx);
   // This member has left the group. If others remain, they list it again. A failure is retried in the
   // background.
   rt::Task<Result<>> unlist(rt::Cx& cx, uint64_t group);

@@ -549,6 +549,7 @@ rt::Task<Result<>> Engine::end_expired(rt::Cx& cx) {
 rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   rt::CancelReason reason{rt::CancelKind::shutdown, "the node is closing"};
   if (replica_) {
+    if (serving_) (void)co_await modules_->get<copies::ProgramGroups>().try_update_rows(cx);
     (void)co_await groups_->hand_over(cx);
     (void)co_await replica_->group().hand_over(cx);
   }
