@@ -71,7 +71,7 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
 rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request request) {
   ASPEN_CO_CHECK(cx.checkpoint());
   if (const auto* command = std::get_if<Spawn>(&request.command))
-    co_return co_await spawn(cx, request.name, *command);
+    co_return co_await spawn(cx, from, request.name, *command);
   if (const auto* step = std::get_if<Step>(&request.command))
     co_return co_await follow(cx, from, request.name, *step);
   if (const auto* rank = std::get_if<Rank>(&request.command)) {
@@ -102,7 +102,7 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
   co_return answer;
 }
 
-rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn request) {
+rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, NodeId caller, std::string name, Spawn request) {
   const Record& asked = request.record;
   Stored from;
   if (asked.checkpoint.bytes != 0) {
@@ -133,6 +133,13 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, std::string name, Spawn reque
   timeout.arm(cx.after(request.timeout));
   const Result<> running = co_await instance->wait_running(cx);
   if (running) co_return Moved{instance->owner().epoch, 0};
+  if (instance->failed_to_start()) {
+    // One of these chooses the host of the caller's next spawn.
+    std::vector<NodeId> judges{caller};
+    for (const mesh::Peer* peer : services_.placer->providers(asked)) judges.push_back(peer->id());
+    std::ignore =
+        co_await within(cx, kRetryDelayMax, [&](rt::Cx& task) { return services_.mesh.push(task, judges); });
+  }
   if (running.error().code == kFenced) co_return Retry{running.error().message, true};
   co_return std::unexpected(running.error());
 }

@@ -15,7 +15,7 @@ class Server {
 
  private:
   rt::Task<Result<Answer>> control(rt::Cx& cx, NodeId from, Request request);
-  rt::Task<Result<Answer>> spawn(rt::Cx& cx, std::string name, Spawn request);
+  rt::Task<Result<Answer>> spawn(rt::Cx& cx, NodeId caller, std::string name, Spawn request);
   rt::Task<Result<Answer>> follow(rt::Cx& cx, NodeId source, std::string name, Step step);
   Retry not_here() const;
 
