@@ -140,6 +140,8 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, NodeId caller, std::string na
     std::ignore =
         co_await within(cx, kRetryDelayMax, [&](rt::Cx& task) { return services_.mesh.push(task, judges); });
   }
+  // The uploaded state is gone, and the next attempt says why.
+  if (running.error().code == Code::COMPACTED) co_return Retry{running.error().message};
   if (running.error().code == kFenced) co_return Retry{running.error().message, true};
   co_return std::unexpected(running.error());
 }
