@@ -18,10 +18,10 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/client.h"
-#include "tools/histogram.h"
-#include "tools/output.h"
-#include "tools/temp_dir.h"
+#include "tools/support/client.h"
+#include "tools/support/histogram.h"
+#include "tools/support/output.h"
+#include "tools/support/temp_dir.h"
 
 namespace {
 

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <deque>
 
-#include "core/mesh/peer_index.h"
+#include "core/modules/mesh/peer_index.h"
 
 namespace {
 

@@ -16,11 +16,11 @@
 #include <random>
 #include <string_view>
 
-#include "tools/histogram.h"
-#include "tools/kv_load.h"
-#include "tools/output.h"
-#include "tools/serve.h"
-#include "tools/temp_dir.h"
+#include "tools/commands/serve.h"
+#include "tools/support/histogram.h"
+#include "tools/support/kv_load.h"
+#include "tools/support/output.h"
+#include "tools/support/temp_dir.h"
 
 namespace aspen::tools {
 namespace {

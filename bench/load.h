@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "tools/histogram.h"
+#include "tools/support/histogram.h"
 
 namespace aspen::bench {
 

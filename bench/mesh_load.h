@@ -10,7 +10,7 @@
 #include <nlohmann/json.hpp>
 #include <span>
 
-#include "tools/histogram.h"
+#include "tools/support/histogram.h"
 
 namespace aspen::bench {
 

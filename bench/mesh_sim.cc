@@ -6,9 +6,9 @@
 #include <unordered_map>
 
 #include "core/lab/world/world.h"
-#include "core/mesh/mesh.h"
 #include "core/module/module_set.h"
 #include "core/module/peer_table.h"
+#include "core/modules/mesh/mesh.h"
 
 // Replaces libsodium's function. All nodes verify the same records, so they share the results.
 extern "C" int crypto_sign_verify_detached(const unsigned char* signature, const unsigned char* message,

@@ -20,9 +20,9 @@
 #include <cstring>
 #include <string_view>
 
-#include "tools/client.h"
-#include "tools/histogram.h"
-#include "tools/output.h"
+#include "tools/support/client.h"
+#include "tools/support/histogram.h"
+#include "tools/support/output.h"
 
 namespace {
 

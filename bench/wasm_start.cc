@@ -13,8 +13,8 @@
 #include <fstream>
 #include <iterator>
 
-#include "core/discovery/shared_library.h"
-#include "core/wasm/wasmtime.h"
+#include "core/module/shared_library.h"
+#include "core/modules/wasm/wasmtime.h"
 
 namespace {
 

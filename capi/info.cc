@@ -10,7 +10,7 @@
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
-#include "core/revocation/ids.h"
+#include "core/modules/revocation/ids.h"
 #include "core/rt/env.h"
 
 namespace {

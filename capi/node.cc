@@ -12,7 +12,7 @@
 #include "capi/node_handle.h"
 #include "capi/options.h"
 #include "core/base/limits.h"
-#include "core/daemon/fleet/fleet.h"
+#include "core/modules/fleet/fleet.h"
 
 using aspen::Code;
 using aspen::Error;

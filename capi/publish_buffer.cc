@@ -1,8 +1,8 @@
 #include "capi/publish_buffer.h"
 
 #include "capi/module_call.h"
-#include "core/channel/channels.h"
-#include "core/channel/payload.h"
+#include "core/modules/channel/channels.h"
+#include "core/modules/channel/payload.h"
 
 namespace aspen::capi {
 

@@ -1,7 +1,7 @@
 // Completes a burst of publishes on the calling thread, and hands the messages to the engine in batches.
 //
 // A round trip to the engine thread costs many times what a small message does. So each publish that takes
-// that trip brings back an allowance for its channel (core/channel/intake.h), and later ones that fit into it
+// that trip brings back an allowance for its channel (core/modules/channel/intake.h), and later ones that fit into it
 // are only appended here. An allowance lasts kLifetime, because only a real operation learns that the node
 // has lost its access.
 //
@@ -16,7 +16,7 @@
 #include <map>
 #include <mutex>
 
-#include "core/channel/intake.h"
+#include "core/modules/channel/intake.h"
 #include "core/node/node.h"
 
 namespace aspen::capi {

@@ -1,8 +1,8 @@
 #include "capi/steps.h"
 
 #include "capi/arguments.h"
-#include "core/coord/queue/protocol.h"
 #include "core/module/access.h"
+#include "core/modules/queue/protocol.h"
 
 namespace aspen::capi {
 

@@ -1,4 +1,4 @@
-#include "core/admin/request.h"
+#include "core/modules/admin/request.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::admin {

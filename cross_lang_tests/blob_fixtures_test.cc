@@ -1,4 +1,4 @@
-#include "core/blob/protocol.h"
+#include "core/modules/blob/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::blob {

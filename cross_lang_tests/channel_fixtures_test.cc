@@ -1,5 +1,5 @@
-#include "core/channel/pattern.h"
-#include "core/channel/protocol.h"
+#include "core/modules/channel/pattern.h"
+#include "core/modules/channel/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::channel {

@@ -1,5 +1,5 @@
-#include "core/coord/collections/endpoint.h"
-#include "core/coord/collections/protocol.h"
+#include "core/modules/collections/endpoint.h"
+#include "core/modules/collections/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::collections {

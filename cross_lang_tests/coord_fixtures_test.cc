@@ -1,6 +1,6 @@
-#include "core/coord/barrier_rules.h"
-#include "core/coord/lock_rules.h"
-#include "core/coord/number_rules.h"
+#include "core/modules/coord/barrier_rules.h"
+#include "core/modules/coord/lock_rules.h"
+#include "core/modules/coord/number_rules.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::coord {

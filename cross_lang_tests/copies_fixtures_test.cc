@@ -1,5 +1,5 @@
-#include "core/copies/group_archive.h"
-#include "core/copies/program_groups.h"
+#include "core/modules/copies/group_archive.h"
+#include "core/modules/copies/program_groups.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::copies {

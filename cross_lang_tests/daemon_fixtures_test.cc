@@ -1,4 +1,4 @@
-#include "core/daemon/protocol.h"
+#include "core/modules/daemon/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::daemon {

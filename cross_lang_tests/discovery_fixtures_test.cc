@@ -1,4 +1,4 @@
-#include "core/discovery/announcement.h"
+#include "core/modules/discovery/announcement.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::discovery {

@@ -1,4 +1,4 @@
-#include "core/eventlog/protocol.h"
+#include "core/modules/eventlog/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::eventlog {

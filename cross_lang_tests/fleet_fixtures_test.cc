@@ -1,4 +1,4 @@
-#include "core/daemon/fleet/group_spec.h"
+#include "core/modules/fleet/group_spec.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::daemon {

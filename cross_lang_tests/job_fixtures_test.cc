@@ -1,4 +1,4 @@
-#include "core/coord/board/protocol.h"
+#include "core/modules/jobs/board/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::coord::board {

@@ -1,7 +1,7 @@
-#include "core/mesh/capabilities.h"
-#include "core/mesh/predicate.h"
-#include "core/mesh/protocol.h"
-#include "core/mesh/record.h"
+#include "core/modules/mesh/capabilities.h"
+#include "core/modules/mesh/predicate.h"
+#include "core/modules/mesh/protocol.h"
+#include "core/modules/mesh/record.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::mesh {

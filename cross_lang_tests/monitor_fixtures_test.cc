@@ -1,4 +1,4 @@
-#include "core/monitor/protocol.h"
+#include "core/modules/monitor/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::monitor {

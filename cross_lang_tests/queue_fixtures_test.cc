@@ -1,4 +1,4 @@
-#include "core/coord/queue/protocol.h"
+#include "core/modules/queue/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::coord::queue {

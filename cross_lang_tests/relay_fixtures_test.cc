@@ -1,4 +1,4 @@
-#include "core/relay/protocol.h"
+#include "core/modules/relay/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::relay {

@@ -1,4 +1,4 @@
-#include "core/revocation/list.h"
+#include "core/modules/revocation/list.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::revocation {

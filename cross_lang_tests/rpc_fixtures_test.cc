@@ -1,4 +1,4 @@
-#include "core/rpc/validate.h"
+#include "core/modules/rpc/validate.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::rpc {

@@ -1,4 +1,4 @@
-#include "core/wasm/protocol.h"
+#include "core/modules/wasm/protocol.h"
 #include "cross_lang_tests/message_fixture.h"
 
 namespace aspen::wasm {

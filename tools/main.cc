@@ -1,4 +1,4 @@
-#include "tools/program.h"
+#include "tools/support/program.h"
 
 int main(int argc, char** argv) {
   aspen::tools::Program program;

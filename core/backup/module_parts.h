@@ -5,8 +5,8 @@
 
 #include "core/backup/backup_references.h"
 #include "core/backup/backup_writer.h"
-#include "core/copies/cut.h"
 #include "core/module/module_set.h"
+#include "core/modules/copies/cut.h"
 #include "core/rt/offload.h"
 
 namespace aspen::node {

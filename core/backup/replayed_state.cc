@@ -1,6 +1,6 @@
 #include "core/backup/replayed_state.h"
 
-#include "core/coord/extension.h"
+#include "core/module/steps/extension.h"
 #include "core/store/scratch.h"
 
 namespace aspen::node {

@@ -1,4 +1,4 @@
-// Operations whose meaning is defined above the store, such as acquiring a lock (core/coord).
+// Operations whose meaning is defined above the store, such as acquiring a lock (core/modules/coord).
 //
 // A step (Op::Kind::step) may be part of a transaction of either keyspace. The extension evaluates it over
 // the system keyspace, in the transaction's revision, so both take effect or neither does.

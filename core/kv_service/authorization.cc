@@ -111,7 +111,7 @@ constexpr AreaRow kAreas[] = {
     {module::Area::fold, {Need::named_keys, Permission::log_read}, {Need::named_keys, Permission::log_write}},
     {module::Area::placement, {Need::ticket}, {Need::admin}},
     {module::Area::wasm, {Need::ticket}, {Need::admin}},
-    {module::Area::blob, {Need::admin}, {Need::admin}},  // other clients ask a member (core/blob/server.h)
+    {module::Area::blob, {Need::admin}, {Need::admin}},  // other clients ask a member (core/modules/blob/server.h)
     {module::Area::blob_index, {Need::admin}, {Need::admin}},
     {module::Area::audit, {Need::admin}, {Need::leader}},
     {module::Area::revocation, {Need::leader}, {Need::leader}},

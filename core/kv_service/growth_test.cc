@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "core/coord/test_machine.h"
 #include "core/module/system_store.h"
+#include "core/node/test_machine.h"
 
 namespace aspen::node {
 namespace {

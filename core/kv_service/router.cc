@@ -5,9 +5,9 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
-#include "core/coord/extension.h"
-#include "core/coord/step_version.h"
 #include "core/module/disk.h"
+#include "core/module/steps/extension.h"
+#include "core/module/steps/step_version.h"
 
 namespace aspen::node {
 namespace {

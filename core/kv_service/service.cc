@@ -5,9 +5,9 @@
 #include "core/base/buggify.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
-#include "core/coord/step_version.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
+#include "core/module/steps/step_version.h"
 
 namespace aspen::node {
 namespace {

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "core/lab/cluster.h"
-#include "core/mesh/mesh.h"
+#include "core/modules/mesh/mesh.h"
 
 namespace aspen::lab {
 namespace {

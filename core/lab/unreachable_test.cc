@@ -1,9 +1,9 @@
 // Nodes that cannot be dialed, or have gone, delay nobody. All times are virtual.
 #include <gtest/gtest.h>
 
-#include "core/channel/channels.h"
 #include "core/lab/workloads/visit.h"
-#include "core/mesh/mesh.h"
+#include "core/modules/channel/channels.h"
+#include "core/modules/mesh/mesh.h"
 
 namespace aspen::lab {
 namespace {

@@ -1,4 +1,4 @@
-// What a module that keeps copies outside the store does on a member, so that core/copies can report on them,
+// What a module that keeps copies outside the store does on a member, so that core/modules/copies can report on them,
 // move them off a member, and back them up at one moment.
 //
 // Thread safety: none; the engine thread.

@@ -1,5 +1,5 @@
 // Lets a connection's packets take another path than the address that was dialed: through relays, or to an
-// address that hole punching opened. core/relay decides on the paths; this is the mechanism.
+// address that hole punching opened. core/modules/relay decides on the paths; this is the mechanism.
 //
 // QUIC sees one remote address for the whole life of a routed connection, a made-up one if it began on a
 // relay. So a change of path needs no QUIC migration, which only a dialer could start, and streams go on.

@@ -1,8 +1,8 @@
 #include "core/node/discovery_host.h"
 
-#include "core/mesh/mesh.h"
+#include "core/modules/mesh/mesh.h"
+#include "core/modules/relay/relays.h"
 #include "core/node/engine.h"
-#include "core/relay/relays.h"
 
 namespace aspen::node {
 namespace {

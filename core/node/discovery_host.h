@@ -1,7 +1,7 @@
 // Gives discovery what it needs of an engine.
 #pragma once
 
-#include "core/discovery/discovery.h"
+#include "core/modules/discovery/discovery.h"
 
 namespace aspen::node {
 

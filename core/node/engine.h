@@ -17,7 +17,6 @@
 #include <unordered_map>
 
 #include "core/backup/backups.h"
-#include "core/copies/copies.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
 #include "core/kv_service/lease_renewer.h"
@@ -26,8 +25,9 @@
 #include "core/kv_service/router.h"
 #include "core/kv_service/service.h"
 #include "core/module/disk.h"
+#include "core/modules/copies/copies.h"
+#include "core/modules/revocation/revocations.h"
 #include "core/node/node.h"
-#include "core/revocation/revocations.h"
 #include "core/rt/cached_allocator.h"
 
 namespace aspen::node {

@@ -4,8 +4,8 @@
 
 #include "core/base/release.h"
 #include "core/crypto/tag_rules.h"
-#include "core/discovery/discovery.h"
-#include "core/mesh/mesh.h"
+#include "core/modules/discovery/discovery.h"
+#include "core/modules/mesh/mesh.h"
 #include "core/node/engine.h"
 
 namespace aspen::node {

@@ -1,7 +1,7 @@
 // Gives the hooks of jobs access to their member.
 #pragma once
 
-#include "core/jobs/hooks.h"
+#include "core/modules/jobs/hooks.h"
 
 namespace aspen::node {
 

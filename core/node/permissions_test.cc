@@ -1,10 +1,10 @@
 // Every operation with only its permissions, with all but one of them, and after revocation.
-#include "core/daemon/protocol.h"
-#include "core/daemon/test_node.h"
 #include "core/module/system_store.h"
+#include "core/modules/daemon/protocol.h"
+#include "core/modules/daemon/test_node.h"
+#include "core/modules/revocation/revocations.h"
+#include "core/modules/rpc/rpc.h"
 #include "core/node/test_hostile.h"
-#include "core/revocation/revocations.h"
-#include "core/rpc/rpc.h"
 
 namespace aspen::node {
 namespace {

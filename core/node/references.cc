@@ -1,8 +1,8 @@
 #include "core/node/references.h"
 
-#include "core/blob/archive.h"
-#include "core/copies/group_archive.h"
-#include "core/eventlog/backup.h"
+#include "core/modules/blob/archive.h"
+#include "core/modules/copies/group_archive.h"
+#include "core/modules/eventlog/backup.h"
 
 namespace aspen::node {
 

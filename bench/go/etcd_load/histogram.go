@@ -2,7 +2,7 @@ package main
 
 import "math/bits"
 
-// Latencies in the buckets of tools/histogram.h, so that percentiles of the two programs mean the same.
+// Latencies in the buckets of tools/support/histogram.h, so that percentiles of the two programs mean the same.
 type histogram struct {
 	buckets [powers << subBits]uint64
 	count   uint64

@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// As tools/histogram_test.cc asks of its own: at most 0.8% off at any magnitude.
+// As tools/tests/histogram_test.cc asks of its own: at most 0.8% off at any magnitude.
 func TestPercentilesAreClose(t *testing.T) {
 	for _, value := range []int64{1, 127, 128, 999, 123_456, 9_999_999_999} {
 		var h histogram

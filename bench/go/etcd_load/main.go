@@ -1,4 +1,4 @@
-// etcd_load puts on etcd the load that `aspen bench kv` (tools/kv_load.h) puts on aspen: the same closed loop of
+// etcd_load puts on etcd the load that `aspen bench kv` (tools/support/kv_load.h) puts on aspen: the same closed loop of
 // C clients with one request outstanding each, the same keys, sizes, warm-up and percentiles, and one JSON document
 // with the same names on stdout; with -work watch that of `aspen bench watch`. It is a Go program on etcd's own client
 // because that is the client etcd has.

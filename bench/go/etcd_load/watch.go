@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The fan-out of watches that `aspen bench watch` (tools/watch_load.h) measures: every put is told by all of
+// The fan-out of watches that `aspen bench watch` (tools/support/watch_load.h) measures: every put is told by all of
 // -watchers watches of one prefix. A client puts again when its put is acknowledged and every watch has told it,
 // so that no watch falls behind; with -unpaced it only waits for the acknowledgement. An operation is one put told
 // by one watch.

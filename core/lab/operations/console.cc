@@ -2,7 +2,7 @@
 
 #include <fmt/ranges.h>
 
-#include "core/monitor/monitor.h"
+#include "core/modules/monitor/monitor.h"
 
 namespace aspen::lab::operations {
 namespace {

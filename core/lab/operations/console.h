@@ -9,7 +9,7 @@
 
 #include "core/lab/fault_injector.h"
 #include "core/lab/operations/application.h"
-#include "core/monitor/types.h"
+#include "core/modules/monitor/types.h"
 
 namespace aspen::lab::operations {
 

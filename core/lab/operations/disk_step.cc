@@ -1,7 +1,7 @@
 #include "core/lab/operations/disk_step.h"
 
-#include "core/blob/blobs.h"
-#include "core/eventlog/event_logs.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/eventlog/event_logs.h"
 #include "core/store/reserve.h"
 
 namespace aspen::lab::operations {

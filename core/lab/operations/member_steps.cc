@@ -2,10 +2,10 @@
 
 #include <fmt/ranges.h>
 
-#include "core/blob/blobs.h"
-#include "core/copies/copies.h"
-#include "core/eventlog/event_logs.h"
-#include "core/monitor/monitor.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/copies/copies.h"
+#include "core/modules/eventlog/event_logs.h"
+#include "core/modules/monitor/monitor.h"
 
 namespace aspen::lab::operations {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
-#include "core/coord/extension.h"
+#include "core/module/steps/extension.h"
 
 namespace aspen::lab {
 

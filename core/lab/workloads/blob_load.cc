@@ -1,6 +1,6 @@
 #include "core/lab/workloads/blob_load.h"
 
-#include "core/blob/digest.h"
+#include "core/modules/blob/digest.h"
 
 namespace aspen::lab {
 namespace {

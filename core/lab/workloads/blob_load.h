@@ -7,9 +7,9 @@
 //   "blobs replicate"  after the faults end, each such blob gets all of its copies
 #pragma once
 
-#include "core/blob/blobs.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/blob/blobs.h"
 
 namespace aspen::lab {
 

@@ -8,8 +8,8 @@
 
 #include <deque>
 
-#include "core/channel/channels.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/channel/channels.h"
 
 namespace aspen::lab {
 

@@ -1,7 +1,7 @@
 #include "core/lab/workloads/channel_load.h"
 
-#include "core/channel/limits.h"
-#include "core/channel/pattern.h"
+#include "core/modules/channel/limits.h"
+#include "core/modules/channel/pattern.h"
 
 namespace aspen::lab {
 namespace {

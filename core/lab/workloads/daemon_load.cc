@@ -1,9 +1,9 @@
 #include "core/lab/workloads/daemon_load.h"
 
-#include "core/admin/admin.h"
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
-#include "core/daemon/storage.h"
+#include "core/modules/admin/admin.h"
+#include "core/modules/daemon/storage.h"
 
 namespace aspen::lab {
 namespace {

@@ -13,9 +13,9 @@
 //   "no orphan rows"       only the current checkpoint is stored, and nothing once the daemons are stopped
 #pragma once
 
-#include "core/daemon/daemons.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/daemon/daemons.h"
 
 namespace aspen::lab {
 

@@ -4,8 +4,8 @@
 // Oracles: those of DaemonLoad, and "the fault hits its phase".
 #pragma once
 
-#include "core/daemon/rows.h"
 #include "core/lab/workloads/daemon_load.h"
+#include "core/modules/daemon/rows.h"
 
 namespace aspen::lab {
 

@@ -1,9 +1,9 @@
 #include "core/lab/workloads/deploy_load.h"
 
-#include "core/admin/admin.h"
 #include "core/base/codes.h"
 #include "core/base/crc32c.h"
-#include "core/daemon/fleet/fleet.h"
+#include "core/modules/admin/admin.h"
+#include "core/modules/fleet/fleet.h"
 
 namespace aspen::lab {
 namespace {

@@ -13,9 +13,9 @@
 //   "daemons recover"            one of the releases restores each daemon
 #pragma once
 
-#include "core/daemon/daemons.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/daemon/daemons.h"
 
 namespace aspen::lab {
 

@@ -3,7 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/codes.h"
-#include "core/eventlog/files.h"
+#include "core/modules/eventlog/files.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::lab {

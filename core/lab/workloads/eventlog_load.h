@@ -10,9 +10,9 @@
 //   "logs recover"    after the faults end every log serves, with three replicas and no damage left
 #pragma once
 
-#include "core/eventlog/event_logs.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/eventlog/event_logs.h"
 
 namespace aspen::lab {
 

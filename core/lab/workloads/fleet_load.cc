@@ -1,10 +1,10 @@
 #include "core/lab/workloads/fleet_load.h"
 
-#include "core/admin/admin.h"
-#include "core/daemon/daemons.h"
-#include "core/daemon/fleet/fleet.h"
-#include "core/daemon/fleet/group_spec.h"
-#include "core/daemon/fleet/operator.h"
+#include "core/modules/admin/admin.h"
+#include "core/modules/daemon/daemons.h"
+#include "core/modules/fleet/fleet.h"
+#include "core/modules/fleet/group_spec.h"
+#include "core/modules/fleet/operator.h"
 
 namespace aspen::lab {
 namespace {

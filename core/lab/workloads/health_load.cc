@@ -1,7 +1,7 @@
 #include "core/lab/workloads/health_load.h"
 
 #include "core/lab/workloads/visit.h"
-#include "core/monitor/monitor.h"
+#include "core/modules/monitor/monitor.h"
 
 namespace aspen::lab {
 namespace {

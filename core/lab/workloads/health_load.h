@@ -6,7 +6,7 @@
 
 #include "core/lab/cluster.h"
 #include "core/lab/workloads/load.h"
-#include "core/monitor/types.h"
+#include "core/modules/monitor/types.h"
 
 namespace aspen::lab {
 

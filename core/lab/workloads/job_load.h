@@ -10,9 +10,9 @@
 
 #include <deque>
 
-#include "core/jobs/engine_worker.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/jobs/engine_worker.h"
 
 namespace aspen::lab {
 

@@ -1,6 +1,6 @@
 #include "core/lab/workloads/lock_load.h"
 
-#include "core/coord/locks.h"
+#include "core/modules/coord/locks.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::lab {

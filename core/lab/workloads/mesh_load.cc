@@ -1,8 +1,8 @@
 #include "core/lab/workloads/mesh_load.h"
 
 #include "core/lab/workloads/visit.h"
-#include "core/mesh/mesh.h"
-#include "core/mesh/predicate.h"
+#include "core/modules/mesh/mesh.h"
+#include "core/modules/mesh/predicate.h"
 
 namespace aspen::lab {
 namespace {

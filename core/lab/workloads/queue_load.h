@@ -8,9 +8,9 @@
 //   ack "queue drains"    after the faults end, nothing stays in flight
 #pragma once
 
-#include "core/coord/queue/queues.h"
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
+#include "core/modules/queue/queues.h"
 
 namespace aspen::lab {
 

@@ -1,7 +1,7 @@
 #include "core/lab/workloads/rpc_load.h"
 
 #include "core/base/codes.h"
-#include "core/rpc/limits.h"
+#include "core/modules/rpc/limits.h"
 
 namespace aspen::lab {
 namespace {

@@ -11,7 +11,7 @@
 
 #include "core/lab/workloads/load.h"
 #include "core/lab/workloads/visit.h"
-#include "core/rpc/rpc.h"
+#include "core/modules/rpc/rpc.h"
 
 namespace aspen::lab {
 

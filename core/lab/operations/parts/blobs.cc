@@ -1,8 +1,8 @@
 // An item is a pinned blob. Every pin in the catalog, whoever made it, must have its bytes.
-#include "core/blob/blobs.h"
+#include "core/modules/blob/blobs.h"
 
-#include "core/blob/digest.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/blob/digest.h"
 
 namespace aspen::lab::operations {
 namespace {

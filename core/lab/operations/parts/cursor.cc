@@ -1,7 +1,7 @@
 // A consumer copies each record of the log to a key, and then saves its cursor. So the cursor is never ahead
 // of the keys, and the keys are never ahead of the log.
-#include "core/eventlog/event_logs.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/eventlog/event_logs.h"
 
 namespace aspen::lab::operations {
 namespace {

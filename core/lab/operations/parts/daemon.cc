@@ -1,6 +1,6 @@
 // An item is an event of a durable daemon, whose state is the list of its events. Every node is a host.
-#include "core/daemon/daemons.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/daemon/daemons.h"
 
 namespace aspen::lab::operations {
 namespace {

@@ -1,7 +1,7 @@
 // A fold joins the records of the log, and saves checkpoints in the store. A checkpoint is never ahead of the
 // log, and a fold that resumes from it ends with all records.
 #include "core/lab/operations/part.h"
-#include "core/projection/folds.h"
+#include "core/modules/projection/folds.h"
 
 namespace aspen::lab::operations {
 namespace {

@@ -1,7 +1,7 @@
 // An item is a job. Its handler stores a blob, and its result is that blob's digest.
-#include "core/blob/blobs.h"
-#include "core/jobs/engine_worker.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/jobs/engine_worker.h"
 
 namespace aspen::lab::operations {
 namespace {

@@ -1,7 +1,7 @@
 // An item is a record of an event log.
-#include "core/eventlog/event_logs.h"
-#include "core/eventlog/protocol.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/eventlog/event_logs.h"
+#include "core/modules/eventlog/protocol.h"
 
 namespace aspen::lab::operations {
 namespace {

@@ -1,8 +1,8 @@
 // An item is put into a queue. A consumer appends it to a log as an idempotent producer, and then acks it. So
 // it ends up in that log exactly once.
-#include "core/coord/queue/queues.h"
-#include "core/eventlog/event_logs.h"
 #include "core/lab/operations/part.h"
+#include "core/modules/eventlog/event_logs.h"
+#include "core/modules/queue/queues.h"
 
 namespace aspen::lab::operations {
 namespace {

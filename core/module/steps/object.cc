@@ -1,0 +1,206 @@
+#include "core/module/steps/object.h"
+
+#include "core/kv/extension.h"
+#include "core/kv/range_read.h"
+#include "core/module/system_store.h"
+#include "core/modules/coord/limits.h"
+
+namespace aspen::coord {
+namespace {
+
+// A failed read is this member's fault, and must not become the command's reply.
+template <typename T>
+Result<T> from_store(kv::StepContext& context, Result<T> result) {
+  if (!result && !context.revision.refused()) context.store_failure = result.error();
+  return result;
+}
+
+uint64_t row_bytes(BytesView key, size_t value_size) {
+  return key.size() + value_size + kRowOverheadBytes;
+}
+
+}  // namespace
+
+WallNs Object::now() const {
+  return context_.now;
+}
+
+uint64_t Object::index() const {
+  return context_.revision.index();
+}
+
+Result<std::optional<Bytes>> Object::get(BytesView key) {
+  ASPEN_TRY(const kv::Found found, from_store(context_, context_.revision.find(key)));
+  if (!found.exists()) return std::nullopt;
+  return Bytes(found.value());
+}
+
+Result<> Object::put(BytesView key, BytesView value) {
+  ASPEN_CHECK(kv::validate_key(key));
+  if (value.size() > limits::kValueBytesMax) {
+    return fail(Code::LIMIT_EXCEEDED, "value is {} bytes; at most {}", value.size(), limits::kValueBytesMax);
+  }
+  ASPEN_TRY(kv::Found found, from_store(context_, context_.revision.find(key)));
+  const uint64_t before = found.exists() ? row_bytes(key, found.value_size) : 0;
+  ASPEN_CHECK(context_.revision.put(key, std::move(found), value, 0));
+  header_.bytes = header_.bytes - before + row_bytes(key, value.size());
+  return {};
+}
+
+Result<> Object::erase(BytesView key) {
+  ASPEN_TRY(kv::Found found, from_store(context_, context_.revision.find(key)));
+  const uint64_t before = found.exists() ? row_bytes(key, found.value_size) : 0;
+  ASPEN_CHECK(context_.revision.erase(key, std::move(found)));
+  header_.bytes -= before;
+  return {};
+}
+
+size_t Object::changed_rows() const {
+  return context_.revision.count_changes();
+}
+
+Result<std::vector<kv::KeyRecord>> Object::scan(Bytes start, Bytes end, uint32_t limit, bool reverse) {
+  // Not kv::read_range, which looks for one more row and may pass many tombstones for it.
+  kv::RecordsAt records(context_.revision.rows(), context_.revision.generation(),
+                        {.start = std::move(start), .end = std::move(end), .reverse = reverse}, {});
+  std::vector<kv::KeyRecord> rows;
+  for (size_t bytes = 0; rows.size() < limit && bytes < limits::kRangeBytesMax;) {
+    ASPEN_TRY(std::optional<kv::KeyRecord> row, from_store(context_, records.next()));
+    if (!row) break;
+    bytes += row->key.size() + row->record.value.size();
+    rows.push_back(*std::move(row));
+  }
+  return rows;
+}
+
+void Object::signal(Bytes key) {
+  context_.signals.push_back(std::move(key));
+}
+
+Result<bool> Object::alive(kv::LeaseId lease) {
+  const kv::Revision& revision = context_.revision;
+  ASPEN_TRY(const store::RowPtr row,
+            from_store(context_, revision.rows().find(kv::layout::lease_key(revision.generation(), lease))));
+  if (!row) return false;
+  ASPEN_TRY(const kv::layout::LeaseRow found, from_store(context_, kv::layout::decode_lease(row->value())));
+  return kv::is_step_lease(found.prefix, kv::Keyspace::system);
+}
+
+Result<std::optional<Claim>> Object::find(ClaimId id) {
+  ASPEN_TRY(const std::optional<Bytes> row, get(claim_key(id, name_)));
+  if (!row) return std::nullopt;
+  ASPEN_TRY(Claim claim, codec::decode<Claim>(*row, "claim"));
+  return claim;
+}
+
+Result<Claim> Object::make_claim(ClaimId id) {
+  ASPEN_TRY(const bool lives, alive(id.lease));
+  if (!lives) return fail(code::FENCED, "the lease for {} has expired; try again", describe(kind(), name_));
+  if (header_.claims >= kClaimsMax) {
+    return fail(Code::LIMIT_EXCEEDED, "{} has {} holders and waiters, which is the limit",
+                describe(kind(), name_), kClaimsMax);
+  }
+  ++header_.claims;
+  return Claim{.id = id, .position = index()};
+}
+
+Bytes Object::line_key(uint64_t position, ClaimId id) const {
+  return module::system_key(module::Area::coord_line, name_) + '\0' + 'w' + sortable(position) +
+         sortable(id.lease) + sortable(id.number);
+}
+
+Result<> Object::wait(ClaimId id, Bytes request) {
+  ASPEN_TRY(const std::optional<Claim> known, find(id));
+  if (known) return fail(Code::INVALID_ARGUMENT, "{} is claimed twice", describe(kind(), name_));
+  ASPEN_TRY(Claim claim, make_claim(id));
+  claim.waiting = true;
+  claim.data = std::move(request);
+  if (header_.waiters++ == 0) header_.front = claim.position;
+  const Bytes row = codec::encode(claim);
+  ASPEN_CHECK(put(line_key(claim.position, id), row));
+  return put(claim_key(id, name_), row);
+}
+
+Result<> Object::leave_line(const Claim& claim) {
+  if (!claim.waiting) return {};
+  if (--header_.waiters == 0) header_.front = 0;
+  context_.signals.push_back(claim_key(claim.id, name_));
+  return erase(line_key(claim.position, claim.id));
+}
+
+Result<> Object::grant(ClaimId id, Bytes outcome, bool provisional) {
+  ASPEN_TRY(std::optional<Claim> claim, find(id));
+  if (!claim) {
+    ASPEN_TRY(claim, make_claim(id));
+  }
+  ASPEN_CHECK(leave_line(*claim));
+  return put(claim_key(id, name_),
+             codec::encode(Claim{id, claim->position, false, std::move(outcome), provisional}));
+}
+
+Result<> Object::remove(ClaimId id) {
+  ASPEN_TRY(const std::optional<Claim> claim, find(id));
+  if (!claim) return {};
+  ASPEN_CHECK(leave_line(*claim));
+  --header_.claims;
+  return erase(claim_key(id, name_));
+}
+
+Result<std::vector<Claim>> Object::line(uint32_t limit) {
+  std::vector<Claim> claims;
+  if (header_.waiters == 0) return claims;
+  limit = static_cast<uint32_t>(std::min<uint64_t>(limit, header_.waiters));
+  ASPEN_TRY(const auto rows, scan(line_key(header_.front, {}), line_key(UINT64_MAX, {}), limit));
+  for (const kv::KeyRecord& row : rows) {
+    ASPEN_TRY(claims.emplace_back(), codec::decode<Claim>(row.record.value, "claim"));
+  }
+  if (!claims.empty()) header_.front = claims.front().position;
+  return claims;
+}
+
+Result<std::optional<Claim>> Object::first_waiter() {
+  ASPEN_TRY(std::vector<Claim> first, line(1));
+  if (first.empty()) return std::nullopt;
+  ASPEN_TRY(const bool lives, alive(first.front().id.lease));
+  if (!lives) return std::nullopt;
+  return std::move(first.front());
+}
+
+Result<> Object::load(Kind kind) {
+  stored_.kind = kind;
+  ASPEN_TRY(const std::optional<Bytes> row, get(header_key(name_)));
+  if (row) {
+    ASPEN_TRY(stored_, codec::decode<Header>(*row, "object"));
+  }
+  header_ = stored_;
+  return {};
+}
+
+uint64_t Object::stored_bytes(const Header& header) const {
+  return header == Header{.kind = header.kind} ? 0 : header.bytes + row_bytes(name_, header.state.size());
+}
+
+Result<> Object::update_total() {
+  const uint64_t before = stored_bytes(stored_), after = stored_bytes(header_);
+  if (before == after) return {};
+  Object shared(context_, {});
+  ASPEN_TRY(const std::optional<Bytes> row, shared.get(stored_bytes_key()));
+  const uint64_t all = from_sortable(row.value_or("")) - before + after;
+  if (after > before) grown_to_ = {after, all};
+  return all == 0 ? shared.erase(stored_bytes_key()) : shared.put(stored_bytes_key(), sortable(all));
+}
+
+Result<> Object::save() {
+  if (header_ == stored_) return {};
+  ASPEN_CHECK(update_total());
+  Object shared(context_, {});  // these rows are not part of Header::bytes
+  if (header_.due != stored_.due) {
+    if (stored_.due != 0) ASPEN_CHECK(shared.erase(timer_key(stored_.due, name_)));
+    if (header_.due != 0) ASPEN_CHECK(shared.put(timer_key(header_.due, name_), {}));
+    context_.signals.emplace_back();
+  }
+  if (header_ == Header{.kind = header_.kind}) return shared.erase(header_key(name_));
+  return shared.put(header_key(name_), codec::encode(header_));
+}
+
+}  // namespace aspen::coord

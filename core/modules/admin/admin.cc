@@ -1,0 +1,189 @@
+#include "core/modules/admin/admin.h"
+
+#include "core/modules/admin/enforcer.h"
+#include "core/modules/daemon/placement/edit.h"
+
+namespace aspen::admin {
+namespace {
+
+Result<Request> make_request(rt::Env& env, const NetworkId& network, const std::string& action,
+                             std::string target, const ForceOptions& options) {
+  Request request{
+      .network = network, .target = std::move(target), .to = options.to, .duration = options.duration};
+  ASPEN_TRY(request.action, parse_action(action));
+  if (request.action == Action::freeze && request.duration == 0) request.duration = kFreezeTimeDefault;
+  request.policy.required = options.required;
+  for (const std::string& text : options.keys) {
+    ASPEN_TRY(const NodeId key, parse_key(text));
+    if (!request.policy.keys.insert(key).second)
+      return fail(Code::INVALID_ARGUMENT, "{} is given twice; name each operator once", format_key(key));
+  }
+  if (options.lifetime > kLifetimeMax)
+    return fail(Code::LIMIT_EXCEEDED, "a request lasts at most {} s (7 days)", kLifetimeMax / kSecond);
+  request.expires =
+      std::max<WallNs>(env.wall_now(), 0) + (options.lifetime != 0 ? options.lifetime : kLifetimeDefault);
+  while (request.nonce.size() < kNonceBytes) request.nonce += ordered_number(env.random_u64());
+  ASPEN_CHECK(check_request(request));
+  return request;
+}
+
+Result<ForcedAction> inspect_text(const std::string& text) {
+  ASPEN_TRY(const Request request, parse_request(text));
+  return describe(request);
+}
+
+Result<OperatorSignature> sign_text(const std::string& text, const std::string& secret) {
+  ASPEN_TRY(const Request request, parse_request(text));
+  ASPEN_TRY(const crypto::KeyPair key, parse_secret(secret));
+  return OperatorSignature{format_key(key.id()), format_approval(approve(request, key))};
+}
+
+}  // namespace
+
+struct Admin::Parts {
+  Parts(const module::Context& node, std::unique_ptr<Host> given, daemon::Operator& orders)
+      : context(node), host(std::move(given)), enforcer(node.identity.network, *host, log, orders) {}
+
+  rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes bytes) {
+    Result<Outcome> outcome = co_await handle(cx, std::move(caller), std::move(bytes));
+    if (!outcome && cx.cancelled()) outcome = fail(Code::UNAVAILABLE, "{}", outcome.error().message);
+    co_return codec::encode(outcome ? *outcome : Outcome{outcome.error()});
+  }
+
+  rt::Task<Result<Outcome>> handle(rt::Cx& cx, module::Caller caller, Bytes bytes) {
+    ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, ""));
+    ASPEN_CO_TRY(Frame frame, codec::decode<Frame>(bytes, "admin request"));
+    if (!host->has_replica() || !host->roster().leads)
+      co_return fail(Code::NOT_LEADER, "this node is not the leader");
+    if (auto* note = std::get_if<Note>(&frame)) {
+      if (std::ranges::count(host->roster().members, caller.node) == 0)
+        co_return fail(Code::PERMISSION_DENIED, "only members write the audit log");
+      ASPEN_CO_CHECK(co_await log.write(cx, std::move(*note)));
+      co_return Outcome{};
+    }
+    if (std::holds_alternative<Outcome>(frame))
+      co_return fail(Code::PROTOCOL, "a reply was sent as a request");
+    ASPEN_CO_CHECK(host->require_system_keyspace());
+    ASPEN_CO_CHECK(co_await log.flush(cx));
+    if (auto* force = std::get_if<Force>(&frame))
+      co_return co_await enforcer.force(cx, std::move(caller), std::move(*force));
+    ASPEN_CO_CHECK(co_await host->catch_up(cx));
+    ASPEN_CO_TRY(Enforcer::StoredPolicy stored, enforcer.policy());
+    co_return Outcome{.policy = std::move(stored.policy)};
+  }
+
+  rt::Task<Result<ForcedAction>> send(rt::Cx& cx, Force force) {
+    force.call = cx.env().random_u64();
+    Result<Outcome> outcome = co_await ask_leader(cx, context.peers, *host, force);
+    // An older leader cannot decode the action.
+    if (!outcome && outcome.error().code == Code::PROTOCOL && force.request.action == Action::accept)
+      co_return fail(Code::UNSUPPORTED, "the leader runs a release without `accept`; upgrade the members");
+    if (!outcome && force.dry_run) outcome.error().applied = Applied::NO;
+    ASPEN_CO_CHECK(outcome);
+    std::set<NodeId> signers;
+    for (const Approval& approval : force.approvals) signers.insert(approval.key);
+    ForcedAction result = describe(force.request);
+    result.effect = std::move(outcome->effect);
+    result.daemons = std::move(outcome->daemons);
+    result.daemons_total = outcome->daemons_total;
+    result.required = outcome->policy.required;
+    result.signers = format_keys(signers);
+    result.applied = !force.dry_run;
+    co_return result;
+  }
+
+  module::Context context;
+  std::unique_ptr<Host> host;
+  AuditLog log{context, *host};
+  Enforcer enforcer;
+  module::Responder responder{
+      context, {kStreamsPerPeerMax, kRequestTime}, std::bind_front(&Parts::answer, this)};
+};
+
+Admin::Admin(const module::Context& context, std::unique_ptr<Host> host, daemon::Operator& orders)
+    : parts_(std::make_unique<Parts>(context, std::move(host), orders)) {}
+
+Admin::~Admin() = default;
+
+std::vector<net::Subprotocol> Admin::subprotocols() {
+  return {
+      {.id = module::kAdmin, .on_stream = [this](net::Stream& stream) { parts_->responder.accept(stream); }}};
+}
+
+rt::Task<Result<>> Admin::start(rt::Cx& /*cx*/) {
+  if (parts_->host->has_replica())
+    parts_->context.background.spawn("audit log", [this](rt::Cx& task) { return parts_->log.run(task); });
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Admin::stop(rt::Cx& /*cx*/) {
+  parts_->responder.stop();
+  co_return Result<>();
+}
+
+module::Counters Admin::status() const {
+  return parts_->log.status();
+}
+
+AuditLog& Admin::audit_log() {
+  return parts_->log;
+}
+
+rt::Task<Result<ForcedAction>> Admin::force(rt::Cx& cx, std::string action, std::string target,
+                                            ForceOptions options) {
+  ASPEN_CO_TRY(Request request,
+               make_request(cx.env(), parts_->context.identity.network, action, std::move(target), options));
+  co_return co_await parts_->send(cx, {.request = std::move(request), .dry_run = options.dry_run});
+}
+
+rt::Task<Result<ForcedAction>> Admin::submit(rt::Cx& cx, std::string request,
+                                             std::vector<std::string> signatures, bool dry_run) {
+  if (signatures.size() > kOperatorsMax) {
+    co_return fail(Code::LIMIT_EXCEEDED, "{} signatures were given; at most {}", signatures.size(),
+                   kOperatorsMax);
+  }
+  Force force{.dry_run = dry_run};
+  ASPEN_CO_TRY(force.request, parse_request(request));
+  for (const std::string& text : signatures) {
+    Result<Approval> approval = parse_approval(text);
+    if (!approval) {
+      co_return fail(approval.error().code, "signature {}: {}", force.approvals.size() + 1,
+                     approval.error().message);
+    }
+    force.approvals.push_back(*std::move(approval));
+  }
+  co_return co_await parts_->send(cx, std::move(force));
+}
+
+rt::Task<Result<Operators>> Admin::operators(rt::Cx& cx) {
+  ASPEN_CO_TRY(const Outcome outcome, co_await ask_leader(cx, parts_->context.peers, *parts_->host, Query{}));
+  co_return Operators{outcome.policy.required, format_keys(outcome.policy.keys)};
+}
+
+rt::Task<Result<std::vector<Entry>>> Admin::audit(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await operators(cx));
+  const daemon::Span all = daemon::Span::prefix(module::Area::audit, {});
+  ASPEN_CO_TRY(const kv::RangeReply rows, co_await daemon::read_span(cx, *parts_->context.store, all));
+  std::vector<Entry> entries;
+  for (const kv::KeyRecord& row : rows.entries) {
+    ASPEN_CO_TRY(entries.emplace_back(), codec::decode<Entry>(row.record.value, "audit entry"));
+    entries.back().revision = row.record.mod_revision;
+  }
+  std::ranges::sort(entries, {}, &Entry::revision);
+  co_return entries;
+}
+
+module::Ordered<OperatorKey> Admin::generate_key() {
+  const crypto::KeyPair key = crypto::KeyPair::generate();
+  return module::ready<OperatorKey>(OperatorKey{format_key(key.id()), format_secret(key)});
+}
+
+module::Ordered<ForcedAction> Admin::inspect(const std::string& request) {
+  return module::ready(inspect_text(request));
+}
+
+module::Ordered<OperatorSignature> Admin::sign(const std::string& request, const std::string& secret) {
+  return module::ready(sign_text(request, secret));
+}
+
+}  // namespace aspen::admin

@@ -1,0 +1,56 @@
+// Forced actions, operators' signatures and the audit log (docs/administration.md). capi/api/admin.toml
+// documents the operations.
+//
+// A caller only sends a request. The leader checks it and carries it out, so a modified client cannot skip
+// the signatures or the audit entry.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/module.h"
+#include "core/modules/admin/types.h"
+
+namespace aspen::daemon {
+class Operator;
+}
+namespace aspen::revocation {
+class Host;
+}
+
+namespace aspen::admin {
+
+class AuditLog;
+
+class Admin final : public module::Module {
+ public:
+  Admin(const module::Context& context, std::unique_ptr<revocation::Host> host, daemon::Operator& orders);
+  ~Admin() override;
+
+  const char* name() const override { return "admin"; }
+  std::vector<net::Subprotocol> subprotocols() override;
+  rt::Task<Result<>> start(rt::Cx& cx) override;
+  rt::Task<Result<>> stop(rt::Cx& cx) override;
+  module::Counters status() const override;
+
+  // These need the admin permission.
+  rt::Task<Result<ForcedAction>> force(rt::Cx& cx, std::string action, std::string target,
+                                       ForceOptions options);
+  rt::Task<Result<ForcedAction>> submit(rt::Cx& cx, std::string request, std::vector<std::string> signatures,
+                                        bool dry_run);
+  rt::Task<Result<Operators>> operators(rt::Cx& cx);
+  rt::Task<Result<std::vector<Entry>>> audit(rt::Cx& cx);
+
+  // These use neither the network nor the store.
+  module::Ordered<OperatorKey> generate_key();
+  module::Ordered<ForcedAction> inspect(const std::string& request);
+  module::Ordered<OperatorSignature> sign(const std::string& request, const std::string& secret);
+
+  // Requires: the node is a member.
+  AuditLog& audit_log();
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace aspen::admin

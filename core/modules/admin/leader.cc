@@ -1,0 +1,39 @@
+#include "core/modules/admin/leader.h"
+
+#include "core/module/peer_table.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::admin {
+namespace {
+
+rt::Task<Result<Outcome>> ask_once(rt::Cx& cx, module::PeerTable& peers, Host& host, Bytes request) {
+  ASPEN_CO_TRY(const NodeId leader, co_await host.leader(cx));
+  (void)co_await rt::timeout(cx, kSecond, [&](rt::Cx& task) { return peers.connect(task, leader); });
+  net::Connection* connection = peers.find(leader);
+  if (connection == nullptr)
+    co_return fail(Code::UNAVAILABLE, "the leader, {}, is unreachable", leader.short_string());
+  if (!connection->version(module::kAdmin)) {
+    co_return fail(Code::UNSUPPORTED, "the leader, {}, runs an older release; upgrade it",
+                   leader.short_string());
+  }
+  ASPEN_CO_TRY(const Bytes reply,
+               co_await module::exchange(cx, *connection, module::kAdmin, std::move(request), kRequestTime));
+  ASPEN_CO_TRY(Outcome outcome, codec::decode<Outcome>(reply, "admin reply"));
+  if (outcome.error) co_return std::unexpected(*outcome.error);
+  co_return outcome;
+}
+
+}  // namespace
+
+rt::Task<Result<Outcome>> ask_leader(rt::Cx& cx, module::PeerTable& peers, Host& host, Frame request) {
+  for (DurationNs pause = 10 * kMillisecond;; pause = std::min(2 * pause, kSecond / 2)) {
+    Result<Outcome> outcome = co_await ask_once(cx, peers, host, codec::encode(request));
+    if (outcome) co_return outcome;
+    const Error& error = outcome.error();
+    if (!cx.cancelled() && !error.retryable() && error.code != Code::SHUTDOWN) co_return outcome;
+    if (const Result<> slept = co_await cx.sleep(pause); !slept)
+      co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, error.message));
+  }
+}
+
+}  // namespace aspen::admin

@@ -1,0 +1,251 @@
+#include "core/modules/blob/blobs.h"
+
+#include <gmock/gmock.h>
+
+#include <filesystem>
+
+#include "core/node/test_cluster.h"
+#include "core/node/verify.h"
+
+namespace aspen::blob {
+namespace {
+
+using node::Mode;
+using node::TestNode;
+using testing::HasSubstr;
+
+constexpr size_t kTestChunk = 1000;
+
+Bytes content(size_t size, char seed = 0) {
+  Bytes bytes(size, 0);
+  for (size_t i = 0; i < size; ++i) bytes[i] = static_cast<char>(i % 251 + seed);
+  return bytes;
+}
+
+// Calls a method of the node's module and waits.
+template <typename T, typename... Parameters>
+Result<T> call(TestNode& node, rt::Task<Result<T>> (Blobs::*method)(rt::Cx&, Parameters...),
+               std::type_identity_t<Parameters>... arguments) {
+  return node.with<Blobs, T>([&](Blobs& blobs, rt::Cx& cx) { return (blobs.*method)(cx, arguments...); });
+}
+
+class BlobsTest : public node::ClusterTest {
+ protected:
+  TestNode start(Mode mode, const std::string& name = "", const std::string& ticket = "") {
+    node::NodeOptions chosen = options(mode, name, ticket);
+    chosen.blob_chunk_bytes = kTestChunk;
+    TestNode node = open(chosen);
+    EXPECT_TRUE(call(node, &Blobs::configure, {.cache_bytes = 1}));
+    return node;
+  }
+  void form(size_t size) {
+    nodes_.push_back(start(Mode::found, "0"));
+    ticket_ = nodes_[0].ticket().value();
+    for (size_t i = 1; i < size; ++i) nodes_.push_back(start(Mode::join, std::to_string(i), ticket_));
+  }
+  TestNode client(const std::vector<std::string>& allow = {}) {
+    return start(Mode::client, "", nodes_[0].ticket({.allow = crypto::parse_allow(allow).value()}).value());
+  }
+  static std::string put(TestNode& node, const Bytes& data, PutOptions options = {}) {
+    const Result<Info> info = call(node, &Blobs::put, data, options);
+    EXPECT_TRUE(info) << info.error().to_string();
+    return info ? info->digest : "";
+  }
+  static Result<Bytes> get(TestNode& node, const std::string& digest) {
+    return call(node, &Blobs::get, digest, 0, 0);
+  }
+  static std::string path(const TestNode& node, const std::string& name) {
+    return node.options.dir + "/blobs/" + name;
+  }
+  static bool holds(const TestNode& node, const std::string& name) {
+    return std::filesystem::exists(path(node, name));
+  }
+  static Bytes file(const TestNode& node, const std::string& name) {
+    std::ifstream in(path(node, name), std::ios::binary);
+    return {std::istreambuf_iterator<char>(in), {}};
+  }
+  static void damage(const TestNode& node, const std::string& digest, size_t offset) {
+    std::fstream(path(node, digest), std::ios::in | std::ios::out | std::ios::binary).seekp(offset)
+        << "damage";
+  }
+  static uint64_t counter(TestNode& node, const char* name) {
+    return node.status()["modules"]["blobs"][name];
+  }
+
+  std::vector<TestNode> nodes_;
+};
+
+TEST_F(BlobsTest, ReadsRangesAndCollectsWhatHasNoPin) {
+  TestNode node = start(Mode::embedded, "one");
+  for (const size_t size : {0, 1, 1000, 1001, 20'000})
+    EXPECT_EQ(get(node, put(node, content(size))), content(size));
+  const Bytes data = content(4500, 1);
+  const std::string digest = put(node, data, {.pin = "a"});
+  EXPECT_EQ(call(node, &Blobs::get, digest, 999, 1002), data.substr(999, 1002));
+  EXPECT_EQ(call(node, &Blobs::get, digest, 4400, UINT64_MAX), data.substr(4400));
+  EXPECT_EQ(call(node, &Blobs::get, digest, UINT64_MAX, 5), "");
+  EXPECT_THAT(call(node, &Blobs::pin, digest, "b", 0)->pins, testing::ElementsAre("a", "b"));
+  EXPECT_TRUE(call(node, &Blobs::unpin, digest, "a"));
+  EXPECT_EQ(call(node, &Blobs::collect, 0)->blobs, 0u);
+  EXPECT_TRUE(call(node, &Blobs::unpin, digest, "b"));
+  EXPECT_EQ(call(node, &Blobs::collect, 60 * kSecond)->blobs, 0u);
+  EXPECT_EQ(call(node, &Blobs::collect, 0)->bytes, data.size());
+  EXPECT_EQ(get(node, digest).error().code, Code::NOT_FOUND);
+  EXPECT_FALSE(holds(node, digest));
+  EXPECT_EQ(call(node, &Blobs::list, "")->size(), 5u);
+  EXPECT_EQ(call(node, &Blobs::put, data, {.replicas = 2}).error().code, Code::INVALID_ARGUMENT);
+}
+
+TEST_F(BlobsTest, ReportsADamagedOnlyCopyAndHealsItWithAPut) {
+  TestNode node = start(Mode::embedded, "one");
+  const Bytes data = content(3000);
+  const std::string digest = put(node, data);
+  damage(node, digest, 1500);
+  EXPECT_THAT(get(node, digest).error().to_string(), HasSubstr("CORRUPT: cannot read bytes 1000 to 2000"));
+  EXPECT_EQ(call(node, &Blobs::get, digest, 2000, 0), data.substr(2000));
+  node.close();
+  const auto verify = [&] { return node::verify_directory(node.options.dir, [] { return false; }).value(); };
+  EXPECT_THAT(verify().damage.value().message, HasSubstr(digest));
+  reopen(node);
+  put(node, data);
+  EXPECT_EQ(get(node, digest), data);
+  node.close();
+  EXPECT_FALSE(verify().damage);
+}
+
+TEST_F(BlobsTest, AFullMemberRefusesAndKeepsWhatItHas) {
+  TestNode node = start(Mode::embedded, "one");
+  ASSERT_TRUE(call(node, &Blobs::configure, {.capacity_bytes = 5000}));
+  const std::string digest = put(node, content(3000));
+  EXPECT_THAT(call(node, &Blobs::put, content(3000, 1), {}).error().to_string(),
+              testing::AllOf(HasSubstr("QUOTA_EXCEEDED"), HasSubstr("has no space")));
+  EXPECT_EQ(counter(node, "used_bytes"), 3000u);
+  EXPECT_EQ(get(node, digest), content(3000));
+}
+
+TEST_F(BlobsTest, AnIdleUploadIsDroppedAndFreesItsSpace) {
+  form(1);
+  TestNode sender = client();
+  const uint64_t writer = call(sender, &Blobs::create, {}).value();
+  const auto write = [&] {
+    return sender.with<Blobs, void>([&](Blobs& blobs, rt::Cx& cx) -> rt::Task<Result<>> {
+      auto writing = blobs.write(writer, content(kTestChunk));
+      co_return co_await writing(cx);
+    });
+  };
+  ASSERT_TRUE(write());
+  ASSERT_TRUE(eventually([&] { return counter(nodes_[0], "used_bytes") == kTestChunk; }));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::configure, {.upload_idle = kMillisecond}));
+  (void)write();  // the wait for the chunk after this one is short
+  EXPECT_TRUE(eventually([&] { return counter(nodes_[0], "used_bytes") == 0; }));
+  Result<> refused;
+  ASSERT_TRUE(eventually([&] { return !(refused = write()); }));
+  EXPECT_THAT(refused.error().to_string(), testing::AllOf(HasSubstr("UNAVAILABLE"), HasSubstr("was idle")));
+}
+
+TEST_F(BlobsTest, RepairsDamagedCopiesFromEachOtherAndReplacesALostOne) {
+  form(3);
+  TestNode reader = client();
+  const Bytes data = content(6000);
+  const std::string digest = put(reader, data, {.replicas = 2});
+  std::ranges::partition(nodes_, [&](const TestNode& node) { return holds(node, digest); });
+  ASSERT_FALSE(holds(nodes_[2], digest));
+  for (size_t chunk = 0; chunk < 6; ++chunk) damage(nodes_[chunk / 3], digest, chunk * kTestChunk);
+  EXPECT_EQ(get(reader, digest), data);
+  EXPECT_TRUE(eventually([&] { return file(nodes_[0], digest) == data && file(nodes_[1], digest) == data; }));
+
+  // The third member resumes an earlier copy, of which two chunks are good.
+  nodes_[2].close();
+  std::ofstream(path(nodes_[2], digest + ".part")) << data.substr(0, 2500);
+  reopen(nodes_[2]);
+  nodes_[0].close();
+  ASSERT_TRUE(call(nodes_[1], &Blobs::configure, {.repair_after = 100 * kMillisecond}));
+  EXPECT_EQ(get(reader, digest), data);
+  EXPECT_TRUE(eventually([&] { return counter(nodes_[2], "fetched_chunks_total") > 0; }));
+  EXPECT_EQ(counter(nodes_[2], "fetched_chunks_total"), 4u);
+  EXPECT_EQ(file(nodes_[2], digest), data);
+}
+
+TEST_F(BlobsTest, MovesTowardsReadersAndAwayFromAFullMember) {
+  form(2);
+  const std::string hot = put(nodes_[0], content(3000), {.replicas = 1});
+  EXPECT_EQ(get(nodes_[1], hot), content(3000));
+  EXPECT_FALSE(holds(nodes_[1], hot));
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(get(nodes_[1], hot));
+  EXPECT_TRUE(eventually([&] { return holds(nodes_[1], hot) && !holds(nodes_[0], hot); }));
+
+  const std::string warm = put(nodes_[0], content(3000, 1), {.replicas = 1});
+  const std::string cold = put(nodes_[0], content(3000, 2), {.replicas = 1});
+  EXPECT_TRUE(get(nodes_[0], warm));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::configure, {.capacity_bytes = 6500}));
+  EXPECT_TRUE(eventually([&] { return holds(nodes_[1], cold) && !holds(nodes_[0], cold); }));
+  EXPECT_TRUE(holds(nodes_[0], warm));
+  EXPECT_EQ(get(nodes_[0], cold), content(3000, 2));
+}
+
+TEST_F(BlobsTest, AnExpiredPinGivesNoAccess) {
+  form(1);
+  TestNode tenant = client({"blob-read:app/", "blob-write:app/"});
+  const std::string lent = put(nodes_[0], content(2000));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::pin, lent, "app/loan", 1));
+  EXPECT_EQ(call(tenant, &Blobs::pin, lent, "app/loan", 0).error().code, Code::PERMISSION_DENIED);
+}
+
+TEST_F(BlobsTest, TicketsLimitPinsAndReads) {
+  form(1);
+  TestNode tenant = client({"blob-read:app/", "blob-write:app/"});
+  TestNode other = client({"kv-read"});
+  const std::string secret = put(nodes_[0], content(2000));
+  const std::string own = put(tenant, content(2000, 1));
+  ASSERT_TRUE(call(nodes_[0], &Blobs::pin, own, "hidden", 0));
+  EXPECT_EQ(get(tenant, own), content(2000, 1));
+  const std::vector<Info> listed = call(tenant, &Blobs::list, "").value();
+  ASSERT_EQ(listed.size(), 1u);
+  EXPECT_THAT(listed[0].pins, testing::ElementsAre("app/default"));
+  for (const Error& error :
+       {get(tenant, secret).error(), call(tenant, &Blobs::pin, secret, "app/x", 0).error(),
+        call(tenant, &Blobs::unpin, secret, "default").error(), call(tenant, &Blobs::collect, 0).error(),
+        call(tenant, &Blobs::link, "disk:file", {}).error(), get(other, own).error(),
+        call(other, &Blobs::list, "").error(), call(other, &Blobs::put, "x", {}).error()}) {
+    EXPECT_EQ(error.code, Code::PERMISSION_DENIED) << error.message;
+  }
+}
+
+TEST_F(BlobsTest, VerifiesOutsideStorage) {
+  TestNode node = start(Mode::embedded, "one");
+  std::filesystem::create_directories(root_.path("outside/sub"));
+  std::ofstream(root_.path("outside/sub/file")) << content(3000);
+  ASSERT_TRUE(call(node, &Blobs::serve_files, "disk", root_.path("outside")));
+  const Info info = call(node, &Blobs::link, "disk:sub/file", {}).value();
+  EXPECT_EQ(get(node, info.digest), content(3000));
+  EXPECT_FALSE(holds(node, info.digest));
+  std::ofstream(root_.path("outside/sub/file")) << content(3000, 1);
+  EXPECT_THAT(get(node, info.digest).error().to_string(), HasSubstr("damaged in outside storage"));
+  EXPECT_THAT(call(node, &Blobs::link, "disk:../outside/sub/file", {}).error().message,
+              HasSubstr("relative"));
+  EXPECT_THAT(call(node, &Blobs::link, "disk:absent", {}).error().message, HasSubstr("No such file"));
+}
+
+TEST_F(BlobsTest, ABackupHasTheBlobsOfAllMembers) {
+  form(2);
+  const std::vector<Bytes> all{content(0), content(2500), content(3000, 1)};
+  std::vector<std::string> digests;
+  for (size_t i = 0; i < all.size(); ++i) digests.push_back(put(nodes_[i % 2], all[i], {.replicas = 1}));
+  TestNode admin = client({"admin"});
+  const auto made = node::wait_for<node::BackupManifest>(
+      [&](auto done) { admin.node->backup({.dir = root_.path("backup")}, 0, std::move(done)); });
+  ASSERT_TRUE(made) << made.error().to_string();
+  node::NodeOptions restoring = options(Mode::embedded, "restored");
+  restoring.restore_from = root_.path("backup");
+  TestNode restored = open(restoring);
+  for (size_t i = 0; i < all.size(); ++i) {
+    EXPECT_EQ(get(restored, digests[i]), all[i]);
+    EXPECT_TRUE(eventually([&] { return call(restored, &Blobs::stat, digests[i])->holders.size() == 1; }));
+  }
+  std::fstream(root_.path("backup/" + made->files.back().name), std::ios::in | std::ios::out).seekp(200)
+      << "damage";
+  EXPECT_TRUE(node::verify_directory(root_.path("backup"), [] { return false; })->damage);
+}
+
+}  // namespace
+}  // namespace aspen::blob

@@ -1,0 +1,93 @@
+#include "core/modules/blob/catalog.h"
+
+#include "core/rt/timeout.h"
+
+namespace aspen::blob {
+namespace {
+
+Bytes entry_key(std::string_view digest) {
+  return module::system_key(module::Area::blob, digest);
+}
+
+Bytes index_key(std::string_view digest) {
+  return module::system_key(module::Area::blob_index, digest);
+}
+
+Result<Entry> decode_entry(BytesView row) {
+  ASPEN_TRY(Entry entry, codec::decode<Entry>(row, "blob entry"));
+  ASPEN_CHECK(parse_digest(entry.digest));
+  return entry;
+}
+
+}  // namespace
+
+rt::Task<Result<kv::RangeReply>> Catalog::range(rt::Cx& cx, kv::RangeRequest request, From from) {
+  co_return co_await rt::timeout(cx, kStoreTime, [&](rt::Cx& task) {
+    return from == From::quorum ? store_.range(task, request) : store_.range_local(task, request);
+  });
+}
+
+rt::Task<Result<std::optional<kv::Record>>> Catalog::row(rt::Cx& cx, Bytes key, From from) {
+  ASPEN_CO_TRY(kv::RangeReply reply, co_await range(cx, {.start = key, .end = key + '\0'}, from));
+  if (reply.entries.empty()) co_return std::nullopt;
+  co_return std::move(reply.entries.front().record);
+}
+
+rt::Task<Result<std::optional<Entry>>> Catalog::find(rt::Cx& cx, std::string digest, From from) {
+  ASPEN_CO_TRY(const auto found, co_await row(cx, entry_key(digest), from));
+  if (!found) co_return std::nullopt;
+  co_return decode_entry(found->value);
+}
+
+rt::Task<Result<Layout>> Catalog::layout(rt::Cx& cx, const Entry& entry) {
+  if (entry.layout().index_bytes() == 0) co_return entry.layout();
+  for (const From from : {From::replica, From::quorum}) {
+    ASPEN_CO_TRY(auto found, co_await row(cx, index_key(entry.digest), from));
+    if (found && found->value.size() == entry.layout().index_bytes())
+      co_return entry.layout(std::move(found->value));
+  }
+  co_return no_such_blob(entry.digest);
+}
+
+rt::Task<Result<Page>> Catalog::page(rt::Cx& cx, std::string after, From from) {
+  const kv::RangeRequest request{
+      .start = entry_key(after + '\0'), .end = entry_key("\xff"), .limit = kPageEntriesMax};
+  ASPEN_CO_TRY(const kv::RangeReply reply, co_await range(cx, request, from));
+  Page page;
+  for (const kv::KeyRecord& one : reply.entries) {
+    ASPEN_CO_TRY(page.entries.emplace_back(), decode_entry(one.record.value));
+  }
+  if (reply.more && !page.entries.empty()) page.next = page.entries.back().digest;
+  co_return page;
+}
+
+rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edit, const Layout* fresh) {
+  const Bytes key = entry_key(digest);
+  ASPEN_CO_TRY(std::optional<kv::Record> current, co_await row(cx, key, From::quorum));
+  for (;;) {
+    if (!current && fresh == nullptr) co_return no_such_blob(digest);
+    Entry entry{.digest = digest};
+    kv::Transaction change{.compares = {kv::mod_revision_is(key, current ? current->mod_revision : 0)}};
+    if (current) {
+      ASPEN_CO_TRY(entry, decode_entry(current->value));
+    } else {
+      entry.size = fresh->size;
+      entry.chunk_bytes = fresh->chunk_bytes;
+      if (!fresh->index.empty())
+        change.then = {{.key = index_key(digest), .value = fresh->index, .nested = {}}};
+    }
+    ASPEN_CO_TRY(const bool keep, edit(entry));
+    if (keep) {
+      change.then.push_back({.key = key, .value = codec::encode(entry), .nested = {}});
+    } else {
+      change.then = {{.kind = kv::Op::Kind::erase, .key = key, .nested = {}},
+                     {.kind = kv::Op::Kind::erase, .key = index_key(digest), .nested = {}}};
+    }
+    const auto write = [&](rt::Cx& task) { return store_.write(task, std::move(change)); };
+    ASPEN_CO_TRY(kv::WriteReply reply, co_await rt::timeout(cx, kStoreTime, write));
+    if (reply.succeeded) co_return entry;
+    current = reply.current ? std::optional(std::move(reply.current->record)) : std::nullopt;
+  }
+}
+
+}  // namespace aspen::blob

@@ -1,0 +1,131 @@
+#include "core/modules/blob/custody.h"
+
+#include "core/module/peer_table.h"
+
+namespace aspen::blob {
+namespace {
+
+constexpr size_t kSettlingMax = 128;  // blobs that may just be waiting for a slower holder of their upload
+constexpr DurationNs kSettlePause = 50 * kMillisecond;
+constexpr DurationNs kQuickScanTime = 250 * kMillisecond;
+
+std::set<NodeId> among(const std::set<NodeId>& nodes, const std::set<NodeId>& others) {
+  std::set<NodeId> both;
+  std::ranges::set_intersection(nodes, others, std::inserter(both, both.end()));
+  return both;
+}
+
+}  // namespace
+
+rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<module::Departure> departure,
+                                                      TimeNs until) {
+  Basis basis{departure, {parts_.self()}, keeper_.live_members(), keeper_.leaving()};
+  for (const crypto::TicketPeer& member : parts_.context.peers.members()) basis.members.insert(member.node);
+  std::erase_if(scans_,
+                [&](const auto& one) { return one.second->outcome && one.second->good_until <= cx.now(); });
+  std::shared_ptr<Scan>& slot = scans_[departure ? std::optional(departure->node) : std::nullopt];
+  if (slot == nullptr || slot->basis != basis) {
+    slot = std::make_shared<Scan>(basis);
+    const TimeNs settle_until = cx.now() + (until - cx.now()) / 2;
+    parts_.context.background
+        .spawn("blob census",
+               [this, basis, settle_until](rt::Cx& task) { return scan(task, basis, settle_until); })
+        .then([this, made = slot, settle_until](rt::Outcome<module::Shortfall> outcome) {
+          made->outcome = std::move(outcome).result();
+          // Only a scan that its caller could not wait for is kept.
+          const TimeNs now = parts_.context.executor.now();
+          if (*made->outcome && now - settle_until > kQuickScanTime)
+            made->good_until = now + std::max(3 * (now - settle_until), 3 * kSecond);
+          made->done.notify_all();
+        });
+  }
+  const std::shared_ptr<Scan> awaited = slot;
+  while (!awaited->outcome && cx.now() < until) ASPEN_CO_CHECK(co_await wait_until(cx, awaited->done, until));
+  const module::Shortfall unchecked{.kind = "blob", .unchecked = true};
+  module::Shortfalls all{awaited->outcome ? awaited->outcome->value_or(unchecked) : unchecked};
+  module::Shortfall damaged{"blob", "put the blob again, or restore a backup"};
+  for (const std::string& digest : departure ? std::vector<std::string>() : keeper_.beyond_repair()) {
+    if (damaged.lost.count == module::kShortfallsNamedMax) break;
+    const Result<std::optional<Entry>> entry =
+        co_await parts_.catalog.find(cx, digest, Catalog::From::replica);
+    if (entry && *entry && !(*entry)->collectable(parts_.wall_now(), 0))
+      damaged.lost.add(digest, "is damaged, and has no intact copy");
+  }
+  if (damaged.lost.count > 0) all.push_back(std::move(damaged));
+  co_return all;
+}
+
+rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeNs settle_until) {
+  (void)co_await parts_.files.load(cx);  // if that fails, this member has no copy to offer
+  const auto from = basis.departure ? Catalog::From::quorum : Catalog::From::replica;
+  module::Shortfall found{"blob", "put the blob again, restore a backup, or unpin it"};
+  if (basis.departure && basis.departure->node == parts_.self() && keeper_.sole_uploads > 0)
+    found.lacking.add("upload", "with one replica is still open on the member; commit or close its writer");
+  std::vector<std::string> settling;
+  Page page;
+  do {
+    Result<Page> next = co_await parts_.catalog.page(cx, page.next, from);
+    if (!next && next.error().code == Code::UNSUPPORTED) break;  // the cluster is too old to have blobs
+    ASPEN_CO_TRY(page, std::move(next));
+    for (const Entry& entry : page.entries) {
+      if (entry.replicas == 0) continue;
+      if (basis.departure) {
+        judge_departure(basis, entry, found);
+        continue;
+      }
+      module::Shortfall one;
+      judge_copies(basis, entry, one);
+      if (one.lacking.count + one.lost.count == 0) continue;
+      const bool settles = settling.size() < kSettlingMax && std::ranges::includes(basis.live, entry.holders);
+      settles ? settling.push_back(entry.digest) : judge_copies(basis, entry, found);
+    }
+  } while (!page.next.empty());
+  while (!settling.empty()) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kSettlePause));
+    const bool last = cx.now() >= settle_until || found.lacking.count > 0;
+    for (const std::string& digest : std::exchange(settling, {})) {
+      ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, from));
+      module::Shortfall one;
+      if (entry) judge_copies(basis, *entry, last ? found : one);
+      if (one.lacking.count + one.lost.count > 0) settling.push_back(digest);
+    }
+  }
+  co_return found;
+}
+
+void Custody::judge_copies(const Basis& basis, const Entry& entry, module::Shortfall& found) const {
+  if (entry.collectable(parts_.wall_now(), 0)) return;
+  std::set<NodeId> holders = among(entry.holders, basis.members);
+  const bool has_file = parts_.files.has(entry.digest);
+  if (holders.empty() && !has_file && entry.location.empty())
+    return found.lost.add(entry.digest, "has no copy left");
+  if (!has_file) holders.erase(parts_.self());
+  const size_t copies = among(holders, basis.live).size();
+  const size_t wanted = std::min<size_t>(entry.replicas, basis.members.size());
+  if (copies < wanted) found.lacking.add(entry.digest, fmt::format("has {} of {} copies", copies, wanted));
+}
+
+void Custody::judge_departure(const Basis& basis, const Entry& entry, module::Shortfall& found) {
+  const NodeId& node = basis.departure->node;
+  const bool has_file = parts_.files.has(entry.digest);
+  const bool is_self = node == parts_.self();
+  if (is_self ? !has_file : !entry.holders.contains(node)) return;
+  std::set<NodeId> others = among(entry.holders, basis.members);
+  std::erase_if(others, [&](const NodeId& one) { return one == node || basis.leaving.contains(one); });
+  const bool listed_wrongly = !has_file && others.erase(parts_.self()) > 0;
+  const bool at_risk = others.empty() && entry.location.empty() && !entry.collectable(parts_.wall_now(), 0);
+  if (!basis.departure->moves) {
+    if (at_risk) found.lost.add(entry.digest, "has no other copy");
+    return;
+  }
+  if (!listed_wrongly && !(is_self && keeper_.has_to_hand_over(entry))) return;
+  const std::optional<Error> failure = keeper_.expedite(entry.digest);
+  if (!failure || is_transient(*failure)) {
+    found.lacking.add(entry.digest,
+                      failure ? "cannot be copied yet: " + failure->message : "is being copied");
+  } else if (at_risk || (is_self && failure->code == Code::IO && !entry.collectable(parts_.wall_now(), 0))) {
+    found.lost.add(entry.digest, "has no other intact copy, and cannot be copied: " + failure->message);
+  }
+}
+
+}  // namespace aspen::blob

@@ -1,0 +1,49 @@
+// Which pinned blobs lack copies or are lost, and which a departing member still has to hand over.
+//
+// Each member reads the whole catalog, because only it knows whether it has the files for which it is listed.
+// A scan of a large catalog outlasts a request, so it runs in the background and is reused for a while.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/custodian.h"
+#include "core/modules/blob/keeper.h"
+
+namespace aspen::blob {
+
+class Custody final : public module::Custodian {
+ public:
+  Custody(Parts& parts, Keeper& keeper) : parts_(parts), keeper_(keeper) {}
+
+  rt::Task<Result<module::Shortfalls>> inspect(rt::Cx& cx, std::optional<module::Departure> departure,
+                                               TimeNs until) override;
+  void leave_until(const NodeId& node, TimeNs until) override { keeper_.leave_until(node, until); }
+  uint64_t received_bytes() const override { return keeper_.received_bytes(); }
+  void retain_since(WallNs time) override { keeper_.retain_since(time); }
+
+ private:
+  // What the outcome of a scan depends on, beside the catalog.
+  struct Basis {
+    std::optional<module::Departure> departure;
+    std::set<NodeId> members;
+    std::set<NodeId> live;     // of those
+    std::set<NodeId> leaving;  // likewise
+    bool operator==(const Basis&) const = default;
+  };
+  struct Scan {
+    Basis basis;
+    std::optional<Result<module::Shortfall>> outcome = {};
+    TimeNs good_until = 0;
+    rt::Notify done = {};
+  };
+
+  rt::Task<Result<module::Shortfall>> scan(rt::Cx& cx, Basis basis, TimeNs settle_until);
+  void judge_copies(const Basis& basis, const Entry& entry, module::Shortfall& found) const;
+  void judge_departure(const Basis& basis, const Entry& entry, module::Shortfall& found);
+
+  Parts& parts_;
+  Keeper& keeper_;
+  std::map<std::optional<NodeId>, std::shared_ptr<Scan>> scans_;  // by departing member
+};
+
+}  // namespace aspen::blob

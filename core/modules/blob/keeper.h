@@ -1,0 +1,104 @@
+// A member's background work on its copies: repair, replication, collection, and moving blobs towards their
+// readers and away from a full disk.
+//
+// Sweeps of the catalog and notices from other nodes mark blobs as due. The keeper takes several at a time,
+// does the step that plan.h names, and backs off if that fails.
+//
+// Invariant: a copy of a listed blob is deleted only after `replicas` other holders have verified theirs,
+// and only if those are still listed when this member unlists itself.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/blob/parts.h"
+#include "core/modules/blob/plan.h"
+
+namespace aspen::blob {
+
+class Keeper {
+ public:
+  Keeper(Parts& parts, mesh::Mesh& mesh);
+  rt::Task<Result<>> run(rt::Cx& cx);
+  // Reads every copy once per kScrubPeriod.
+  rt::Task<Result<>> scrub(rt::Cx& cx);
+
+  void set_repair_after(DurationNs time) { repair_after_ = time; }
+  void wake() { wake_.notify_all(); }
+  // Blobs whose last step failed.
+  size_t failing() const;
+  void review(const std::string& digest, DurationNs delay, bool verify = false);
+  // This node's programs have read `share` of the blob.
+  void on_read(const Entry& entry, double share);
+
+  // As module::Custodian says.
+  void leave_until(const NodeId& node, TimeNs until);
+  void retain_since(WallNs time) { retain_since_ = time; }
+  uint64_t received_bytes() const { return received_bytes_; }
+  // The members that are being removed.
+  std::set<NodeId> leaving() const;
+  // Those that are up, including this one.
+  std::set<NodeId> live_members() const;
+  bool has_to_hand_over(const Entry& entry) const;
+  // Looks at the blob now, unless that has failed before. Returns that failure.
+  std::optional<Error> expedite(const std::string& digest);
+  // Blobs of which this member has found no intact copy anywhere.
+  std::vector<std::string> beyond_repair() const;
+  // The other holders have verified the blob just now.
+  void trust_others(const std::string& digest);
+  // Errors: UNAVAILABLE while this member is being removed.
+  Result<> check_staying() const;
+  size_t sole_uploads = 0;  // under way, and acknowledged with no other copy than this member's
+
+  rt::Task<Result<>> tend(rt::Cx& cx, std::string digest, Chore chore);
+  // Adds this member to the holders. Errors: LIMIT_EXCEEDED.
+  Result<> enlist(Entry& entry) const;
+  // Erases the entry and the copies in reach, unless the blob has had a pin within `grace`.
+  rt::Task<Result<bool>> collect(rt::Cx& cx, std::string digest, DurationNs grace);
+
+ private:
+  struct Due {
+    TimeNs at = kNever;
+    DurationNs backoff = 0;
+    bool verify = false;
+    std::optional<Error> failure = {};
+  };
+  struct Heat {
+    double value = 0;
+    TimeNs at = 0;
+  };
+
+  double heat(const std::string& digest) const;
+  void update_members();
+  Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
+  // Returns the number of pages in the catalog.
+  rt::Task<Result<size_t>> sweep(rt::Cx& cx);
+  View leaving_view(const std::string& digest) const;
+  rt::Task<Result<>> work(rt::Cx& cx);
+  // Takes the due blobs after `last`, which it shares with the other workers.
+  rt::Task<Result<>> work_on(rt::Cx& cx, std::string& last);
+  rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify);
+  rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string digest);
+  rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
+  rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
+  rt::Task<Result<>> confirm_other(rt::Cx& cx, const Entry& entry);
+  rt::Task<Result<>> shed(rt::Cx& cx);
+
+  Parts& parts_;
+  mesh::Mesh& mesh_;
+  DurationNs repair_after_ = kRepairAfter;
+  std::set<NodeId> available_;
+  std::map<NodeId, TimeNs> failed_since_;
+  std::map<NodeId, TimeNs> leaving_;  // until then
+  bool members_changed_ = false;      // since the last sweep
+  bool was_leaving_ = false;
+  std::set<std::string> confirmed_;  // as View::confirmed
+  WallNs retain_since_ = 0;
+  uint64_t received_bytes_ = 0;
+  rt::Semaphore large_copies_;
+  std::map<std::string, Due> due_;
+  std::map<std::string, Heat> heat_;
+  rt::Notify wake_;
+  bool urgent_ = false;  // something became due while the keeper was busy
+};
+
+}  // namespace aspen::blob

@@ -1,0 +1,131 @@
+#include "core/modules/blob/members.h"
+
+#include "core/module/peer_table.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::blob {
+namespace {
+
+bool takes_long(const Request& request) {
+  const Tend* tend = std::get_if<Tend>(&request);
+  return std::holds_alternative<Collect>(request) || std::holds_alternative<LinkOutside>(request) ||
+         (tend != nullptr && tend->chore >= Chore::confirm);
+}
+
+}  // namespace
+
+bool is_transient(const Error& error) {
+  return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
+}
+
+rt::Task<Result<>> Retries::after(rt::Cx& cx, Error last) {
+  if (!is_transient(last)) co_return std::unexpected(std::move(last));
+  if (!cx.cancelled()) cause_ = "; last: " + last.message;
+  if (cx.now() >= until_) co_return std::unexpected(Error(Code::UNAVAILABLE, Applied::MAYBE, last.message));
+  Result<> slept = co_await cx.sleep(kRetryPause);
+  if (!slept) slept.error().message += cause_;
+  co_return slept;
+}
+
+Members::Members(const module::Context& context, bool is_member)
+    : context_(context),
+      is_member_(is_member),
+      asks_(context.background, kAsksMax, "blob requests"),
+      rotation_(self().key.front()) {}
+
+std::vector<NodeId> Members::all() {
+  std::vector<NodeId> nodes;
+  for (const crypto::TicketPeer& member : context_.peers.members()) {
+    if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
+  }
+  if (!nodes.empty()) std::ranges::rotate(nodes, nodes.begin() + (++rotation_ % nodes.size()));
+  std::ranges::partition(nodes, [this](const NodeId& node) { return !shunned(node); });
+  if (is_member_) nodes.insert(nodes.begin(), self());
+  return nodes;
+}
+
+bool Members::shunned(const NodeId& node) const {
+  const auto found = shunned_until_.find(node);
+  return found != shunned_until_.end() && found->second > context_.executor.now();
+}
+
+void Members::shun(const NodeId& node) {
+  const TimeNs now = context_.executor.now();
+  std::erase_if(shunned_until_, [now](const auto& one) { return one.second <= now; });
+  if (node != self()) shunned_until_[node] = now + kShunTime;
+}
+
+rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request request,
+                                         std::shared_ptr<rt::Notify> arrived) {
+  if (context_.peers.find(node) == nullptr) {
+    const auto connect = [&](rt::Cx& task) { return context_.peers.connect(task, node); };
+    const auto connected = co_await rt::timeout(cx, kConnectTime, connect);
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (!connected) log(LogLevel::debug, "blobs: {}: {}", node.short_string(), connected.error().to_string());
+  }
+  net::Connection* connection = context_.peers.find(node);
+  if (connection == nullptr) {
+    shun(node);
+    co_return fail(Code::UNAVAILABLE, "node {} is unreachable", node.short_string());
+  }
+  if (!connection->version(module::kBlob) || !connection->membership().is_member()) {
+    co_return fail(Code::UNAVAILABLE, "node {} does not serve blobs; upgrade it", node.short_string());
+  }
+  ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(module::kBlob));
+  const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, std::move(arrived));
+  pipe->send(codec::encode(request));
+  co_return OpenPipe(pipe.get(), EndPipe{pipe});
+}
+
+rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Read request) {
+  ASPEN_CO_TRY(const auto permit, co_await asks_.acquire(cx));
+  ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
+  const Result<Bytes> head = co_await pipe->next(cx, kAnswerTime);
+  if (!head && head.error().code == Code::CONNECTION_LOST) shun(node);
+  if (!head) co_return head;
+  ASPEN_CO_CHECK(decode_reply<Done>(*head));
+  co_return co_await pipe->next(cx, kAnswerTime);
+}
+
+rt::Task<Result<Bytes>> Members::ask_one(rt::Cx& cx, NodeId node, Request request) {
+  const bool long_work = takes_long(request);
+  std::optional<rt::Semaphore::Permit> permit;  // long work would starve the reads that it depends on
+  if (!long_work) {
+    ASPEN_CO_TRY(auto acquired, co_await asks_.acquire(cx));
+    permit.emplace(std::move(acquired));
+  }
+  ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
+  ASPEN_CO_TRY(Bytes reply, co_await pipe->next(cx, long_work ? kLongAnswerTime : kAnswerTime));
+  if (const Result<Failed> failed = codec::decode<Failed>(reply, "blob reply"))
+    co_return std::unexpected(failed->error);
+  co_return reply;
+}
+
+rt::Task<Result<Bytes>> Members::ask_any(rt::Cx& cx, Request request) {
+  for (Retries retries(cx);;) {
+    Result<Bytes> reply = fail(Code::UNAVAILABLE, "no member is known");
+    for (const NodeId& node : all()) {
+      reply = co_await ask_one(cx, node, request);
+      // A member that has stopped on a disk failure cannot use the catalog, but the others can.
+      const bool stopped = !reply && (reply.error().code == Code::IO || reply.error().code == Code::CORRUPT);
+      if (reply || cx.cancelled() || !(stopped || is_transient(reply.error()))) break;
+    }
+    if (reply) co_return reply;
+    ASPEN_CO_CHECK(co_await retries.after(cx, reply.error()));
+  }
+}
+
+rt::Task<Result<>> Members::tend(rt::Cx& cx, NodeId node, Tend request) {
+  ASPEN_CO_CHECK(co_await ask_one(cx, node, std::move(request)));
+  co_return Result<>();
+}
+
+void Members::tell(const NodeId& node, Tend request) {
+  if (telling_ >= kAsksMax) return;
+  ++telling_;
+  context_.background
+      .spawn("blob notice", [this, node, request](rt::Cx& cx) { return tend(cx, node, request); })
+      .then([this](rt::Outcome<>) { --telling_; });
+}
+
+}  // namespace aspen::blob

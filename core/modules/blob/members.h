@@ -1,0 +1,65 @@
+// The members that may hold blobs, and requests to them.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/module.h"
+#include "core/modules/blob/pipe.h"
+#include "core/modules/blob/protocol.h"
+#include "core/rt/semaphore.h"
+
+namespace aspen::blob {
+
+// Whether another member, or a later attempt, may succeed.
+bool is_transient(const Error& error);
+
+// Paces the attempts of a call until its deadline, or for kRetryTime if it has none.
+class Retries {
+ public:
+  explicit Retries(rt::Cx& cx) : until_(cx.deadline() == kNever ? cx.after(kRetryTime) : kNever) {}
+  // Succeeds if another attempt is due. Otherwise the error keeps the message of `last`.
+  rt::Task<Result<>> after(rt::Cx& cx, Error last);
+
+ private:
+  TimeNs until_;
+  std::string cause_;
+};
+
+class Members {
+ public:
+  Members(const module::Context& context, bool is_member);
+
+  const NodeId& self() const { return context_.identity.id(); }
+  // Best first: this node if it is one, then the others in rotation, and the recently unreachable ones last.
+  std::vector<NodeId> all();
+  bool shunned(const NodeId& node) const;
+  void shun(const NodeId& node);
+  void on_connected(const NodeId& node) { shunned_until_.erase(node); }
+
+  // Sends the first frame of a stream. Errors: UNAVAILABLE, OVERLOADED.
+  rt::Task<Result<OpenPipe>> open(rt::Cx& cx, NodeId node, Request request,
+                                  std::shared_ptr<rt::Notify> arrived = nullptr);
+  rt::Task<Result<Bytes>> read(rt::Cx& cx, NodeId node, Read request);
+  rt::Task<Result<>> tend(rt::Cx& cx, NodeId node, Tend request);
+  // tend() in the background, unless too many are under way.
+  void tell(const NodeId& node, Tend request);
+  // Asks one member after the other until one gives a definite answer.
+  template <typename T>
+  rt::Task<Result<T>> ask(rt::Cx& cx, Request request) {
+    ASPEN_CO_TRY(const Bytes reply, co_await ask_any(cx, std::move(request)));
+    co_return decode_reply<T>(reply);
+  }
+
+ private:
+  rt::Task<Result<Bytes>> ask_any(rt::Cx& cx, Request request);
+  rt::Task<Result<Bytes>> ask_one(rt::Cx& cx, NodeId node, Request request);
+
+  module::Context context_;
+  bool is_member_;
+  rt::Semaphore asks_;
+  std::map<NodeId, TimeNs> shunned_until_;
+  size_t rotation_;
+  size_t telling_ = 0;
+};
+
+}  // namespace aspen::blob

@@ -1,0 +1,189 @@
+#include "core/modules/blob/reader.h"
+
+#include <fmt/ranges.h>
+
+#include "core/base/mutant.h"
+#include "core/module/peer_table.h"
+#include "core/modules/blob/outside.h"
+
+namespace aspen::blob {
+namespace {
+
+constexpr DurationNs kNearRoundTrip = 3 * kMillisecond;
+constexpr size_t kNearWindowChunks = 3;
+
+// This node's own copy, then the holders in rotation. Other members may have a copy that is not listed yet.
+std::vector<NodeId> sources_of(Parts& parts, const Entry& entry, size_t chunk) {
+  std::vector<NodeId> nodes(entry.holders.begin(), entry.holders.end());
+  std::erase(nodes, parts.self());
+  const auto shunned =
+      std::ranges::partition(nodes, [&](const NodeId& node) { return !parts.members.shunned(node); });
+  if (const size_t good = nodes.size() - shunned.size(); good > 0)
+    std::rotate(nodes.begin(), nodes.begin() + (chunk + parts.self().key.front()) % good, shunned.begin());
+  if (parts.files.has(entry.digest) || entry.holders.contains(parts.self()))
+    nodes.insert(nodes.begin(), parts.self());
+  if (entry.replicas == 0) return nodes;
+  for (const NodeId& node : parts.members.all()) {
+    if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+// Chunks from one holder share its connection. Many of them arrive late and together, and by then have left
+// the processor's cache. So the full window is used only with several holders, or a distant one.
+size_t chunks_ahead(Parts& parts, const Entry& entry) {
+  if (entry.holders.size() != 1) return kWindowChunks;
+  const net::Connection* connection = parts.context.peers.find(*entry.holders.begin());
+  return connection != nullptr && connection->round_trip() < kNearRoundTrip ? kNearWindowChunks
+                                                                            : kWindowChunks;
+}
+
+rt::Task<Result<Chunk>> verify_chunk(rt::Cx& cx, Parts& parts, const Layout& layout, size_t number,
+                                     Result<Bytes> bytes, std::string source) {
+  if (!bytes) co_return forward_error(std::move(bytes));
+  const auto check = [&]() -> Result<bool> { return layout.matches(number, *bytes); };
+  ASPEN_CO_TRY(const bool intact, co_await parts.hashing->run(cx, check));
+  if (intact || ASPEN_MUTANT("blob-read-unverified")) co_return std::make_shared<Bytes>(*std::move(bytes));
+  ++parts.totals.damaged_chunks;
+  log(LogLevel::warn, "chunk {} of blob {} is damaged in {}", number, layout.digest, source);
+  co_return fail(Code::CORRUPT, "it is damaged in {}", source);
+}
+
+rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<const Entry> entry,
+                                    std::shared_ptr<const Layout> layout, size_t number) {
+  const Read request{layout->digest, layout->offset(number), layout->length(number)};
+  std::vector<std::string> reasons;
+  bool may_pass = false;
+  for (const NodeId& node : sources_of(parts, *entry, number)) {
+    Result<Bytes> bytes = co_await parts.members.read(cx, node, request);
+    Result<Chunk> chunk = co_await verify_chunk(cx, parts, *layout, number, std::move(bytes),
+                                                "the copy on node " + node.short_string());
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (chunk || chunk.error().code == Code::PERMISSION_DENIED) co_return chunk;
+    const bool damaged = chunk.error().code == Code::CORRUPT;
+    if (damaged) parts.members.tell(node, {layout->digest, Chore::damaged});
+    if (!damaged && !entry->holders.contains(node)) continue;
+    may_pass |= is_transient(chunk.error());
+    reasons.push_back(chunk.error().message);
+  }
+  if (!entry->location.empty()) {
+    Result<Bytes> bytes =
+        co_await read_outside(cx, parts.rpc, entry->location, request.offset, request.length);
+    Result<Chunk> chunk =
+        co_await verify_chunk(cx, parts, *layout, number, std::move(bytes), "outside storage");
+    if (chunk || (reasons.empty() && chunk.error().code != Code::CORRUPT)) co_return chunk;
+    may_pass |= is_transient(chunk.error());
+    reasons.push_back(chunk.error().message);
+  }
+  if (reasons.empty()) reasons.emplace_back("no member has a copy");
+  co_return fail(may_pass ? Code::UNAVAILABLE : Code::CORRUPT,
+                 "cannot read bytes {} to {} of blob {}: {}; {}", request.offset,
+                 request.offset + request.length, layout->digest, fmt::join(reasons, ", "),
+                 may_pass ? "start a member that holds it" : "put the blob again, or restore a backup");
+}
+
+}  // namespace
+
+rt::Task<Result<std::shared_ptr<Reader>>> Reader::open(rt::Cx& cx, Parts& parts, std::string digest) {
+  ASPEN_CO_TRY(digest, parse_digest(std::move(digest)));
+  ASPEN_CO_TRY(Found found, co_await parts.members.ask<Found>(cx, Lookup{digest, true}));
+  Layout layout = found.entry.layout(std::move(found.index));
+  if (layout.digest != digest || layout.index.size() != layout.index_bytes())
+    co_return fail(Code::PROTOCOL, "a member sent the wrong index for blob {}", digest);
+  co_return std::make_shared<Reader>(parts, std::move(found.entry), std::move(layout), false);
+}
+
+Reader::Reader(Parts& parts, Entry entry, Layout layout, bool bulk)
+    : parts_(parts),
+      entry_(std::make_shared<Entry>(std::move(entry))),
+      layout_(std::make_shared<Layout>(std::move(layout))),
+      bulk_(bulk) {}
+
+Reader::Fetch::~Fetch() {
+  if (!done.is_set() && !task.done()) task.cancel({rt::CancelKind::user, "the chunk is no longer needed"});
+}
+
+std::shared_ptr<Reader::Fetch> Reader::begin(size_t number, bool cached) {
+  std::shared_ptr<Fetch>& fetch = window_[number];
+  if (fetch != nullptr) return fetch;
+  fetch = std::make_shared<Fetch>();
+  const ChunkCache::Key key{layout_->digest, number};
+  if (Chunk chunk = bulk_ ? nullptr : parts_.cache.find(key)) {
+    ++parts_.totals.cache_hits;
+    fetch->result = std::move(chunk);
+    fetch->done.set();
+    return fetch;
+  }
+  fetch->task = parts_.context.background.spawn(
+      "blob fetch", [&parts = parts_, entry = entry_, layout = layout_, number](rt::Cx& cx) {
+        return fetch_chunk(cx, parts, entry, layout, number);
+      });
+  fetch->task.then([&parts = parts_, weak = std::weak_ptr(fetch), key, cached](rt::Outcome<Chunk> outcome) {
+    const std::shared_ptr<Fetch> wanted = weak.lock();
+    if (wanted == nullptr) return;
+    wanted->result = std::move(outcome).result();
+    if (wanted->result && cached) parts.cache.insert(key, *wanted->result);
+    wanted->done.set();
+  });
+  return fetch;
+}
+
+rt::Task<Result<Chunk>> Reader::chunk(rt::Cx& cx, size_t number, size_t last_wanted) {
+  ASPEN_CO_CHECK(cx.checkpoint());
+  const size_t last =
+      std::min({last_wanted, number + chunks_ahead(parts_, *entry_) - 1, layout_->chunks() - 1});
+  std::erase_if(window_,
+                [&](const auto& one) { return one.first < number || one.first >= number + kWindowChunks; });
+  // A scan of a large blob would only evict everything else.
+  const bool cached = !bulk_ && (last_wanted == number || layout_->size <= parts_.cache.bytes_max() / 2);
+  const std::shared_ptr<Fetch> fetch = begin(number, cached);
+  for (size_t ahead = number + 1; ahead <= last; ++ahead) begin(ahead, cached);
+  ASPEN_CO_CHECK(co_await fetch->done.wait(cx));
+  if (!fetch->result) window_.clear();
+  co_return fetch->result;
+}
+
+rt::Task<Result<Chunk>> Reader::insist(rt::Cx& cx, size_t number, size_t last_wanted) {
+  for (Retries retries(cx);;) {
+    const std::set<NodeId> holders = entry_->holders;
+    Result<Chunk> got = co_await chunk(cx, number, last_wanted);
+    if (got) co_return got;
+    Result<Found> found = co_await parts_.members.ask<Found>(cx, Lookup{layout_->digest});
+    if (!found && !is_transient(found.error())) co_return forward_error(std::move(found));
+    if (!found && !is_transient(got.error())) got = std::unexpected(found.error());  // it may have moved
+    if (found) entry_ = std::make_shared<Entry>(std::move(found->entry));
+    if (entry_->holders == holders) ASPEN_CO_CHECK(co_await retries.after(cx, got.error()));
+  }
+}
+
+rt::Task<Result<Bytes>> Reader::read(rt::Cx& cx, uint64_t offset, uint64_t length, bool fetch_beyond) {
+  const Layout& layout = *layout_;
+  offset = std::min(offset, layout.size);
+  if (length == 0 || length > layout.size - offset) length = layout.size - offset;
+  if (length > kCallBytesMax) {
+    co_return fail(Code::LIMIT_EXCEEDED, "the read is {} bytes; at most {}: read the blob in parts", length,
+                   kCallBytesMax);
+  }
+  const uint64_t end = offset + length;
+  // A short read at the start may be all that the program wants.
+  const bool sequential = std::exchange(position_, end) == offset && end >= layout.chunk_bytes;
+  Bytes bytes;
+  for (uint64_t at = offset; at < end;) {
+    const size_t number = at / layout.chunk_bytes;
+    const size_t last_wanted = fetch_beyond && sequential ? layout.chunks() : (end - 1) / layout.chunk_bytes;
+    ASPEN_CO_TRY(const Chunk got, co_await insist(cx, number, last_wanted));
+    const BytesView part = BytesView(*got).substr(at - layout.offset(number), end - at);
+    at += part.size();
+    if (at == layout.offset(number) + got->size()) window_.erase(number);
+    if (part.size() == length && length == got->size() && got.use_count() == 1) {
+      bytes = std::move(*got);
+    } else {
+      bytes.reserve(length);
+      bytes += part;
+    }
+  }
+  parts_.totals.read_bytes += length;
+  co_return bytes;
+}
+
+}  // namespace aspen::blob

@@ -1,0 +1,216 @@
+#include "core/modules/blob/server.h"
+
+#include "core/modules/blob/outside.h"
+
+namespace aspen::blob {
+namespace {
+
+Result<> authorize_some_read(const crypto::Membership& who) {
+  return reads_all_blobs(who) ? Result<>() : who.require_some(crypto::Permission::blob_read);
+}
+
+}  // namespace
+
+void Server::accept(net::Stream& stream) {
+  const net::Connection& connection = stream.connection();
+  std::erase_if(requests_, [](const auto& one) { return one.second.expired(); });
+  if (requests_.count(connection.peer()) >= kRequestsPerPeerMax)
+    return stream.reset(Code::OVERLOADED, "too many blob requests");
+  const Call call{Pipe::of(stream), connection.membership()};
+  requests_.emplace(connection.peer(), call.pipe);
+  parts_.context.background.spawn("blob request", [this, call](rt::Cx& cx) { return serve(cx, call); });
+}
+
+rt::Task<Result<>> Server::serve(rt::Cx& cx, Call call) {
+  const Result<> answered = co_await dispatch(cx, call);
+  if (!answered) call.pipe->send(codec::encode(Failed{answered.error()}));
+  call.pipe->end();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::dispatch(rt::Cx& cx, const Call& call) {
+  ASPEN_CO_TRY(const Bytes frame, co_await call.pipe->next(cx, kAnswerTime));
+  ASPEN_CO_TRY(const Request request, codec::decode<Request>(frame, "blob request"));
+  const auto well_named = [](const auto& one) {
+    if constexpr (requires { one.digest; }) return is_digest(one.digest);
+    return true;
+  };
+  if (!std::visit(well_named, request))
+    co_return fail(Code::PROTOCOL, "a blob request has an invalid digest");
+  co_return co_await std::visit([&](const auto& one) { return this->answer(cx, call, one); }, request);
+}
+
+Entry Server::shown(const Call& call, Entry entry) {
+  entry.hide_pins(call.who, parts_.wall_now());
+  const std::vector<NodeId> members = parts_.members.all();
+  std::erase_if(entry.holders, [&](const NodeId& node) { return std::ranges::count(members, node) == 0; });
+  return entry;
+}
+
+rt::Task<Result<Entry>> Server::readable(rt::Cx& cx, const Call& call, std::string digest) {
+  ASPEN_CO_CHECK(authorize_some_read(call.who));
+  ASPEN_CO_TRY(std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, Catalog::From::quorum));
+  if (!entry) co_return no_such_blob(digest);
+  ASPEN_CO_CHECK(entry->authorize_read(call.who, parts_.wall_now()));
+  co_return *std::move(entry);
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Lookup& request) {
+  ASPEN_CO_TRY(const Entry entry, co_await readable(cx, call, request.digest));
+  Layout layout;
+  if (request.with_index) {
+    ASPEN_CO_TRY(layout, co_await parts_.catalog.layout(cx, entry));
+  }
+  call.pipe->send(codec::encode(Found{shown(call, entry), std::move(layout.index)}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Read& request) {
+  if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
+  ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  Result<Bytes> bytes = co_await parts_.files.read(cx, request.digest, request.offset, request.length);
+  if (!bytes && bytes.error().code == Code::IO) keeper_.review(request.digest, 0, true);
+  if (!bytes) co_return forward_error(std::move(bytes));
+  parts_.files.touch(request.digest);
+  parts_.totals.served_bytes += bytes->size();
+  call.pipe->send(codec::encode(Done{}));
+  call.pipe->send(*std::move(bytes));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Upload& request) {
+  ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
+  if (uploads_ >= kUploadsMax) co_return fail(Code::OVERLOADED, "the member is receiving {} blobs", uploads_);
+  if (request.majority <= std::min<size_t>(request.replicas, parts_.members.all().size()) / 2)
+    co_return fail(Code::UNAVAILABLE, "the sender does not know all members yet");
+  // With two members, a put needs both.
+  if (request.majority < parts_.members.all().size()) ASPEN_CO_CHECK(keeper_.check_staying());
+  const size_t sole = request.majority == 1 ? 1 : 0;
+  keeper_.sole_uploads += sole;
+  ++uploads_;
+  const Result<> received =
+      co_await receive(cx, call, {request.replicas, request.majority, pin, request.ttl});
+  --uploads_;
+  keeper_.sole_uploads -= sole;
+  co_return received;
+}
+
+rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request) {
+  Files& files = parts_.files;
+  ASPEN_CO_CHECK(co_await files.load(cx));
+  ASPEN_CO_CHECK(files.check_space(1));
+  Files::Draft draft(files, parts_.chunk_bytes);
+  for (;;) {
+    call.pipe->send(codec::encode(Done{}));
+    const TimeNs until = cx.after(upload_idle_);
+    Result<Bytes> frame = co_await call.pipe->next(cx, upload_idle_);
+    if (!frame && cx.now() >= until) {
+      co_return fail(Code::UNAVAILABLE,
+                     "the upload was idle for {} s and was dropped; put the blob again, without such a pause",
+                     upload_idle_ / kSecond);
+    }
+    ASPEN_CO_TRY(const Bytes chunk, std::move(frame));
+    if (chunk.empty()) break;
+    ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
+  }
+  const Layout layout = draft.finish();
+  const auto add = [&](Entry& entry) -> Result<bool> {
+    entry.replicas = std::max(entry.replicas, request.replicas);
+    ASPEN_CHECK(keeper_.enlist(entry));
+    ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now()));
+    return true;
+  };
+  ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, layout.digest));
+  if (request.majority > 1) keeper_.trust_others(layout.digest);
+  ASPEN_CO_CHECK(co_await draft.install(cx, layout));
+  Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
+  keeper_.review(layout.digest, kStragglerTime);  // by then the other holders are listed, or are missing
+  if (!entry) co_return forward_error(std::move(entry));
+  call.pipe->send(codec::encode(Found{shown(call, *std::move(entry))}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ListBlobs& request) {
+  ASPEN_CO_CHECK(authorize_some_read(call.who));
+  ASPEN_CO_TRY(Page page, co_await parts_.catalog.page(cx, request.after, Catalog::From::quorum));
+  // The position of a page reveals a digest, so a page ends at one that the caller may see.
+  for (;;) {
+    std::erase_if(page.entries,
+                  [&](const Entry& entry) { return !entry.authorize_read(call.who, parts_.wall_now()); });
+    if (!page.entries.empty() || page.next.empty()) break;
+    ASPEN_CO_TRY(page, co_await parts_.catalog.page(cx, page.next, Catalog::From::quorum));
+  }
+  if (!page.next.empty()) page.next = page.entries.back().digest;
+  for (Entry& entry : page.entries) entry = shown(call, std::move(entry));
+  call.pipe->send(codec::encode(page));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& request) {
+  ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
+  bool visible = false;
+  const auto change = [&](Entry& entry) -> Result<bool> {
+    visible = entry.authorize_read(call.who, parts_.wall_now()) ||
+              std::ranges::any_of(
+                  entry.pins, [&](const Pin& one) { return one.name == pin && one.live(parts_.wall_now()); });
+    if (request.remove) {
+      entry.unpin(pin, parts_.wall_now());
+      return true;
+    }
+    // Otherwise a pin would give access to any blob whose digest the caller knows.
+    if (!visible) ASPEN_CHECK(entry.authorize_read(call.who, parts_.wall_now()));
+    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
+    return true;
+  };
+  ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, request.digest, change));
+  call.pipe->send(codec::encode(Found{visible ? shown(call, entry) : Entry{.digest = request.digest}}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Collect& request) {
+  ASPEN_CO_CHECK(call.who.require(crypto::Permission::blob_write, ""));
+  Freed freed;
+  Page page;
+  do {
+    ASPEN_CO_TRY(page, co_await parts_.catalog.page(cx, page.next, Catalog::From::quorum));
+    for (const Entry& entry : page.entries) {
+      if (!entry.collectable(parts_.wall_now(), request.grace)) continue;
+      ASPEN_CO_TRY(const bool erased, co_await keeper_.collect(cx, entry.digest, request.grace));
+      freed.blobs += erased;
+      freed.bytes += erased ? entry.size : 0;
+    }
+  } while (!page.next.empty());
+  call.pipe->send(codec::encode(freed));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutside& request) {
+  ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
+  ASPEN_CO_TRY(const std::string store, store_of(request.location));
+  ASPEN_CO_CHECK(module::authorize(call.who, module::Action::call, store));
+  ASPEN_CO_TRY(const Layout layout, co_await index_outside(cx, parts_, request.location));
+  const auto add = [&](Entry& entry) -> Result<bool> {
+    // Moving a blob that others have pinned would let the caller take it from them.
+    const auto own = [&](const Pin& one) {
+      return call.who.allows(crypto::Permission::blob_write, one.name);
+    };
+    if (entry.location.empty() || std::ranges::all_of(entry.pins, own)) entry.location = request.location;
+    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
+    return true;
+  };
+  ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, layout.digest, add, &layout));
+  call.pipe->send(codec::encode(Found{shown(call, entry)}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Tend& request) {
+  if (!call.who.is_member() && request.chore != Chore::damaged)
+    co_return fail(Code::PERMISSION_DENIED, "only members move and delete copies of blobs");
+  if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
+  ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  ASPEN_CO_CHECK(co_await keeper_.tend(cx, request.digest, request.chore));
+  call.pipe->send(codec::encode(Done{}));
+  co_return Result<>();
+}
+
+}  // namespace aspen::blob

@@ -1,0 +1,44 @@
+// A member's end of the blob subprotocol. It checks every request against the caller's ticket.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/blob/keeper.h"
+
+namespace aspen::blob {
+
+class Server {
+ public:
+  Server(Parts& parts, Keeper& keeper) : parts_(parts), keeper_(keeper) {}
+  void accept(net::Stream& stream);
+  void set_upload_idle(DurationNs time) { upload_idle_ = time; }
+
+ private:
+  struct Call {
+    std::shared_ptr<Pipe> pipe;
+    crypto::Membership who;
+  };
+  rt::Task<Result<>> serve(rt::Cx& cx, Call call);
+  rt::Task<Result<>> dispatch(rt::Cx& cx, const Call& call);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Lookup& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Read& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Upload& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const ListBlobs& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const SetPin& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Collect& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const LinkOutside& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Tend& request);
+  rt::Task<Result<>> receive(rt::Cx& cx, const Call& call, Upload request);
+  rt::Task<Result<Entry>> readable(rt::Cx& cx, const Call& call, std::string digest);
+  // As the caller may see it, and without holders that have been removed from the cluster.
+  Entry shown(const Call& call, Entry entry);
+
+  Parts& parts_;
+  Keeper& keeper_;
+  // A request counts until both its stream and its task have ended.
+  std::multimap<NodeId, std::weak_ptr<Pipe>> requests_;
+  size_t uploads_ = 0;
+  DurationNs upload_idle_ = kUploadIdleTime;
+};
+
+}  // namespace aspen::blob

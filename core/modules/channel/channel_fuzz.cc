@@ -1,0 +1,52 @@
+// Decodes the input as a channel message, and feeds a valid one to the state that would receive it.
+#include <cstdlib>
+
+#include "core/modules/channel/inbox.h"
+#include "core/modules/channel/outbox.h"
+#include "core/modules/channel/value.h"
+
+namespace aspen::channel {
+namespace {
+
+void fuzz_inbox(const Batch& batch) {
+  Inbox inbox({1, kMessageOverheadBytes});
+  TimeNs now = 0;
+  for (const Delivery& one : batch.messages) {
+    if (check_channel(one.channel) && !(check_pattern(one.channel) && matches(one.channel, one.channel)))
+      std::abort();
+    const auto payload = std::make_shared<Payload>(Bytes(one.channel), Bytes(one.data), one.sequence);
+    for (const Target& target : one.targets)
+      inbox.receive({{}, target.subscription}, target, payload, now += kSecond,
+                    static_cast<Overflow>(one.sequence % 5));
+  }
+  while (!inbox.empty()) inbox.read(0, now);
+  if (inbox.bytes() != 0) std::abort();
+}
+
+void fuzz_outbox(const Ack& ack) {
+  Feeds all;
+  Outbox outbox(all, {.record = {}, .membership = {.roles = crypto::kRoleClient, .scope = ""}});
+  outbox.add("a", {.subscription = 1, .delivery = DeliveryClass::reliable, .group = "g"}, 0);
+  std::vector<Feed*> feeds;
+  all.routes.match("a", feeds);
+  for (uint64_t sequence = 1; sequence <= 4; ++sequence) {
+    outbox.append(*feeds.at(0), {std::make_shared<Payload>("a", "x", sequence)}, 0);
+    if (sequence == 2) outbox.take_frame();
+  }
+  outbox.acknowledge(ack, 0);
+  if (!codec::decode<Batch>(outbox.take_frame(), "output") || outbox.has_unsent()) std::abort();
+}
+
+}  // namespace
+}  // namespace aspen::channel
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace aspen;
+  using namespace aspen::channel;
+  const BytesView bytes = as_bytes(data, size);
+  if (!codec::refused_or_canonical<WireMessage>(bytes)) std::abort();
+  if (const auto batch = codec::decode<Batch>(bytes, "input")) fuzz_inbox(*batch);
+  if (const auto ack = codec::decode<Ack>(bytes, "input")) fuzz_outbox(*ack);
+  if (const auto json = cbor_to_json(bytes); json && !json_to_cbor(*json)) std::abort();
+  return 0;
+}

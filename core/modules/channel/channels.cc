@@ -1,0 +1,171 @@
+#include "core/modules/channel/channels.h"
+
+#include "core/modules/channel/keeper.h"
+#include "core/modules/channel/publisher.h"
+#include "core/modules/channel/rejoin_period.h"
+
+namespace aspen::channel {
+namespace {
+
+std::vector<Bytes> list_of(Bytes data) {
+  std::vector<Bytes> one;
+  one.push_back(std::move(data));
+  return one;
+}
+
+class ChannelModule final : public Channels {
+ public:
+  ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role)
+      : role_(role),
+        policies_(context, mesh,
+                  [this](bool changed) {
+                    publisher_.on_policies_read(changed);
+                    subscriber_.pause_for_policies();
+                    if (changed) keeper_.retained().on_policies_changed();
+                  }),
+        publisher_(context, mesh, policies_),
+        subscriber_(context, mesh, policies_),
+        keeper_(context, mesh, policies_, subscriber_),
+        rejoin_(context, mesh) {
+    mesh.listen([this](const mesh::Change& change) {
+      policies_.on_change(change);
+      publisher_.on_change(change);
+      subscriber_.on_change(change);
+    });
+  }
+
+  const char* name() const override { return "channels"; }
+  std::vector<net::Subprotocol> subprotocols() override {
+    return {{.id = module::kChannel,
+             .required_roles = crypto::kRoleClient,
+             .on_stream = [this](net::Stream& stream) { accept(stream); },
+             .on_datagram = [this](net::Connection& from,
+                                   BytesView datagram) { subscriber_.on_datagram(from, datagram); }}};
+  }
+  rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
+    if (role_.restarted) ASPEN_CO_CHECK(rejoin_.begin());
+    co_return role_.member ? keeper_.start() : Result<>();
+  }
+  rt::Task<Result<>> stop(rt::Cx& cx) override {
+    rejoin_.end();
+    subscriber_.stop();
+    return publisher_.stop(cx);
+  }
+  module::Counters status() const override {
+    module::Counters counters{{"retained", keeper_.size()}};
+    publisher_.add_status(counters);
+    subscriber_.add_status(counters);
+    return counters;
+  }
+  void on_connected(net::Connection& connection) override { publisher_.on_connected(connection.peer()); }
+  void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) override {
+    publisher_.end_allowances();
+  }
+  Intake& intake() { return publisher_; }
+
+  module::Ordered<> publish_with(std::string channel, std::vector<Bytes> messages,
+                                 PublishOptions options) override {
+    return publisher_.publish({std::move(channel), std::move(messages)}, {std::move(options.headers)},
+                              options.no_wait);
+  }
+  module::Ordered<> publish_stamped(std::string channel, Bytes data, Stamp stamp) override {
+    return publisher_.publish({std::move(channel), list_of(std::move(data))}, {.stamp = std::move(stamp)},
+                              false);
+  }
+  module::Ordered<Report> publish_report(std::string channel, Bytes data, PublishOptions options) override {
+    return publisher_.publish_report({std::move(channel), list_of(std::move(data))}, std::move(options));
+  }
+  module::Ordered<> flush_with(bool handled) override {
+    return publisher_.flush(handled ? Flush::handled : Flush::received);
+  }
+  module::Ordered<> flush() override { return publisher_.flush(Flush::live_nodes); }
+
+  rt::Task<Result<uint64_t>> subscribe_with(rt::Cx& cx, std::string pattern,
+                                            SubscribeOptions options) override {
+    return subscriber_.subscribe(cx, std::move(pattern), std::move(options));
+  }
+  module::Ordered<> acknowledge(uint64_t subscription) override {
+    return module::ready<void>(subscriber_.acknowledge(subscription));
+  }
+  module::Ordered<Statistics> statistics(uint64_t subscription) override {
+    return module::ready<Statistics>(subscriber_.statistics(subscription));
+  }
+  rt::Task<Result<std::vector<Message>>> next(rt::Cx& cx, uint64_t subscription,
+                                              uint32_t count_max) override {
+    return subscriber_.next(cx, subscription, count_max);
+  }
+  rt::Task<Result<>> barrier(rt::Cx& cx, uint64_t subscription) override {
+    return subscriber_.barrier(cx, subscription);
+  }
+  void close(uint64_t subscription) override { subscriber_.close(subscription); }
+
+  rt::Task<Result<uint64_t>> produce(rt::Cx& cx, std::string channel, ProducerOptions options) override {
+    return publisher_.produce(cx, std::move(channel), std::move(options));
+  }
+  module::Ordered<> send(uint64_t producer, std::vector<Bytes> values, PublishOptions options) override {
+    return publisher_.publish({.messages = std::move(values), .producer = producer},
+                              {std::move(options.headers)}, options.no_wait);
+  }
+  module::Ordered<> set_snapshot(uint64_t producer, Bytes state) override {
+    return publisher_.publish({.messages = list_of(std::move(state)), .producer = producer, .snapshot = true},
+                              {}, false);
+  }
+  rt::Task<Result<std::vector<ConsumerInfo>>> consumers(rt::Cx& cx, uint64_t producer,
+                                                        uint32_t active_min) override {
+    return publisher_.consumers(cx, producer, active_min);
+  }
+  void close_producer(uint64_t producer) override { publisher_.close_producer(producer); }
+
+  rt::Task<Result<>> set_policy(rt::Cx& cx, std::string pattern, Policy policy) override {
+    policy.pattern = std::move(pattern);
+    return policies_.set(cx, std::move(policy));
+  }
+  rt::Task<Result<>> remove_policy(rt::Cx& cx, std::string pattern) override {
+    return policies_.remove(cx, std::move(pattern));
+  }
+  rt::Task<Result<std::vector<Policy>>> policies(rt::Cx& cx) override { return policies_.list(cx); }
+  rt::Task<Result<>> set_subnet_rules(rt::Cx& cx, std::vector<std::string> rules) override {
+    return policies_.set_subnet_rules(cx, {std::move(rules)});
+  }
+  rt::Task<Result<SubnetRules>> subnet_rules(rt::Cx& cx) override { return policies_.subnet_rules(cx); }
+  rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx) override {
+    return policies_.subnet_nodes(cx);
+  }
+
+ private:
+  void accept(net::Stream& stream) {
+    stream.on_frame([this, &stream](const Bytes& frame) {
+      stream.on_frame(nullptr);
+      if (const Result<> served = serve(stream, frame); !served)
+        stream.reset(served.error().code, served.error().message);
+    });
+  }
+  Result<> serve(net::Stream& stream, const Bytes& frame) {
+    ASPEN_TRY(const FirstFrame first, codec::decode<FirstFrame>(frame, "first channel frame"));
+    if (const auto* open = std::get_if<Open>(&first)) return subscriber_.accept(stream, *open);
+    if (const auto* request = std::get_if<HistoryRequest>(&first)) return keeper_.accept(stream, *request);
+    const uint64_t subscription = std::get<TailRequest>(first).subscription;
+    ASPEN_CHECK(stream.send(codec::encode(publisher_.tail(stream.connection().peer(), subscription))));
+    stream.finish();
+    return {};
+  }
+
+  const Role role_;
+  PolicyStore policies_;
+  Publisher publisher_;
+  Subscriber subscriber_;
+  Keeper keeper_;
+  RejoinPeriod rejoin_;
+};
+
+}  // namespace
+
+Intake& intake_of(Channels& channels) {
+  return static_cast<ChannelModule&>(channels).intake();
+}
+
+std::unique_ptr<Channels> Channels::make(const module::Context& context, mesh::Mesh& mesh, Role role) {
+  return std::make_unique<ChannelModule>(context, mesh, role);
+}
+
+}  // namespace aspen::channel

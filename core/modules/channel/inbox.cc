@@ -1,0 +1,249 @@
+#include "core/modules/channel/inbox.h"
+
+#include "core/base/mutant.h"
+
+namespace aspen::channel {
+
+Outcome Inbox::receive(const Origin& origin, const Target& target, std::shared_ptr<Payload> payload,
+                       TimeNs now, Overflow overflow) {
+  Source& source = sources_.try_emplace(origin, origin, target.base).first->second;
+  source.forgotten = false;
+  // What the publisher has given to another member is not missed.
+  if (terms_.redelivers()) source.position = std::max(source.position, target.base);
+  if (target.position <= source.position && !ASPEN_MUTANT("channel-delivers-resent"))
+    return Outcome::delivered;
+  const uint64_t gap = target.position - source.position - 1;
+  const bool full = payload && count_ > 0 && exceeds(count_ + 1, bytes_ + payload->cost());
+  if (payload && overflow == Overflow::disconnect &&
+      (full || (gap > 0 && terms_.delivery != DeliveryClass::lossy)))
+    state_ = ReaderState::disconnected;
+  if (disconnected()) {
+    ++totals_.missed;
+    return Outcome::queue_full;
+  }
+  source.position = target.position;
+  source.missed += gap;
+  totals_.missed += gap;
+  if (!payload) return Outcome::denied;
+  if (was_retained(origin, *payload) || (target.kind == MessageKind::live && repeats_stamp(*payload)))
+    return Outcome::delivered;
+  if (full && overflow == Overflow::drop_newest) {
+    ++source.missed;
+    ++totals_.missed;
+    return Outcome::queue_full;
+  }
+
+  if (heads_.empty()) unread_since_ = now;
+  source.bytes += payload->cost();
+  bytes_ += payload->cost();
+  ++count_;
+  source.items.push_back(
+      {std::move(payload), ++arrivals_, std::exchange(source.missed, 0), target.position, target.kind});
+  if (source.items.size() == 1) heads_.emplace(arrivals_, &source);
+  if (overflow == Overflow::automatic && target.overrun && frozen(now)) trim(source);
+  bound(overflow, now);
+  return Outcome::delivered;
+}
+
+bool Inbox::exceeds(size_t count, size_t bytes) const {
+  return bytes > terms_.window || (terms_.messages_max > 0 && count > terms_.messages_max);
+}
+
+void Inbox::bound(Overflow overflow, TimeNs now) {
+  const bool abandoned = overflow == Overflow::automatic && frozen(now);
+  const size_t bytes_max = abandoned ? terms_.window * kFrozenWindowsMax : kWindowBytes * kInboxWindowsMax;
+  while (count_ > 1 && (bytes_ > bytes_max || (overflow == Overflow::drop_oldest && exceeds(count_, bytes_))))
+    drop_oldest(choose_victim());
+}
+
+bool Inbox::repeats_stamp(const Payload& payload) {
+  if (!payload.extras || !payload.extras->stamp) return false;
+  const Stamp& stamp = *payload.extras->stamp;
+  const std::pair key(stamp.daemon, stamp.life);
+  for (const auto* table : {&stamps_, &older_stamps_}) {
+    if (const auto last = table->find(key); last != table->end() && stamp.sequence <= last->second)
+      return true;
+  }
+  stamps_[key] = stamp.sequence;
+  if (stamps_.size() > kStampsMax) older_stamps_ = std::exchange(stamps_, {});
+  return false;
+}
+
+bool Inbox::was_retained(const Origin& origin, const Payload& payload) const {
+  if (retained_through_.empty() || ASPEN_MUTANT("channel-retained-repeats")) return false;
+  const auto through = retained_through_.find({origin, payload.channel});
+  return through != retained_through_.end() && payload.sequence <= through->second;
+}
+
+void Inbox::prepend(std::vector<Message> retained) {
+  for (Message& message : retained) {
+    retained_through_[{{message.publisher, message.session}, message.channel}] = message.sequence;
+    message.kind = MessageKind::retained;
+    retained_.push_back(std::move(message));
+  }
+  heads_.clear();
+  for (auto& [origin, source] : sources_) {
+    uint64_t missed = 0;
+    for (auto item = source.items.begin(); item != source.items.end();) {
+      if (!was_retained(origin, *item->payload)) {
+        (item++)->missed += std::exchange(missed, 0);
+        continue;
+      }
+      missed += item->missed;
+      source.bytes -= item->payload->cost();
+      bytes_ -= item->payload->cost();
+      --count_;
+      short_of_credit_.insert(origin);
+      item = source.items.erase(item);
+    }
+    source.missed += missed;
+    if (!source.items.empty()) heads_.emplace(source.items.front().arrival, &source);
+  }
+}
+
+void Inbox::trim(Source& source) {
+  while (source.items.size() > 1) {
+    const size_t cost = source.items.front().payload->cost();
+    if (source.bytes - cost < terms_.window && bytes_ - cost < terms_.window * kCreditWindows &&
+        !exceeds(source.items.size(), 0))
+      break;
+    drop_oldest(source);
+  }
+}
+
+// Prefers a publisher with a later message, which can report the loss.
+Inbox::Source& Inbox::choose_victim() {
+  constexpr size_t kCandidatesMax = 256;
+  auto head = heads_.begin();
+  for (size_t i = 0; i < kCandidatesMax && head != heads_.end(); ++i, ++head) {
+    if (head->second->items.size() > 1) return *head->second;
+  }
+  return *heads_.begin()->second;
+}
+
+void Inbox::drop_oldest(Source& source) {
+  ++totals_.missed;
+  const bool has_more = source.items.size() > 1;
+  const uint64_t lost = pop(source).missed + (ASPEN_MUTANT("channel-drop-not-counted") ? 0 : 1);
+  (has_more ? source : *heads_.begin()->second).items.front().missed += lost;
+}
+
+Inbox::Item Inbox::pop(Source& source) {
+  Item item = std::move(source.items.front());
+  source.items.pop_front();
+  --count_;
+  source.bytes -= item.payload->cost();
+  bytes_ -= item.payload->cost();
+  auto head = heads_.extract(item.arrival);
+  if (!source.items.empty()) {
+    head.key() = source.items.front().arrival;
+    heads_.insert(std::move(head));
+  } else if (source.forgotten) {
+    sources_.erase(sources_.find(source.origin));
+  }
+  return item;
+}
+
+void Inbox::begin_read(TimeNs now) {
+  // The next read acknowledges a whole batch, so a reliable group's stays at one message.
+  if (read_count_ == 0 || terms_.redelivers()) return;
+  const auto elapsed = static_cast<size_t>(std::max<DurationNs>(now - read_at_, 1));
+  const size_t fitting = read_count_ * static_cast<size_t>(kReadTime) / elapsed;
+  default_count_ = std::clamp<size_t>(fitting, 1, std::min(2 * read_count_, kReadCountDefaultMax));
+  read_count_ = 0;
+}
+
+std::vector<Message> Inbox::read(size_t count_max, TimeNs now) {
+  thawed_ |= frozen(now);
+  const size_t count = count_max == 0 ? default_count_ : std::min(count_max, kReadCountMax);
+  const size_t bytes_before = bytes_;
+  std::vector<Message> batch;
+  batch.reserve(std::min(count, retained_.size() + count_));
+  for (; !retained_.empty() && batch.size() < count; retained_.pop_front())
+    batch.push_back(std::move(retained_.front()));
+  while (!empty() && batch.size() < count && bytes_before - bytes_ < kReadBytes) {
+    Source& source = *heads_.begin()->second;
+    const Origin origin = source.origin;
+    const Item item = pop(source);
+    Payload& payload = *item.payload;
+    const bool shared = item.payload.use_count() > 1;
+    Message& message = batch.emplace_back(shared ? Bytes(payload.channel) : std::move(payload.channel),
+                                          shared ? Bytes(payload.data) : std::move(payload.data), origin.node,
+                                          origin.session, payload.sequence, item.missed, item.kind);
+    if (payload.extras) {
+      message.headers = payload.extras->headers;
+      message.stamp = payload.extras->stamp;
+      if (message.stamp) message.cause = message.stamp->cause;
+    }
+    if (terms_.redelivers()) unhandled_.try_emplace(origin, item.position);
+  }
+  totals_.delivered += batch.size();
+  for (const Message& message : batch) totals_.delivered_bytes += message.data.size();
+  unreported_count_ += batch.size();
+  unreported_bytes_ += bytes_before - bytes_;
+  if (!ASPEN_MUTANT("channel-slow-is-frozen")) unread_since_ = now;
+  read_at_ = now;
+  read_count_ = batch.size();
+  return batch;
+}
+
+Receipt Inbox::receipt(const Origin& origin, TimeNs now) {
+  const Source& source = sources_.at(origin);
+  auto free_space = [](uint64_t limit, uint64_t used) { return limit - std::min(limit, used); };
+  const uint64_t credit =
+      std::min(free_space(terms_.window, source.bytes), free_space(terms_.window * kCreditWindows, bytes_));
+  if (credit < terms_.window || frozen(now)) short_of_credit_.insert(origin);
+  const ReaderState state = state_ == ReaderState::reading && frozen(now) ? ReaderState::frozen : state_;
+  Receipt made{terms_.subscription, source.position, credit, state,
+               free_space(terms_.messages_max, source.items.size())};
+  if (const auto first = unhandled_.find(origin); first != unhandled_.end()) {
+    made.handled = first->second - 1;
+  } else if (terms_.redelivers()) {
+    made.handled = source.items.empty() ? source.position : source.items.front().position - 1;
+  }
+  return made;
+}
+
+std::vector<Origin> Inbox::acknowledge() {
+  std::vector<Origin> origins;
+  for (const auto& [origin, position] : std::exchange(unhandled_, {})) origins.push_back(origin);
+  return origins;
+}
+
+std::vector<Origin> Inbox::close() {
+  if (!disconnected()) state_ = ReaderState::closed;
+  std::vector<Origin> origins;
+  origins.reserve(sources_.size());
+  for (const auto& [origin, source] : sources_) origins.push_back(origin);
+  return origins;
+}
+
+bool Inbox::report_is_urgent() const {
+  return thawed_ || unreported_bytes_ >= terms_.window / 8 ||
+         (terms_.messages_max > 0 && unreported_count_ >= terms_.messages_max / 8);
+}
+
+Statistics Inbox::statistics() const {
+  Statistics now = totals_;
+  now.queued = count_ + retained_.size();
+  now.queued_bytes = bytes_;
+  now.publishers = sources_.size();
+  return now;
+}
+
+std::set<Origin> Inbox::take_short_of_credit() {
+  thawed_ = false;
+  unreported_bytes_ = 0;
+  unreported_count_ = 0;
+  return std::exchange(short_of_credit_, {});
+}
+
+void Inbox::forget(const Origin& origin) {
+  const auto found = sources_.find(origin);
+  if (found == sources_.end()) return;
+  short_of_credit_.erase(origin);
+  found->second.forgotten = true;
+  if (found->second.items.empty()) sources_.erase(found);
+}
+
+}  // namespace aspen::channel

@@ -1,0 +1,114 @@
+// The unread messages of one subscription, in order of arrival, and its position in each publisher's feed.
+// Discards duplicates, counts gaps and computes credit. Sans-I/O.
+//
+// Thread safety: none.
+#pragma once
+
+#include <deque>
+#include <list>
+
+#include "core/modules/channel/payload.h"
+#include "core/modules/channel/protocol.h"
+
+namespace aspen::channel {
+
+// One session of a publisher.
+struct Origin {
+  NodeId node;
+  uint64_t session = 0;
+
+  auto operator<=>(const Origin&) const = default;
+};
+
+class Inbox {
+ public:
+  explicit Inbox(Terms terms) : terms_(std::move(terms)) {}
+
+  // A null `payload` is a message that was refused: it is acknowledged, and neither delivered nor missed.
+  Outcome receive(const Origin& origin, const Target& target, std::shared_ptr<Payload> payload, TimeNs now,
+                  Overflow overflow = Overflow::automatic);
+  // Puts retained messages first. Live ones that are not newer are discarded. Requires: nothing was read.
+  void prepend(std::vector<Message> retained);
+  // The reader has finished its last batch and asks for the next; that sizes the default batch.
+  void begin_read(TimeNs now);
+  // `count_max` 0: the default.
+  std::vector<Message> read(size_t count_max, TimeNs now);
+  // In a reliable group, marks all that was read as handled. Returns the publishers that need a receipt.
+  std::vector<Origin> acknowledge();
+  // Later receipts say so. Returns all publishers.
+  std::vector<Origin> close();
+
+  // Requires: knows(origin).
+  Receipt receipt(const Origin& origin, TimeNs now);
+  // The publishers whose last receipt was for less than a whole window. They get another after a read.
+  std::set<Origin> take_short_of_credit();
+  // Whether those should get it now instead of after kProgressInterval.
+  bool report_is_urgent() const;
+
+  bool knows(const Origin& origin) const { return sources_.contains(origin); }
+  uint64_t position(const Origin& origin) const { return knows(origin) ? sources_.at(origin).position : 0; }
+  // Drops the position. Unread messages stay.
+  void forget(const Origin& origin);
+
+  uint64_t arrivals() const { return arrivals_; }
+  // Whether the first so many arrivals were read or dropped.
+  bool has_read(uint64_t arrivals) const { return heads_.empty() || heads_.begin()->first > arrivals; }
+  bool empty() const { return heads_.empty() && retained_.empty(); }
+  size_t bytes() const { return bytes_; }
+  bool disconnected() const { return state_ == ReaderState::disconnected; }
+  uint64_t missed() const { return totals_.missed; }
+  Statistics statistics() const;
+  const Terms& terms() const { return terms_; }
+
+ private:
+  struct Item {
+    std::shared_ptr<Payload> payload;
+    uint64_t arrival = 0;
+    uint64_t missed = 0;
+    uint64_t position = 0;
+    MessageKind kind = MessageKind::live;
+  };
+  struct Source {
+    Origin origin;
+    uint64_t position = 0;
+    std::deque<Item> items = {};
+    size_t bytes = 0;
+    bool forgotten = false;
+    uint64_t missed = 0;  // since the last item
+  };
+
+  bool frozen(TimeNs now) const { return !heads_.empty() && now - unread_since_ >= kFreezeTime; }
+  bool exceeds(size_t count, size_t bytes) const;
+  bool was_retained(const Origin& origin, const Payload& payload) const;
+  bool repeats_stamp(const Payload& payload);
+  void bound(Overflow overflow, TimeNs now);
+  void trim(Source& source);
+  Source& choose_victim();
+  void drop_oldest(Source& source);
+  // Destroys a forgotten source with its last item.
+  Item pop(Source& source);
+
+  Terms terms_;
+  std::map<Origin, Source> sources_;
+  std::map<uint64_t, Source*> heads_;  // by the arrival of their first item
+  std::set<Origin> short_of_credit_;
+  std::map<Origin, uint64_t> unhandled_;  // the first position that was read and not acknowledged
+  std::list<Message> retained_;
+  std::map<std::pair<Origin, std::string>, uint64_t> retained_through_;  // sequences, by channel
+  // The last sequence by daemon and life. When the first table is full, it replaces the second.
+  std::map<std::pair<std::string, uint64_t>, uint64_t> stamps_, older_stamps_;
+  ReaderState state_ = ReaderState::reading;  // or closed, or disconnected
+  Statistics totals_;
+  size_t count_ = 0;
+  size_t unreported_count_ = 0;
+  uint64_t arrivals_ = 0;
+  size_t bytes_ = 0;
+  size_t unreported_bytes_ = 0;
+  bool thawed_ = false;
+  TimeNs unread_since_ = 0;
+  TimeNs read_at_ = 0;
+  size_t read_count_ = 0;  // of the batch that the reader works on
+  size_t default_count_ = 1;
+};
+
+}  // namespace aspen::channel

@@ -1,0 +1,130 @@
+// Routes a node's messages to the outboxes of the nodes that subscribe to them. Sans-I/O.
+//
+// The subscriptions of a failed node stay routed, so that it learns what it missed if it returns.
+//
+// Thread safety: none.
+#pragma once
+
+#include "core/module/series.h"
+#include "core/modules/channel/outbox.h"
+#include "core/modules/channel/policy.h"
+
+namespace aspen::channel {
+
+// The messages of one call.
+struct Publication {
+  std::string channel = {};
+  std::vector<Bytes> messages = {};
+  std::shared_ptr<const Extras> extras = {};
+  std::shared_ptr<Tally> tally = {};  // requires one message
+  uint64_t producer = 0;
+  bool snapshot = false;  // the one message replaces the producer's snapshot
+
+  size_t cost() const;
+};
+
+// The sending end of a typed stream.
+struct Producer {
+  std::string channel;
+  std::shared_ptr<const ProducerOptions> options;
+  std::set<uint64_t> admitted = {};     // by Feed::serial; used if selective()
+  std::vector<SharedPayload> log = {};  // the snapshot, then the messages since
+  size_t log_bytes = 0;
+  TimeNs paid_at = 0;  // when the egress limit will have allowed all that was sent
+
+  bool selective() const { return options->consumers_max > 0 || !log.empty(); }
+  void charge(size_t bytes, TimeNs now);
+};
+
+// `live_nodes` ignores failures; `handled` also waits for reliable groups' acknowledgements.
+enum class Flush : uint8_t { live_nodes, received, handled };
+
+class Router {
+ public:
+  // Both outlive the router.
+  Router(const PolicyTable& policies, const mesh::Peer& self) : policies_(policies), self_(self) {}
+
+  // Follows the catalog. For a peer that is not routed yet, `change` needs no offers.
+  void update(const mesh::Change& change, TimeNs now);
+  void on_policies_changed() { feeds_.changed = true; }
+  // After subscriptions changed, redelivers in queue groups and admits consumers.
+  void rebalance(TimeNs now);
+  // Applies the time limits. Call it every kCloseTime while expiring().
+  void expire(TimeNs now);
+  bool expiring() const { return expiring_; }
+
+  // Moves all messages to the matching feeds. False: it has to wait, and has moved none.
+  // Errors: PERMISSION_DENIED; of a producer, CANCELLED and LIMIT_EXCEEDED.
+  Result<bool> try_publish(Publication& publication, TimeNs now);
+  // The cost that can be published on a channel before a publish has to wait; 0 if it is not allowed.
+  size_t free_space(const std::string& channel) const;
+  // Messages were refused after their calls had completed. The next flush fails.
+  void note_refusal(const Error& why);
+  // Whether no outbox holds a message up to `sequence`. Errors: UNAVAILABLE, once live nodes have theirs and
+  // a reliable subscription has not.
+  Result<bool> flushed(uint64_t sequence, Flush level, TimeNs now);
+  // Whether every outcome is known, or its node is unresponsive.
+  bool complete(const Tally& tally, TimeNs now);
+
+  // Errors: PERMISSION_DENIED, LIMIT_EXCEEDED.
+  Result<uint64_t> open_producer(std::string channel, ProducerOptions options);
+  void close_producer(uint64_t id) { producers_.erase(id); }
+  // Errors: CANCELLED (it is closed).
+  Result<Producer*> producer(uint64_t id);
+  std::vector<ConsumerInfo> consumers(const Producer& producer, TimeNs now);
+
+  // The nodes whose outbox was filled, changed or removed since the last call.
+  std::set<NodeId> take_changed() { return std::exchange(changed_, {}); }
+  Outbox* find(const NodeId& node);
+  const std::map<NodeId, Outbox>& outboxes() const { return outboxes_; }
+  const mesh::Peer& self() const { return self_; }
+  uint64_t sequence() const { return sequence_; }
+  void add_status(std::map<std::string, uint64_t>& counters, TimeNs now) const;
+
+ private:
+  struct Audience {
+    std::vector<Feed*> singles;
+    std::map<std::string_view, std::vector<Feed*>> groups;
+    std::vector<std::pair<Feed*, Outcome>> refused;
+  };
+
+  // The feeds that match a channel. `producer` may be null.
+  Audience audience(const std::string& channel, const Producer* producer) const;
+  // Empty if the message is not meant for the feed; `pending` if the feed may have it.
+  std::optional<Outcome> judge(const Feed& feed, const Policy& policy, const std::string& channel,
+                               const Producer* producer) const;
+  bool must_wait(const Audience& audience, const Policy& policy, bool direct, TimeNs now) const;
+  void distribute(const Audience& audience, std::span<const SharedPayload> payloads, const Policy& policy,
+                  bool direct, TimeNs now);
+  std::vector<SharedPayload> number(Publication& publication, const Producer* producer);
+  void replay(Feed& feed, const SharedPayload& payload, MessageKind kind, TimeNs now);
+
+  // router_groups.cc
+  Feed& choose(const std::vector<Feed*>& members, TimeNs now) const;
+  Feed* successor(const std::string& group, const Payload& payload, TimeNs now) const;
+  void redeliver(TimeNs now);
+  void expire_orphans(TimeNs now);
+  Result<bool> orphans_flushed(uint64_t sequence, bool handled);
+
+  // router_producers.cc
+  Result<bool> try_produce(Publication& publication, const Policy& policy, TimeNs now);
+  void admit(Producer& producer, TimeNs now);
+  void catch_up(Producer& producer, Feed& feed, TimeNs now);
+
+  const PolicyTable& policies_;
+  const mesh::Peer& self_;
+  Feeds feeds_;
+  std::map<NodeId, Outbox> outboxes_;
+  std::map<uint64_t, Producer> producers_;
+  std::set<NodeId> changed_;
+  module::CounterByName sent_;
+  uint64_t sequence_ = 0;
+  uint64_t replayed_ = 0;  // with sequence_, bounds the position of every feed
+  uint64_t redelivered_ = 0;
+  uint64_t last_turn_ = 0;
+  uint64_t last_producer_ = 0;
+  bool orphans_lost_ = false;  // since the last flush that waited for acknowledgements
+  bool expiring_ = false;
+};
+
+}  // namespace aspen::channel

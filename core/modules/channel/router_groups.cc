@@ -1,0 +1,96 @@
+// The part of Router that serves queue groups.
+#include "core/base/utf8.h"
+#include "core/modules/channel/router.h"
+
+namespace aspen::channel {
+
+// Members with free space take turns. The first round starts at a random one, or else publishers that send a
+// single message would all choose the same.
+Feed& Router::choose(const std::vector<Feed*>& members, TimeNs now) const {
+  auto rank = [now](const Feed* feed) {
+    return std::tuple(!feed->outbox.live(), feed->frozen || feed->outbox.unresponsive(now), feed->full(),
+                      feed->turn);
+  };
+  Feed* best = members[self_.record.session % members.size()];
+  for (Feed* member : members) {
+    if (rank(member) < rank(best)) best = member;
+  }
+  return *best;
+}
+
+Feed* Router::successor(const std::string& group, const Payload& payload, TimeNs now) const {
+  // A closed producer keeps its conditions, but has no consumer limit: it admits nobody any more.
+  ProducerOptions conditions = payload.producer ? *payload.producer : ProducerOptions();
+  conditions.consumers_max = 0;
+  const Producer closed{payload.channel, std::make_shared<ProducerOptions>(std::move(conditions))};
+  const Producer* source = payload.producer ? &closed : nullptr;
+  for (const auto& [id, open] : producers_) {
+    if (open.options == payload.producer) source = &open;
+  }
+  const Audience all = audience(payload.channel, source);
+  const auto members = all.groups.find(group);
+  if (members == all.groups.end()) return nullptr;
+  Feed& member = choose(members->second, now);
+  return member.outbox.live() ? &member : nullptr;
+}
+
+// A failed member keeps its messages while there is no other, so that it gets no duplicates if it returns.
+void Router::redeliver(TimeNs now) {
+  for (auto& [node, outbox] : outboxes_) {
+    if (outbox.live()) continue;
+    for (const auto& [subscription, feed] : outbox.feeds()) {
+      if (!feed.terms.redelivers() || (feed.unhandled.empty() && feed.queue.empty())) continue;
+      const Feed::Entry& oldest = feed.unhandled.empty() ? feed.queue.front() : feed.unhandled.front();
+      if (successor(feed.terms.group, *oldest.payload, now) != nullptr) outbox.release(subscription);
+    }
+  }
+  const Orphan* stuck = nullptr;  // saves the search for a run of equal ones
+  auto route = [](const Orphan& one) {
+    return std::tie(one.group, one.payload->channel, one.payload->producer);
+  };
+  for (auto it = feeds_.orphans.begin(); it != feeds_.orphans.end();) {
+    const bool hopeless = stuck != nullptr && route(*stuck) == route(*it);
+    if (Feed* member = hopeless ? nullptr : successor(it->group, *it->payload, now)) {
+      member->turn = ++last_turn_;
+      replay(*member, it->payload, MessageKind::redelivered, now);
+      ++redelivered_;
+      it = feeds_.orphans.erase(it);
+    } else {
+      it->since = std::min(it->since, now);
+      stuck = &*it++;
+    }
+  }
+  expire_orphans(now);
+}
+
+void Router::expire_orphans(TimeNs now) {
+  size_t bytes = 0;
+  for (const Orphan& orphan : feeds_.orphans) bytes += orphan.payload->cost();
+  for (; !feeds_.orphans.empty(); feeds_.orphans.pop_front()) {
+    const Orphan& oldest = feeds_.orphans.front();
+    if (bytes <= kOrphanBytesMax && now - oldest.since < kFailedWindowTime) break;
+    bytes -= oldest.payload->cost();
+    ++feeds_.dropped;
+    orphans_lost_ = true;
+    if (oldest.flushed || feeds_.loss) continue;
+    feeds_.loss = Error(Code::UNAVAILABLE, Applied::MAYBE,
+                        fmt::format("queue group {} lost messages while it had no member",
+                                    quoted(oldest.group, module::kNameBytesMax)));
+  }
+}
+
+Result<bool> Router::orphans_flushed(uint64_t sequence, bool handled) {
+  if (handled && std::exchange(orphans_lost_, false))
+    return fail(Code::UNAVAILABLE, "a queue group lost unacknowledged messages while it had no member");
+  const Orphan* unreported = nullptr;
+  for (Orphan& orphan : feeds_.orphans) {
+    if (orphan.payload->sequence > sequence) continue;
+    if (handled) return false;
+    if (!std::exchange(orphan.flushed, true)) unreported = &orphan;
+  }
+  if (unreported == nullptr) return true;
+  return fail(Code::UNAVAILABLE, "queue group {} has no member; its messages wait one minute for a new one",
+              quoted(unreported->group, module::kNameBytesMax));
+}
+
+}  // namespace aspen::channel

@@ -1,0 +1,119 @@
+#include "core/modules/channel/sender.h"
+
+#include "core/base/log.h"
+#include "core/module/peer_table.h"
+
+namespace aspen::channel {
+
+Sender::Sender(const module::Context& context, Router& router, NodeId node, std::function<void()> on_change)
+    : context_(context),
+      router_(router),
+      node_(node),
+      on_change_(std::move(on_change)),
+      timer_(context.executor, [this] { pump(); }) {}
+
+void Sender::pump() {
+  Outbox* outbox = router_.find(node_);
+  if (outbox == nullptr) return;
+  const TimeNs now = context_.executor.now();
+  if (!outbox->was_attached()) disconnect(Error(Code::CANCELLED, "the subscriptions were replaced"));
+  if (stream_ == nullptr && now >= connect_at_) connect(*outbox);
+
+  if (accepted_ && stream_->buffered() < buffered_) outbox->note_progress(now);
+  if (accepted_ && outbox->has_lossy()) send_lossy(*outbox);
+  while (stream_ != nullptr && outbox->has_unsent() && stream_->buffered() < kStreamBytes) {
+    send(outbox->take_frame());
+  }
+  if (stream_ == nullptr) {
+    if (outbox->live() && !outbox->feeds().empty()) timer_.arm(connect_at_);
+    return;
+  }
+  buffered_ = stream_->buffered();
+  // A stream does not signal partial progress, and an Ack can arrive before its buffer is released.
+  const bool draining = outbox->has_unsent() && !outbox->unresponsive(now);
+  const DurationNs idle = outbox->has_lossy() ? kProgressInterval : kRedialDelayMax;
+  if (outbox->bytes() > 0) timer_.arm(now + (draining ? 2 * kMillisecond : idle));
+}
+
+void Sender::send_lossy(Outbox& outbox) {
+  net::Connection& connection = stream_->connection();
+  const size_t free_space = kStreamBytes - std::min(kStreamBytes, stream_->buffered());
+  bool congested = false;  // the subscriber counts the datagrams that are skipped then
+  for (auto& frame : outbox.take_lossy(connection.datagram_bytes_max(module::kChannel), free_space,
+                                       context_.executor.now())) {
+    if (stream_ == nullptr) return;
+    if (!frame.datagram) {
+      send(std::move(frame.batch));
+    } else if (!congested) {
+      congested = !connection.send_datagram(module::kChannel, frame.batch);
+    }
+  }
+}
+
+void Sender::on_connected() {
+  connect_at_ = 0;
+  pump();
+}
+
+void Sender::connect(Outbox& outbox) {
+  connect_at_ = context_.executor.now() + redial_delay_;
+  redial_delay_ = std::min(2 * redial_delay_, kRedialDelayMax);
+  auto note = [this](const Error& why) {
+    log(LogLevel::debug, "cannot reach subscriber {}: {}", node_.short_string(), why.to_string());
+  };
+  net::Connection* connection = context_.peers.find(node_);
+  if (connection == nullptr) {
+    if (!outbox.live()) return;
+    if (const Result<> dialed = context_.peers.dial(node_); !dialed) note(dialed.error());
+    return;
+  }
+  const Result<net::Stream*> opened = connection->open_stream(module::kChannel);
+  if (!opened) return note(opened.error());
+  stream_ = *opened;
+  stream_->on_frame([this](const Bytes& frame) { receive(frame); });
+  stream_->on_close([this](const Error&) {
+    detach();
+    timer_.arm(connect_at_);
+    on_change_();
+  });
+  outbox.attach(connection->membership());
+  send(codec::encode(Open{context_.identity.session, outbox.session(), router_.self().record.tags}));
+}
+
+void Sender::disconnect(const Error& why) {
+  if (stream_ == nullptr) return;
+  stream_->on_frame(nullptr);
+  stream_->on_close(nullptr);
+  stream_->reset(why.code, why.message);
+  detach();
+}
+
+void Sender::detach() {
+  stream_ = nullptr;
+  accepted_ = false;
+  if (Outbox* outbox = router_.find(node_)) outbox->detach();
+}
+
+void Sender::send(Bytes frame) {
+  if (const Result<> sent = stream_->send(std::move(frame)); !sent) disconnect(sent.error());
+}
+
+void Sender::receive(const Bytes& frame) {
+  Outbox* outbox = router_.find(node_);
+  if (outbox == nullptr || !outbox->was_attached()) return;
+  const Result<Ack> ack = codec::decode<Ack>(frame, "channel acknowledgement");
+  if (!ack) {
+    disconnect(ack.error());
+  } else if (ASPEN_BUGGIFY("channel-stream-breaks")) {
+    disconnect(Error(Code::CONNECTION_LOST, "injected fault"));
+  } else {
+    accepted_ = true;
+    connect_at_ = std::min(connect_at_, context_.executor.now() + kProgressInterval);
+    redial_delay_ = kProgressInterval;
+    outbox->acknowledge(*ack, context_.executor.now());
+    on_change_();
+  }
+  pump();
+}
+
+}  // namespace aspen::channel

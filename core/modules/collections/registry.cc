@@ -1,0 +1,172 @@
+#include "core/modules/collections/registry.h"
+
+#include "core/base/log.h"
+
+namespace aspen::collections {
+namespace {
+
+constexpr DurationNs kRegisterRetry = kSecond;
+
+rt::Task<Result<std::vector<Endpoint>>> next_endpoints(rt::Cx& cx, Feed* feed) {
+  ASPEN_CO_TRY(const kv::ChangeSet changes, co_await feed->next(cx));
+  std::vector<Endpoint> endpoints;
+  for (const kv::Event& event : changes.events) {
+    if (event.record) {
+      ASPEN_CO_TRY(Listing listing, codec::decode<Listing>(event.record->value, "endpoint"));
+      endpoints.push_back(std::move(listing.endpoint));
+    } else {
+      endpoints.push_back({.address = event.key.substr(event.key.find('\0') + 1), .removed = true});
+    }
+  }
+  co_return endpoints;
+}
+
+}  // namespace
+
+// Its task is cancelled before it is destroyed, so the task checks for a cancel after every suspension.
+struct Registry::Entry {
+  std::string service;
+  Listing listing;
+  DurationNs ttl = 0;
+  std::shared_ptr<coord::Hold> hold;
+  rt::Join<> task;
+  std::optional<Result<>> outcome;  // empty until `listing` has been sent and answered
+  rt::Notify answered;
+};
+
+rt::Task<Result<>> Registry::stop(rt::Cx& cx) {
+  feeds_.clear();
+  std::vector<rt::Join<>> tasks;
+  while (!entries_.empty()) {
+    tasks.push_back(entries_.begin()->second->task);
+    withdraw(entries_.begin()->first);
+  }
+  for (rt::Join<>& task : tasks) (void)co_await task.wait(cx);
+  co_return Result<>();
+}
+
+module::Counters Registry::status() const {
+  return {{"endpoints", entries_.size()}, {"watches", feeds_.size()}, {"leases_lost_total", leases_lost_}};
+}
+
+rt::Task<Result<>> Registry::add(rt::Cx& cx, std::string service, std::string address,
+                                 module::Headers metadata, bool unhealthy, DurationNs ttl) {
+  const Bytes key = endpoint_key(service, address);
+  Endpoint endpoint{std::move(address), std::move(metadata), !unhealthy};
+  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
+  ASPEN_CO_CHECK(check_endpoint(endpoint));
+  if (ttl != 0 && (ttl < limits::kLeaseTtlMin || ttl > limits::kLeaseTtlMax)) {
+    co_return fail(Code::INVALID_ARGUMENT, "ttl must be from {} ms to {} s",
+                   limits::kLeaseTtlMin / kMillisecond, limits::kLeaseTtlMax / kSecond);
+  }
+  // Interrupting an earlier call would drop its claim, and remove the endpoint for a moment.
+  while (entries_.contains(key) && !entries_[key]->outcome) {
+    const std::shared_ptr<Entry> earlier = entries_[key];
+    ASPEN_CO_CHECK(co_await earlier->answered.wait(cx));
+  }
+  if (entries_.contains(key)) {
+    entries_[key]->task.cancel({rt::CancelKind::user, "the endpoint is updated"});
+  } else if (entries_.size() < kEndpointsMax) {
+    entries_[key] = std::make_shared<Entry>();
+  } else {
+    co_return fail(Code::LIMIT_EXCEEDED, "this node has registered {} endpoints, which is the limit",
+                   kEndpointsMax);
+  }
+  const std::shared_ptr<Entry> entry = entries_[key];
+  entry->service = std::move(service);
+  entry->listing = {.endpoint = std::move(endpoint), .session = context_.identity.session};
+  entry->ttl = ttl;
+  entry->outcome.reset();
+  entry->task = context_.background.spawn(
+      "register", [this, kept = entry.get()](rt::Cx& task) { return keep(task, kept); });
+  Result<> result;
+  while (result && !entry->outcome) result = co_await entry->answered.wait(cx);
+  result = entry->outcome.value_or(result);
+  if (!result && entry->hold) result.error().applied = Applied::MAYBE;  // the task retries an update
+  if (!entry->hold && entries_.contains(key) && entries_[key] == entry) withdraw(key);
+  co_return result;
+}
+
+rt::Task<Result<>> Registry::keep(rt::Cx& cx, Entry* entry) {
+  for (;;) {
+    const Result<> listed = co_await announce(cx, entry);
+    ASPEN_CO_CHECK(cx.checkpoint());
+    const std::string address = entry->listing.endpoint.address;
+    entry->outcome = listed;
+    entry->answered.notify_all();
+    if (listed) {
+      entry->listing.replace = false;
+      const std::shared_ptr<coord::Hold> hold = entry->hold;
+      ASPEN_CO_TRY(const bool lost, co_await hold->wait_lost(cx));
+      if (!lost) co_return Result<>();
+      ++leases_lost_;
+      log(LogLevel::warn, "the lease of endpoint {} was lost; registering it again", address);
+    } else if (listed.error().code == Code::ALREADY_EXISTS) {
+      co_return Result<>();
+    } else {
+      ASPEN_CO_CHECK(co_await cx.sleep(kRegisterRetry));
+    }
+  }
+}
+
+rt::Task<Result<>> Registry::announce(rt::Cx& cx, Entry* entry) {
+  ASPEN_CO_CHECK(cx.checkpoint());
+  entry->listing.attempt = ++attempts_;
+  std::vector<coord::Step> steps{{coord::Kind::registry, entry->service, codec::encode(entry->listing)}};
+  ASPEN_CO_TRY(std::unique_ptr<coord::Hold> hold, co_await client_.hold(cx, entry->ttl));
+  ASPEN_CO_CHECK(co_await hold->acquire(cx, std::move(steps)));
+  ASPEN_CO_CHECK(cx.checkpoint());
+  if (entry->hold) entry->hold->forget();
+  entry->hold = std::move(hold);
+  co_return Result<>();
+}
+
+void Registry::withdraw(const Bytes& key) {
+  const std::shared_ptr<Entry> entry = std::move(entries_.extract(key).mapped());
+  entry->task.cancel({rt::CancelKind::user, "the endpoint is deregistered"});
+  if (!entry->outcome) entry->outcome = Result<>(fail(Code::CANCELLED, "the endpoint was deregistered"));
+  entry->answered.notify_all();
+}
+
+rt::Task<Result<>> Registry::remove(rt::Cx& cx, std::string service, std::string address) {
+  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
+  ASPEN_CO_CHECK(module::check_name("address", address));
+  const Bytes key = endpoint_key(service, address);
+  if (!entries_.contains(key))
+    co_return fail(Code::NOT_FOUND, "this node has not registered {} for service \"{}\"", address, service);
+  const std::shared_ptr<coord::Hold> hold = entries_[key]->hold;
+  withdraw(key);
+  if (!hold) co_return Result<>();
+  const Result<> released = co_await hold->release(cx);
+  co_return !released && released.error().code == code::FENCED ? Result<>() : released;
+}
+
+rt::Task<Result<std::vector<Endpoint>>> Registry::lookup(rt::Cx& cx, std::string service,
+                                                         bool include_unhealthy, bool local) {
+  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
+  Feed feed(*context_.store, endpoint_key(service), {.initial = true, .local = local});
+  ASPEN_CO_CHECK(co_await feed.open(cx, coord::Kind::registry, service));
+  for (std::vector<Endpoint> found;;) {
+    ASPEN_CO_TRY(std::vector<Endpoint> page, co_await next_endpoints(cx, &feed));
+    if (page.empty()) co_return found;
+    for (Endpoint& endpoint : page) {
+      if (endpoint.healthy || include_unhealthy) found.push_back(std::move(endpoint));
+    }
+  }
+}
+
+rt::Task<Result<uint64_t>> Registry::watch(rt::Cx& cx, std::string service) {
+  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
+  auto feed = std::make_shared<Feed>(*context_.store, endpoint_key(service),
+                                     FeedOptions{.initial = true, .follow = true});
+  ASPEN_CO_CHECK(co_await feed->open(cx, coord::Kind::registry, service));
+  co_return feeds_.add(std::move(feed));
+}
+
+rt::Task<Result<std::vector<Endpoint>>> Registry::next(rt::Cx& cx, uint64_t id) {
+  const std::shared_ptr<Feed> feed = feeds_.find(id);
+  if (!feed) co_return std::vector<Endpoint>();
+  co_return co_await next_endpoints(cx, feed.get());
+}
+
+}  // namespace aspen::collections

@@ -1,0 +1,48 @@
+// The service registry for outside endpoints (docs/collections.md). A background task per endpoint writes
+// its row, and writes it again if the lease is lost. capi/api/registry.toml describes the operations.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/collections/endpoint.h"
+#include "core/modules/collections/feed.h"
+#include "core/modules/coord/client.h"
+
+namespace aspen::collections {
+
+class Registry final : public module::Module {
+ public:
+  Registry(const module::Context& context, coord::Client& client) : context_(context), client_(client) {}
+
+  const char* name() const override { return "registry"; }
+  std::vector<net::Subprotocol> subprotocols() override { return {}; }
+  rt::Task<Result<>> stop(rt::Cx& cx) override;
+  module::Counters status() const override;
+
+  rt::Task<Result<>> add(rt::Cx& cx, std::string service, std::string address, module::Headers metadata,
+                         bool unhealthy, DurationNs ttl);
+  rt::Task<Result<>> remove(rt::Cx& cx, std::string service, std::string address);
+  rt::Task<Result<std::vector<Endpoint>>> lookup(rt::Cx& cx, std::string service, bool include_unhealthy,
+                                                 bool local);
+
+  rt::Task<Result<uint64_t>> watch(rt::Cx& cx, std::string service);
+  rt::Task<Result<std::vector<Endpoint>>> next(rt::Cx& cx, uint64_t id);
+  void close(uint64_t id) { feeds_.close(id); }
+
+ private:
+  struct Entry;
+
+  rt::Task<Result<>> keep(rt::Cx& cx, Entry* entry);
+  rt::Task<Result<>> announce(rt::Cx& cx, Entry* entry);
+  // Ends the entry's task and drops its claim.
+  void withdraw(const Bytes& key);
+
+  const module::Context context_;
+  coord::Client& client_;
+  std::map<Bytes, std::shared_ptr<Entry>> entries_;  // by row key
+  Feeds<Feed> feeds_;
+  uint64_t attempts_ = 0;
+  uint64_t leases_lost_ = 0;
+};
+
+}  // namespace aspen::collections

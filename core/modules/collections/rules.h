@@ -1,0 +1,11 @@
+// How the state machine applies the steps of collections (protocol.h) and of the registry (endpoint.h).
+#pragma once
+
+#include "core/module/steps/object.h"
+
+namespace aspen::collections {
+
+extern const coord::Rules kCollectionRules;
+extern const coord::Rules kRegistryRules;
+
+}  // namespace aspen::collections

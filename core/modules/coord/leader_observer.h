@@ -1,0 +1,44 @@
+// Follows the leader of an election through a watch of its header row.
+//
+// It reports the current leader, then each new one. A reader that falls kLeadersBuffered changes behind, or
+// behind the store's compaction, skips to newer leaders.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <deque>
+
+#include "core/modules/coord/locks.h"
+#include "core/rt/event.h"
+
+namespace aspen::coord {
+
+Result<Leader> leader_of(const Header& header);
+
+class LeaderObserver {
+ public:
+  static constexpr size_t kLeadersBuffered = 256;
+
+  LeaderObserver(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
+
+  // Reads the current leader. Errors: WRONG_KIND.
+  rt::Task<Result<>> read(rt::Cx& cx);
+  // After read(); runs until cancelled.
+  rt::Task<Result<>> run(rt::Cx& cx);
+  // Empty once run() was cancelled.
+  rt::Task<Result<std::vector<Leader>>> next(rt::Cx& cx);
+
+ private:
+  rt::Task<Result<>> follow(rt::Cx& cx);
+  Result<> report(const std::optional<kv::Record>& row);
+
+  module::SystemStore& store_;
+  std::string name_;
+  uint64_t revision_ = 0;
+  uint64_t token_ = 0;  // reported last
+  std::deque<Leader> unread_;
+  std::optional<Result<>> ended_;
+  rt::Event ready_;
+};
+
+}  // namespace aspen::coord

@@ -1,0 +1,102 @@
+#include "core/modules/coord/lock_rules.h"
+
+#include "core/base/mutant.h"
+#include "core/module/system_store.h"
+
+namespace aspen::coord {
+namespace {
+
+// Per release, so that releasing kLockNamesMax locks fits one entry. Ticks make the remaining grants.
+constexpr size_t kLockGrantsMax = 32;
+
+Bytes lock_holder_key(const Object& object, uint64_t token) {
+  return module::system_key(module::Area::coord_line, object.name()) + '\0' + 'h' + sortable(token);
+}
+
+Result<Bytes> grant_lock(Object& object, LockState& state, ClaimId id, uint64_t token,
+                         const LockRequest& request) {
+  Bytes outcome = codec::encode(LockGrant{token, request.count});
+  ASPEN_CHECK(object.grant(id, outcome));
+  ASPEN_CHECK(object.put(lock_holder_key(object, token), sortable(id.lease)));
+  state.taken += request.count;
+  state.token = token;
+  state.value = request.value;
+  return outcome;
+}
+
+Result<> advance_lock_line(Object& object, LockState state) {
+  for (size_t grants = 0; state.taken < state.permits; ++grants) {
+    ASPEN_TRY(const std::optional<Claim> next, object.first_waiter());
+    if (!next) break;
+    ASPEN_TRY(const LockRequest request, codec::decode<LockRequest>(next->data, "lock request"));
+    if (request.count > state.permits - state.taken) break;
+    if (grants == kLockGrantsMax) {
+      object.set_due(object.now());
+      break;
+    }
+    ASPEN_CHECK(grant_lock(object, state, next->id, next->position, request));
+  }
+  object.state() = object.claims() == 0 ? Bytes() : codec::encode(state);
+  return {};
+}
+
+Result<Bytes> request_lock(Object& object, const Step& step) {
+  ASPEN_TRY(const LockRequest request, codec::decode<LockRequest>(step.body, "lock request"));
+  ASPEN_TRY(LockState state, decode_state(object.state(), LockState{.permits = request.permits}));
+  if (request.permits != state.permits) {
+    return fail(Code::INVALID_ARGUMENT,
+                "{} is in use with {} permits, not {}; use the same number everywhere",
+                describe(step.kind, step.name), state.permits, request.permits);
+  }
+  if (request.count > state.permits) {
+    return fail(Code::INVALID_ARGUMENT, "cannot take {} permits of {}, which has {}", request.count,
+                describe(step.kind, step.name), state.permits);
+  }
+  ASPEN_TRY(const std::optional<Claim> known, object.find(step.claim));
+  if (known || std::exchange(state.requested, object.index()) == object.index()) {
+    return fail(Code::INVALID_ARGUMENT, "{} is named twice; name each lock once",
+                describe(step.kind, step.name));
+  }
+  Bytes reply;
+  const bool first = object.waiters() == 0 || ASPEN_MUTANT("coord-lock-passes-waiters");
+  if (first && request.count <= state.permits - state.taken) {
+    ASPEN_TRY(reply, grant_lock(object, state, step.claim, object.index(), request));
+  } else if (request.waits) {
+    ASPEN_CHECK(object.wait(step.claim, step.body));
+  } else {
+    return fail(Code::IN_USE, "{} is held", describe(step.kind, step.name));
+  }
+  object.state() = codec::encode(state);
+  return reply;
+}
+
+Result<> release_lock(Object& object, const Claim& claim) {
+  ASPEN_TRY(LockState state, decode_state<LockState>(object.state()));
+  if (!claim.waiting) {
+    ASPEN_TRY(const LockGrant grant, codec::decode<LockGrant>(claim.data, "lock grant"));
+    state.taken -= grant.count;
+    ASPEN_CHECK(object.erase(lock_holder_key(object, grant.token)));
+  }
+  return advance_lock_line(object, std::move(state));
+}
+
+Result<> resume_lock_grants(Object& object) {
+  ASPEN_TRY(LockState state, decode_state<LockState>(object.state()));
+  return advance_lock_line(object, std::move(state));
+}
+
+}  // namespace
+
+// Whoever cleans up a full disk may need a lock for it.
+const Rules kLockRules{request_lock, release_lock, resume_lock_grants, [](const Step&) { return false; }};
+
+Result<> check_fence(Object& object, uint64_t token) {
+  ASPEN_TRY(const std::optional<Bytes> lease, object.get(lock_holder_key(object, token)));
+  ASPEN_TRY(const bool holds, lease ? object.alive(from_sortable(*lease)) : Result<bool>(false));
+  if (holds || ASPEN_MUTANT("coord-fence-ignored")) return {};
+  return fail(code::FENCED,
+              "fencing token {} is stale: it does not hold {}, and nothing was written; acquire it again",
+              token, describe(object.kind(), object.name()));
+}
+
+}  // namespace aspen::coord

@@ -1,0 +1,92 @@
+#include "core/modules/copies/asker.h"
+
+#include "core/module/disk.h"
+#include "core/module/exchange.h"
+#include "core/module/peer_table.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::copies {
+
+bool may_pass(const Error& error) {
+  return error.retryable() || error.code == Code::SHUTDOWN || error.code == Code::CANCELLED;
+}
+
+std::vector<NodeId> Asker::members() const {
+  std::vector<NodeId> nodes;
+  for (const crypto::TicketPeer& member : context_.peers.members()) {
+    if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
+  }
+  std::ranges::sort(nodes, {}, [this](const NodeId& node) {
+    return std::tuple(context_.peers.find(node) == nullptr, node != answered_last_, node);
+  });
+  if (context_.disk->has_home()) nodes.insert(nodes.begin(), context_.identity.id());
+  return nodes;
+}
+
+rt::Task<Result<Reply>> Asker::ask(rt::Cx& cx, NodeId node, Request request, DurationNs time) {
+  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<Bytes>> {
+    const Result<net::Connection*> connection = co_await context_.peers.connect(task, node);
+    if (!connection) co_return std::unexpected(connection.error());
+    if (!(*connection)->version(module::kCopies))
+      co_return fail(Code::UNSUPPORTED, "member {} runs an older release", node.short_string());
+    co_return co_await module::exchange(task, **connection, module::kCopies, codec::encode(request), time);
+  };
+  const Result<Bytes> bytes = co_await rt::timeout(cx, time, attempt);
+  ASPEN_CO_CHECK(cx.checkpoint());
+  if (!bytes && bytes.error().code == Code::UNSUPPORTED) co_return std::unexpected(bytes.error());
+  if (!bytes) {
+    co_return fail(Code::UNAVAILABLE, "member {} does not answer: {}", node.short_string(),
+                   bytes.error().message);
+  }
+  ASPEN_CO_TRY(Reply reply, codec::decode<Reply>(*bytes, "reply about copies"));
+  if (const Failed* failed = std::get_if<Failed>(&reply)) co_return std::unexpected(failed->error);
+  co_return reply;
+}
+
+rt::Task<Result<std::map<NodeId, Result<Reply>>>> Asker::ask_all(rt::Cx& cx, std::set<NodeId> nodes,
+                                                                 Request request, DurationNs time) {
+  std::map<NodeId, Result<Reply>> replies;
+  std::erase_if(doubted_until_, [&](const auto& one) { return one.second <= cx.now(); });
+  rt::Region asking(cx);
+  for (const NodeId& node : nodes) {
+    Result<Reply>& reply = replies[node] =
+        fail(Code::UNAVAILABLE, "member {} was not asked", node.short_string());
+    asking.spawn("ask member", [&, node](rt::Cx& task) -> rt::Task<Result<>> {
+      // A client connects on demand.
+      const bool doubted = doubted_until_.contains(node) ||
+                           (context_.disk->has_home() && context_.peers.find(node) == nullptr);
+      const TimeNs until = task.after(time);
+      reply = co_await ask(task, node, request, doubted ? std::min(time, kDoubtTime) : time);
+      if (reply) doubted_until_.erase(node);
+      if (!reply && !doubted && task.now() >= until && node != context_.identity.id())
+        doubted_until_[node] = task.after(kDoubtPeriod);
+      co_return Result<>();
+    });
+  }
+  co_await asking.close();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  co_return replies;
+}
+
+rt::Task<Result<Reply>> Asker::ask_any(rt::Cx& cx, Request request, DurationNs time) {
+  Error last(Code::UNAVAILABLE, "no member is known");
+  int weight = 0;  // what a member says explains more than that another one is old, or away
+  for (const NodeId& node : members()) {
+    Result<Reply> reply = co_await ask(cx, node, request, time);
+    if (reply) answered_last_ = node;
+    if (reply || cx.cancelled()) co_return reply;
+    const Error& error = reply.error();
+    const bool old = error.code == Code::UNSUPPORTED;
+    if (!old && !may_pass(error)) co_return reply;
+    const int own = old                                    ? 2
+                    : context_.peers.find(node) == nullptr ? 1
+                    : error.code == Code::NOT_LEADER       ? 3
+                                                           : 4;
+    if (own < weight) continue;
+    weight = own;
+    last = error;
+  }
+  co_return std::unexpected(last);
+}
+
+}  // namespace aspen::copies

@@ -1,0 +1,51 @@
+// A member's answers to requests about copies: it reports its own, and takes the census of all.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/copies/asker.h"
+#include "core/modules/copies/census.h"
+#include "core/modules/copies/hosting.h"
+
+namespace aspen::copies {
+
+// This member's parts in all groups but the store's.
+std::vector<Part> own_parts(node::Groups& groups);
+// Returns when the group's state here is current, or for ReadKind::index, when this member is known to lead.
+rt::Task<Result<>> confirm(rt::Cx& cx, node::Group& group, raft::ReadKind kind);
+
+class Inspector {
+ public:
+  Inspector(const module::Context& context, const Hosting& hosting, Asker& asker)
+      : context_(context), hosting_(hosting), asker_(asker) {}
+
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Inspect& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Check& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Vacate& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Accept& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Recover& request);
+  rt::Task<Result<Reply>> answer(rt::Cx& cx, const module::Caller& caller, const Forget& request);
+
+  rt::Task<Result<module::Shortfalls>> check(rt::Cx& cx, DurationNs patience);
+  // Of the last check() here.
+  const module::Shortfalls& last() const { return last_; }
+  std::optional<TimeNs> checked_at() const { return checked_at_; }
+
+ private:
+  // The store's members, linearizably.
+  rt::Task<Result<raft::Config>> current_members(rt::Cx& cx);
+  Result<> check_change(const module::Caller& caller) const;
+  rt::Task<Result<Census>> take_census(rt::Cx& cx, raft::Config members, std::set<NodeId> nodes,
+                                       Inspect request);
+  // Of all members, for what must not be decided on a part of them.
+  rt::Task<Result<Census>> take_whole_census(rt::Cx& cx);
+  rt::Task<Result<module::Shortfalls>> judge(rt::Cx& cx, const Census& census);
+
+  const module::Context context_;
+  const Hosting& hosting_;
+  Asker& asker_;
+  module::Shortfalls last_;
+  std::optional<TimeNs> checked_at_;
+};
+
+}  // namespace aspen::copies

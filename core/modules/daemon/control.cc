@@ -1,0 +1,216 @@
+#include "core/modules/daemon/control.h"
+
+#include "core/modules/channel/pattern.h"
+#include "core/modules/daemon/migration.h"
+#include "core/modules/daemon/placement/placer.h"
+#include "core/modules/daemon/sender.h"
+#include "core/modules/daemon/trouble.h"
+
+namespace aspen::daemon {
+namespace {
+
+// The host gives up a little before the caller, so that its error, which names the cause, arrives in time.
+DurationNs time_for_host(const rt::Cx& cx) {
+  const DurationNs left = std::clamp<DurationNs>(cx.deadline() - cx.now(), 0, kControlTimeMax);
+  return left - std::min(left / 4, kSecond);
+}
+
+// Losing a race against another writer means: read again.
+Result<> ignore_fenced(const Result<>& result) {
+  return !result && result.error().code == kFenced ? Result<>() : result;
+}
+
+}  // namespace
+
+Info describe(const std::string& name, const Stored& stored) {
+  const Record& record = stored.record;
+  const Ancestor parent = record.policy.ancestry.empty() ? Ancestor{} : record.policy.ancestry.front();
+  return {.name = name,
+          .kind = record.kind,
+          .host = stored.owner ? std::optional(record.host) : std::nullopt,
+          .epoch = record.epoch,
+          .phase = phase_of(stored),
+          .subscriptions = record.subscriptions,
+          .target = stored.owner && record.migration != 0 ? std::optional(record.target) : std::nullopt,
+          .is_volatile = record.settings.is_volatile,
+          .group = record.policy.group,
+          .exit_reason = record.exit.count > 0 ? exit_text(record.exit) : "",
+          .parent = parent.name,
+          .parent_position = parent.position,
+          .version = record.notes.version,
+          .problem = problem_of(name, stored)};
+}
+
+Result<> check_spawn(const Record& record) {
+  ASPEN_CHECK(module::check_name("daemon kind", record.kind));
+  const Settings& settings = record.settings;
+  if (settings.mailbox > kBacklogEventsMax)
+    return fail(Code::LIMIT_EXCEEDED, "the mailbox size is {}; at most {}", settings.mailbox,
+                kBacklogEventsMax);
+  if (settings.attempts_max > kAttemptsMax)
+    return fail(Code::LIMIT_EXCEEDED, "attempts_max is {}; at most {}", settings.attempts_max, kAttemptsMax);
+  if (settings.checkpoint_interval > kTimerDelayMax)
+    return fail(Code::LIMIT_EXCEEDED, "the checkpoint interval is over 10 years");
+  return check_placement(record.policy.placement);
+}
+
+rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<NodeId> on, bool wait) {
+  ASPEN_CO_CHECK(check_spawn(record));
+  if (record.nonce == 0) record.nonce = cx.env().random_u64();
+  std::optional<Error> failure;  // the first host's
+  for (std::string awaited;;) {
+    Result<Info> spawned = co_await spawn_once(cx, record, on);
+    if (spawned) co_return spawned;
+    const Error& error = spawned.error();
+    if (chosen_ && !on && error.code == code::REMOTE_ERROR && tried_.size() + 1 < kHostsTriedMax) {
+      tried_.insert(*chosen_);
+      if (!failure) failure = error;
+    } else if (error.code == Code::NOT_FOUND && failure) {
+      co_return overall<Info>(std::unexpected(*failure));
+    } else if (error.code == Code::NOT_FOUND && wait) {
+      awaited = error.message;
+      ASPEN_CO_CHECK(co_await back_off(cx, awaited));
+    } else {
+      if (!chosen_ && cx.cancelled() && !awaited.empty()) ASPEN_CO_CHECK(co_await back_off(cx, awaited));
+      co_return spawned;
+    }
+  }
+}
+
+rt::Task<Result<Info>> Control::spawn_once(rt::Cx& cx, const Record& record, std::optional<NodeId> on) {
+  for (;;) {
+    chosen_.reset();
+    ASPEN_CO_TRY(const Stored stored, overall(co_await storage_.read(cx)));
+    if (stored.record.epoch != 0 && stored.record.nonce == record.nonce) co_return describe(name_, stored);
+    if (stored.exists())
+      co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first", label(name_));
+    if (stored.life != 0 && !stored.owner)
+      ASPEN_CO_CHECK(ignore_fenced(co_await storage_.erase(cx, stored.revision)));
+    if (deaths_ >= deaths_max(record.settings)) {
+      co_return fail(code::REMOTE_ERROR,
+                     "{} hosts died while they started {}; its constructor or restore may be killing them",
+                     deaths_, label(name_));
+    }
+    ASPEN_CO_TRY(const NodeId host,
+                 overall(co_await services_.placer->choose(cx, name_, record, on, false, tried_)));
+    chosen_ = host;
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, host, Spawn{record, time_for_host(cx)}));
+    if (const auto* retry = std::get_if<Retry>(&answer); retry != nullptr && is_lost_connection(*retry))
+      ++deaths_;
+    if (const auto* started = std::get_if<Moved>(&answer)) {
+      services_.senders.stall(name_);  // it knows the host of a former life
+      Stored spawned{.record = record, .owner = Owner{}};
+      spawned.record.host = host;
+      spawned.record.epoch = started->epoch;
+      if (const mesh::Peer* peer = services_.mesh.peer(host))
+        spawned.record.notes.version = offer_of(*peer, record.kind).version;
+      co_return describe(name_, spawned);
+    }
+  }
+}
+
+rt::Task<Result<Statistics>> Control::inspect(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Inspect{stored.record.epoch}));
+    if (const auto* statistics = std::get_if<Statistics>(&answer)) co_return *statistics;
+  }
+}
+
+rt::Task<Result<Stored>> Control::save(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_TRY(const Stored before, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, before.record.host, Save{time_for_host(cx)}));
+    ASPEN_CO_TRY(Stored after, co_await storage_.find(cx));
+    if (std::holds_alternative<Reply>(answer) && after.life == before.life) co_return after;
+  }
+}
+
+rt::Task<Result<>> Control::subscribe(rt::Cx& cx, std::string pattern) {
+  ASPEN_CO_CHECK(channel::check_pattern(pattern));
+  ASPEN_CO_CHECK(module::authorize(services_.node.identity.membership, module::Action::subscribe, pattern));
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Subscribe{pattern}));
+    if (std::holds_alternative<Reply>(answer)) co_return Result<>();
+  }
+}
+
+rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other) {
+  or_other = or_other || !to;
+  for (std::optional<Error> failure;; to.reset()) {
+    Result<Migrated> moved = co_await migrate_once(cx, to);
+    if (moved || !or_other) co_return moved;
+    if (!chosen_ && failure) co_return std::unexpected(*failure);
+    if (!chosen_ || !is_fault_of_target(moved.error()) || tried_.size() + 1 >= kHostsTriedMax)
+      co_return moved;
+    tried_.insert(*chosen_);
+    if (!failure) failure = moved.error();
+  }
+}
+
+rt::Task<Result<Migrated>> Control::migrate_once(rt::Cx& cx, std::optional<NodeId> to) {
+  chosen_.reset();
+  for (;;) {
+    ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
+    NodeId target = stored.record.host;
+    if (to != target) {
+      ASPEN_CO_TRY(target,
+                   overall(co_await services_.placer->choose(cx, name_, stored.record, to, false, tried_)));
+    }
+    to = chosen_ = target;  // a retry must not move the daemon a second time
+    ASPEN_CO_TRY(const Answer answer,
+                 co_await ask(cx, stored.record.host, Migrate{target, time_for_host(cx)}));
+    if (const auto* moved = std::get_if<Moved>(&answer))
+      co_return Migrated{target, moved->epoch, moved->pause};
+  }
+}
+
+// Needs no host: removing the owner fences the instance, and its host then destroys it.
+rt::Task<Result<>> Control::stop(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
+  if (stored.life == 0) co_return fail(Code::NOT_FOUND, "{} does not exist", label(name_));
+  for (const uint64_t life = stored.life; stored.life == life;) {
+    const bool marked =
+        std::exchange(stored.record.phase, Phase::stopping) == Phase::stopping && !stored.owner;
+    stored.record.subscriptions.clear();  // the caller may lack the permission to write them
+    stored.record.policy.relations.clear();
+    auto step = marked ? storage_.erase(cx, stored.revision) : storage_.release(cx, stored);
+    ASPEN_CO_CHECK(overall(ignore_fenced(co_await std::move(step))));
+    maybe_applied_ = true;
+    services_.senders.stall(name_);
+    ASPEN_CO_TRY(stored, overall(co_await storage_.read(cx)));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<Stored>> Control::locate(rt::Cx& cx) {
+  for (const TimeNs began = cx.now();;) {
+    ASPEN_CO_TRY(Stored stored, overall(co_await storage_.find(cx)));
+    if (stored.hosted()) co_return stored;
+    ASPEN_CO_CHECK(overall(check_not_exited(name_, stored.record)));
+    // Hosts have had the time to try it again.
+    if (stored.record.failure && cx.now() - began >= kRestartDelayMin / 2 && phase_of(stored) == "diverged")
+      co_return overall<Stored>(std::unexpected(*failure_of(stored.record)));
+    ASPEN_CO_CHECK(co_await back_off(cx, why_unhosted(stored)));
+  }
+}
+
+rt::Task<Result<Answer>> Control::ask(rt::Cx& cx, NodeId host, Command command) {
+  ASPEN_CO_TRY(Answer answer, overall(co_await services_.links.ask(cx, host, name_, std::move(command))));
+  if (const auto* retry = std::get_if<Retry>(&answer)) {
+    maybe_applied_ = maybe_applied_ || retry->maybe_applied;
+    ASPEN_CO_CHECK(co_await back_off(cx, retry->reason));
+  }
+  co_return answer;
+}
+
+rt::Task<Result<>> Control::back_off(rt::Cx& cx, std::string reason) {
+  const Result<> slept = co_await cx.sleep(backoff_.next());
+  if (slept) co_return slept;
+  co_return std::unexpected(
+      Error(slept.error().code, maybe_applied_ ? Applied::MAYBE : Applied::NO,
+            fmt::format("{}, waiting for {}: {}", slept.error().message, label(name_), reason)));
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,43 @@
+// Decodes the input as a daemon message and as a stored row, and gives what is valid to an Inbox.
+#include <cstdlib>
+
+#include "core/modules/daemon/history.h"
+#include "core/modules/daemon/inbox.h"
+#include "core/modules/daemon/outputs.h"
+#include "core/modules/daemon/timers.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using namespace aspen;
+  using namespace aspen::daemon;
+  const BytesView bytes = as_bytes(data, size);
+  if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Row>(bytes)) std::abort();
+
+  Inbox inbox(1);
+  if (auto checkpoint = codec::decode<Checkpoint>(bytes, "input")) {
+    inbox.restore(*checkpoint);
+    Outputs().restore(*checkpoint);
+    Timers timers;
+    timers.restore(*checkpoint);
+    for (const Input& firing : timers.due(kNever)) timers.fire(firing, 0);
+  }
+  if (const auto row = codec::decode<Outcomes>(bytes, "input")) {
+    for (const Outcome& outcome : row->outcomes) {
+      if (compare(outcome, outcome) != Difference::none) std::abort();
+      if (match_outputs(outcome, outcome).size() != outcome.outputs.size()) std::abort();
+    }
+    History().expect(*row, 0);
+  }
+  std::ignore = verify_chain({Bytes(bytes)}, {""});
+  if (const auto batch = codec::decode<Batch>(bytes, "input")) std::ignore = inbox.replay(*batch);
+  Event event{.sequence = 1};
+  const auto request = codec::decode<Request>(bytes, "input");
+  if (request && std::holds_alternative<Event>(request->command)) event = std::get<Event>(request->command);
+
+  int answers = 0;
+  for (int i = 0; i < 2; ++i) inbox.offer({}, event, [&answers](const Answer&) { ++answers; });
+  const Batch accepted = inbox.seal();
+  inbox.commit(accepted);
+  while (inbox.backlog() > 0) inbox.finish({});
+  if (answers != 2 || accepted.inputs.size() > 1) std::abort();
+  return 0;
+}

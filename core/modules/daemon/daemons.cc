@@ -1,0 +1,257 @@
+#include "core/modules/daemon/daemons.h"
+
+#include "core/base/codes.h"
+#include "core/modules/daemon/control.h"
+#include "core/modules/daemon/placement/drainer.h"
+#include "core/modules/daemon/placement/edit.h"
+#include "core/modules/daemon/sender.h"
+#include "core/modules/daemon/server.h"
+#include "core/modules/daemon/snapshots.h"
+
+namespace aspen::daemon {
+namespace {
+
+class DaemonModule final : public Daemons {
+ public:
+  DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels)
+      : services_{context, mesh, channels, Links(context.peers, mesh), TaskSet(context.background)} {
+    mesh.listen([this](const mesh::Change& change) {
+      if (!change.peer.live()) services_.links.drop(change.peer.id());
+      const mesh::State state = change.peer.state;
+      if (state == mesh::State::suspect || state == mesh::State::failed) host_.on_suspected(change.peer.id());
+    });
+  }
+
+  const char* name() const override { return "daemon"; }
+
+  std::vector<net::Subprotocol> subprotocols() override {
+    net::Subprotocol protocol;
+    protocol.id = module::kDaemon;
+    protocol.on_stream = [this](net::Stream& stream) {
+      Links::accept(stream, std::bind_front(&Server::handle, &server_));
+    };
+    return {protocol};
+  }
+
+  rt::Task<Result<>> stop(rt::Cx& cx) override {
+    services_.tasks.cancel();
+    return host_.close(cx);
+  }
+
+  module::Counters status() const override {
+    module::Counters counters = host_.status();
+    counters["senders"] = services_.senders.size();
+    const Totals& totals = services_.totals;
+    totals.events.report(counters, "events_total", "kind");
+    for (const auto& [name, phase] : totals.migrating)
+      counters[module::series("migrating", "daemon", name)] = std::to_underlying(phase);
+    counters["event_failures_total"] = totals.event_failures;
+    counters["events_refused_total"] = totals.events_refused;
+    counters["outputs_total"] = totals.outputs;
+    counters["outputs_dropped_total"] = totals.outputs_dropped;
+    counters["quarantined_total"] = totals.quarantined;
+    counters["checkpoints_total"] = totals.checkpoints;
+    counters["snapshot_failures_total"] = totals.snapshot_failures;
+    counters["migrations_total"] = totals.migrations;
+    counters["migration_failures_total"] = totals.migration_failures;
+    return counters;
+  }
+
+  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
+                                           uint32_t version) override {
+    ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
+    ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
+    ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
+    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, version));
+    host_.queue(registration)->set_streams_restore(stream_restore);
+    Result<> announced = co_await services_.mesh.sync(cx);
+    if (announced) co_return registration;
+    host_.remove_kind(registration);
+    co_return forward_error(std::move(announced));
+  }
+
+  rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t registration) override {
+    const std::shared_ptr<WorkQueue> queue = host_.queue(registration);
+    if (!queue) co_return std::vector<Work>();
+    co_return co_await queue->next(cx);
+  }
+
+  void answer(uint64_t registration, uint64_t work, Bytes data) override {
+    if (const auto queue = host_.queue(registration)) queue->answer(work, std::move(data));
+  }
+
+  void fail(uint64_t registration, uint64_t work, std::string message) override {
+    if (const auto queue = host_.queue(registration)) {
+      queue->answer(work, std::unexpected(Error(code::REMOTE_ERROR, message.substr(0, kReasonBytesMax))));
+    }
+  }
+
+  void emit(uint64_t registration, uint64_t work, EffectKind kind, std::string name, Bytes data,
+            DurationNs delay, DurationNs period) override {
+    if (const auto queue = host_.queue(registration))
+      queue->emit(work, {kind, std::move(name), std::move(data), delay, period});
+  }
+
+  rt::Task<Result<>> write_state(rt::Cx& cx, uint64_t registration, uint64_t work, Bytes part) override {
+    ASPEN_CO_CHECK(co_await transfer(cx, registration, work, WorkKind::snapshot, std::move(part)));
+    co_return Result<>();
+  }
+
+  rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) override {
+    return transfer(cx, registration, work, WorkKind::restore, {});
+  }
+
+  void unregister(uint64_t registration) override { host_.remove_kind(registration); }
+  void retire(uint64_t registration) override { services_.drainer->retire(registration); }
+  Services& services() override { return services_; }
+  Host& host() override { return host_; }
+
+  rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,
+                                    SpawnOptions options) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    const Record record{.kind = kind, .settings = options.settings, .policy = options.policy};
+    if (!options.snapshot.empty()) {
+      if (!options.parent.empty())
+        co_return aspen::fail(Code::INVALID_ARGUMENT, "give a snapshot or a parent, not both");
+      co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(options.snapshot),
+                                    options.wait);
+    }
+    if (options.parent.empty())
+      co_return co_await Control(services_, name).spawn(cx, record, options.on, options.wait);
+    ASPEN_CO_TRY(Snapshot parent, co_await save_snapshot(cx, services_, options.parent));
+    co_return co_await spawn_from(cx, services_, name, record, options.on, std::move(parent), options.wait);
+  }
+
+  rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).find(cx));
+    co_return co_await describe_fully(cx, name, stored);
+  }
+
+  rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) override {
+    std::vector<Info> infos;
+    while (infos.empty()) {
+      ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, membership(), after));
+      if (page.empty()) break;
+      for (const auto& [name, stored] : page) {
+        if (!stored.exists()) continue;
+        ASPEN_CO_TRY(infos.emplace_back(), co_await describe_fully(cx, name, stored));
+      }
+      after = page.rbegin()->first;
+    }
+    co_return infos;
+  }
+
+  module::Ordered<Bytes> call_from(std::string name, Bytes data, std::string replayer) override {
+    return submit(name, std::move(data), true, replayer);
+  }
+
+  module::Ordered<> send_from(std::string name, Bytes data, std::string replayer) override {
+    return [sent = submit(name, std::move(data), false, replayer)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+      ASPEN_CO_CHECK(co_await sent(cx));
+      co_return Result<>();
+    };
+  }
+
+  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name).subscribe(cx, std::move(pattern));
+  }
+
+  rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name).migrate(cx, to);
+  }
+
+  rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name).stop(cx);
+  }
+
+  rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    co_return co_await Control(services_, name).inspect(cx);
+  }
+
+  rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, std::move(name)));
+    co_return SavedSnapshot{codec::encode(saved), saved.checkpoint.position, saved.checkpoint.state_bytes};
+  }
+
+  rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) override {
+    const Result<Snapshot> saved = codec::decode<Snapshot>(id, "snapshot id");
+    if (!saved) co_return aspen::fail(Code::INVALID_ARGUMENT, "{}", saved.error().message);
+    ASPEN_CO_CHECK(check_daemon(membership(), saved->name));
+    co_return co_await services_.storage(saved->name)
+        .read_state(cx, saved->checkpoint, saved->revision, offset);
+  }
+
+  rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
+                                                              uint64_t after) override {
+    ASPEN_CO_CHECK(co_await info(cx, name));
+    co_return co_await services_.storage(name).read_quarantine(cx, after);
+  }
+
+  rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) override {
+    ASPEN_CO_CHECK(co_await info(cx, name));
+    co_return co_await services_.storage(name).discard(cx, id);
+  }
+
+  module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
+                                                  std::vector<Bytes> data) override {
+    return module::ready(verify_chain(causes, data));
+  }
+
+ private:
+  const crypto::Membership& membership() const { return services_.node.identity.membership; }
+
+  // Also says if no host is left.
+  rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
+    Info info = describe(name, stored);
+    if (!stored.owner && is_alive(stored) && info.problem.empty()) {
+      ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
+      if (services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind).empty())
+        info.problem = fmt::format("{} cannot start: {}", label(name), why_unhosted(stored));
+    }
+    co_return info;
+  }
+
+  module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply,
+                                const std::string& replayer) {
+    module::Ordered<Bytes> sent = services_.senders.submit(name, std::move(data), wants_reply);
+    const std::shared_ptr<Instance> caller = replayer.empty() ? nullptr : host_.find(replayer);
+    if (!caller || caller->stage() != Instance::Stage::acquired) return sent;
+    return [sent = std::move(sent), caller, name](rt::Cx& cx) mutable -> rt::Task<Result<Bytes>> {
+      Result<Bytes> reply = aspen::fail(Code::OVERLOADED, "the node runs too many tasks");
+      const auto wait = [&](rt::Cx& task) -> rt::Task<Result<>> {
+        reply = co_await sent(task);
+        co_return Result<>();
+      };
+      const Result<> first =
+          co_await first_of(cx, wait, [&](rt::Cx& task) { return caller->watch_replay_call(task, name); });
+      if (!reply && !first && !cx.cancelled())
+        reply = std::unexpected(Error(first.error().code, reply.error().applied, first.error().message));
+      co_return reply;
+    };
+  }
+
+  rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t registration, uint64_t work, WorkKind kind,
+                                   Bytes part) {
+    const std::shared_ptr<WorkQueue> queue = host_.queue(registration);
+    if (!queue) co_return aspen::fail(Code::NOT_FOUND, "this node no longer hosts the daemon's kind");
+    co_return co_await queue->transfer(cx, work, kind, std::move(part));
+  }
+
+  Services services_;
+  Host host_{services_};
+  Server server_{services_, host_};
+};
+
+}  // namespace
+
+std::unique_ptr<Daemons> Daemons::make(const module::Context& context, mesh::Mesh& mesh,
+                                       channel::Channels& channels) {
+  return std::make_unique<DaemonModule>(context, mesh, channels);
+}
+
+}  // namespace aspen::daemon

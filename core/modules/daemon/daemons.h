@@ -1,0 +1,114 @@
+// Daemons: named, stateful event processors that survive their host and migrate while they run.
+//
+// A program hosts a kind by taking work from next_work() and answering each item. It runs the items of one
+// instance one at a time, in order; different instances are independent.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/channel/channels.h"
+#include "core/modules/daemon/placement/policy.h"
+#include "core/modules/daemon/types.h"
+
+namespace aspen::daemon {
+
+class Host;
+struct Services;
+
+struct SpawnOptions {
+  std::optional<NodeId> on = {};
+  Settings settings = {};
+  Policy policy = {};
+  std::vector<Bytes> snapshot = {};  // the parts of the initial state; or:
+  std::string parent = {};           // a daemon whose state is copied
+  bool wait = false;                 // for a host that fits
+};
+
+class Daemons : public module::Module {
+ public:
+  static std::unique_ptr<Daemons> make(const module::Context& context, mesh::Mesh& mesh,
+                                       channel::Channels& channels);
+
+  // Makes this node a host of `kind`. With `stream_restore`, a restore item has only the state's first part.
+  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
+                                                   uint32_t version) = 0;
+  rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) {
+    return register_host(cx, std::move(kind), false, 0);
+  }
+  // Waits for work; empty once the registration is closed.
+  virtual rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t registration) = 0;
+  virtual void answer(uint64_t registration, uint64_t work, Bytes data) = 0;
+  // The program's code raised. For an event, the caller gets REMOTE_ERROR and the daemon keeps running.
+  virtual void fail(uint64_t registration, uint64_t work, std::string message) = 0;
+  // Adds an Effect to an event. It takes place if the event is answered; an invalid one fails the event.
+  virtual void emit(uint64_t registration, uint64_t work, EffectKind kind, std::string name, Bytes data,
+                    DurationNs delay, DurationNs period) = 0;
+  // Adds a part to a snapshot, whose answer is the last part. Waits while the store is behind.
+  virtual rt::Task<Result<>> write_state(rt::Cx& cx, uint64_t registration, uint64_t work, Bytes part) = 0;
+  // The next part of a streamed restore; empty at the end.
+  virtual rt::Task<Result<Bytes>> read_state(rt::Cx& cx, uint64_t registration, uint64_t work) = 0;
+  // To its daemons, this is the death of their host.
+  virtual void unregister(uint64_t registration) = 0;
+  // Migrates its daemons first; work continues until then.
+  virtual void retire(uint64_t registration) = 0;
+  // For Fleet.
+  virtual Services& services() = 0;
+  virtual Host& host() = 0;
+
+  // Errors: NOT_FOUND (no live node hosts the kind), ALREADY_EXISTS, REMOTE_ERROR.
+  virtual rt::Task<Result<Info>> spawn_with(rt::Cx& cx, std::string kind, std::string name,
+                                            SpawnOptions options) = 0;
+  rt::Task<Result<Info>> spawn(rt::Cx& cx, std::string kind, std::string name, std::optional<NodeId> on) {
+    return spawn_with(cx, std::move(kind), std::move(name), {.on = on});
+  }
+  // The same with the options as the C API lists them.
+  rt::Task<Result<Info>> spawn_flat(rt::Cx& cx, std::string kind, std::string name, std::optional<NodeId> on,
+                                    bool is_volatile, uint32_t mailbox, bool reject_when_full,
+                                    bool restart_on_error, uint32_t attempts_max,
+                                    DurationNs checkpoint_interval, std::vector<Bytes> snapshot,
+                                    std::string parent, std::vector<std::string> tags, std::string spread,
+                                    std::string where, bool wait) {
+    return spawn_with(
+        cx, std::move(kind), std::move(name),
+        {on,
+         {is_volatile, mailbox, reject_when_full, restart_on_error, attempts_max, checkpoint_interval},
+         {.placement = {std::move(tags), std::move(spread), std::move(where)}},
+         std::move(snapshot),
+         std::move(parent),
+         wait});
+  }
+  virtual rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) = 0;
+  // One page of daemons whose names sort after `after`; empty at the end.
+  virtual rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) = 0;
+  // A node's events reach a daemon in order, each exactly once if it was acknowledged.
+  module::Ordered<Bytes> call(std::string name, Bytes data) {
+    return call_from(std::move(name), std::move(data), {});
+  }
+  // Completes when the event is durable, without waiting for the reply.
+  module::Ordered<> send(std::string name, Bytes data) {
+    return send_from(std::move(name), std::move(data), {});
+  }
+  // The same from a replayed event of this node's daemon `replayer`. They fail if the replay of `name` waits
+  // for that one.
+  virtual module::Ordered<Bytes> call_from(std::string name, Bytes data, std::string replayer) = 0;
+  virtual module::Ordered<> send_from(std::string name, Bytes data, std::string replayer) = 0;
+  virtual rt::Task<Result<>> subscribe(rt::Cx& cx, std::string name, std::string pattern) = 0;
+  // Without `to`, any other host of the kind. After a failure the daemon keeps running where it was.
+  virtual rt::Task<Result<Migrated>> migrate(rt::Cx& cx, std::string name, std::optional<NodeId> to) = 0;
+  // Ends the daemon and deletes its state.
+  virtual rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) = 0;
+
+  virtual rt::Task<Result<Statistics>> statistics(rt::Cx& cx, std::string name) = 0;
+  // Takes a checkpoint. read_snapshot() returns the part at `offset`; empty at the end.
+  virtual rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) = 0;
+  virtual rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) = 0;
+  // One page of the events that were set aside, with ids above `after`; empty at the end.
+  virtual rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
+                                                                      uint64_t after) = 0;
+  virtual rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) = 0;
+  // See verify_chain() in cause.h.
+  virtual module::Ordered<std::vector<CausalLink>> verify(std::vector<Bytes> causes,
+                                                          std::vector<Bytes> data) = 0;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,332 @@
+#include "core/modules/daemon/host.h"
+
+#include "core/base/utf8.h"
+#include "core/module/peer_table.h"
+#include "core/modules/daemon/placement/placer.h"
+#include "core/modules/daemon/row_access.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr int kReconcileTasks = 4;
+
+}  // namespace
+
+Result<uint64_t> Host::add_kind(const std::string& kind, uint32_t version) {
+  if (queue_of(kind)) {
+    return fail(Code::ALREADY_EXISTS, "daemon kind {} is already registered on this node",
+                aspen::quoted(kind, module::kNameBytesMax));
+  }
+  if (queues_.size() >= kKindsMax)
+    return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} daemon kinds", kKindsMax);
+  const mesh::Offer offer = to_offer(kind, {version});
+  ASPEN_CHECK(services_.mesh.offer(offer));
+  offers_[kind] = {offer};
+  queues_[++last_registration_] = std::make_shared<WorkQueue>(kind, version);
+  // The new code may succeed where the old failed.
+  for (auto& [name, failure] : failures_) failure.retry_at = 0;
+  if (last_registration_ > 1) {
+    persist("daemon scan", [this](rt::Cx& cx) { return scan(cx); });
+    return last_registration_;
+  }
+  persist("daemon lease", [this](rt::Cx& cx) { return lease_.keep(cx); });
+  for (const Bytes& names : services_.node.identity.membership.prefixes(crypto::Permission::daemon)) {
+    persist("daemon watch", [this, names](rt::Cx& cx) { return watch_owners(cx, names); });
+  }
+  for (int i = 0; i < kReconcileTasks; ++i)
+    persist("daemon reconcile", [this](rt::Cx& cx) { return run_scheduled(cx); });
+  return last_registration_;
+}
+
+void Host::remove_kind(uint64_t registration) {
+  const std::shared_ptr<WorkQueue> removed = queue(registration);
+  if (!removed) return;
+  queues_.erase(registration);
+  removed->close();
+  if (retiring_.erase(removed->kind()) == 0) withdraw(removed->kind());
+  const Error why(kFenced, fmt::format("node {} no longer hosts its kind", services_.id().short_string()));
+  for (const auto& [name, instance] : std::map(instances_)) {
+    if (instance->kind() == removed->kind()) instance->end(why);
+  }
+}
+
+bool Host::begin_retiring(uint64_t registration) {
+  const std::shared_ptr<WorkQueue> work = queue(registration);
+  if (!work || !retiring_.emplace(work->kind(), registration).second) return false;
+  withdraw(work->kind());
+  return true;
+}
+
+void Host::withdraw(const std::string& kind) {
+  services_.mesh.withdraw(offers_.extract(kind).mapped().offer);
+}
+
+void Host::avoid(const std::string& kind) {
+  const std::shared_ptr<WorkQueue> work = queue_of(kind);
+  if (!work || offers_.at(kind).avoided) return;
+  DurationNs& time = offers_.at(kind).avoid_time;
+  time = std::clamp(2 * time, kAvoidTimeMin, kAvoidTimeMax);
+  set_avoided(*work, true);
+  services_.tasks.spawn("daemon kind avoided", [this, work, time](rt::Cx& cx) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await cx.sleep(time));
+    if (queue_of(work->kind()) == work) set_avoided(*work, false);
+    co_return Result<>();
+  });
+}
+
+void Host::set_avoided(const WorkQueue& work, bool avoided) {
+  Offered& offered = offers_.at(work.kind());
+  offered.avoided = avoided;
+  const mesh::Offer offer = to_offer(work.kind(), {work.version(), avoided});
+  if (services_.mesh.offer(offer)) services_.mesh.withdraw(std::exchange(offered.offer, offer));
+}
+
+std::vector<uint64_t> Host::registrations() const {
+  std::vector<uint64_t> ids;
+  for (const auto& [registration, one] : queues_) ids.push_back(registration);
+  return ids;
+}
+
+rt::Task<Result<>> Host::close(rt::Cx& cx) {
+  while (!queues_.empty()) remove_kind(queues_.begin()->first);
+  return lease_.revoke(cx);
+}
+
+module::Counters Host::status() const {
+  module::Counters counters{{"kinds", queues_.size()}, {"instances", instances_.size()}};
+  for (const auto& [registration, one] : queues_)
+    counters[module::series("running", "kind", one->kind())] = one->objects();
+  return counters;
+}
+
+std::shared_ptr<WorkQueue> Host::queue(uint64_t registration) const {
+  const auto found = queues_.find(registration);
+  return found == queues_.end() ? nullptr : found->second;
+}
+
+std::shared_ptr<WorkQueue> Host::queue_of(const std::string& kind) const {
+  for (const auto& [registration, one] : queues_) {
+    if (one->kind() == kind && !retiring(kind)) return one;
+  }
+  return nullptr;
+}
+
+std::shared_ptr<Instance> Host::find(const std::string& name) const {
+  const auto found = instances_.find(name);
+  return found == instances_.end() ? nullptr : found->second;
+}
+
+Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::string& name, Stored from) {
+  ASPEN_ASSERT(!instances_.contains(name));
+  ASPEN_CHECK(check_daemon(services_.node.identity.membership, name));
+  std::shared_ptr<WorkQueue> work = queue_of(from.record.kind);
+  if (!work) {
+    return fail(Code::NOT_FOUND, "node {} has not registered the daemon kind {}",
+                services_.id().short_string(), aspen::quoted(from.record.kind, module::kNameBytesMax));
+  }
+  if (instances_.size() >= kInstancesMax) {
+    return fail(Code::LIMIT_EXCEEDED, "node {} hosts the maximum of {} daemons; use another host",
+                services_.id().short_string(), kInstancesMax);
+  }
+  auto instance =
+      std::make_shared<Instance>(services_, lease_, std::move(work), ++last_instance_, name, std::move(from));
+  instances_[name] = instance;
+  instance->start(how, [this](const Instance& one, const Error& why) { ended(one, why); });
+  if (how == Instance::Start::standby) schedule(name, kRecheckPeriod);
+  return instance;
+}
+
+void Host::ended(const Instance& instance, const Error& why) {
+  const std::string name = instance.name();
+  const bool owned = instance.stage() >= Instance::Stage::acquired;
+  if (instance.stage() == Instance::Stage::running) failures_.erase(name);
+  if ((owned || instance.following()) && why.code != kFenced) {
+    log(LogLevel::warn, "{} cannot run on this node: {:?}", label(name), why.message);
+    Failure& failure = failures_[name];
+    failure.error = why.code == kDiverged ? Error(code::REMOTE_ERROR, Applied::NO, why.message) : why;
+    // Without a version, the replay may have raised for a passing reason.
+    const bool final =
+        why.code == kDiverged && (instance.version() != 0 || failure.delay == kRestartDelayMax);
+    failure.delay = std::clamp(2 * failure.delay, kRestartDelayMin, kRestartDelayMax);
+    failure.retry_at = final ? kNever : services_.node.executor.now() + failure.delay;
+  }
+  if (instance.failed_to_start()) avoid(instance.kind());
+  schedule(name, owned ? 0 : kRetryDelayMax);
+  instances_.erase(name);
+}
+
+void Host::persist(const char* name, module::Ordered<> attempt) {
+  services_.tasks.spawn(name, [attempt = std::move(attempt)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+    while (!co_await attempt(cx)) ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
+    co_return Result<>();
+  });
+}
+
+rt::Task<Result<>> Host::watch_owners(rt::Cx& cx, Bytes names) {
+  module::SystemStore& store = *services_.node.store;
+  const Bytes prefix = module::system_key(module::Area::daemon_owner, names);
+  ASPEN_CO_TRY(const kv::GetReply now, co_await store.get(cx, {prefix + '\0'}));
+  if (first_revision_ == 0) first_revision_ = now.revision;
+  for (const auto& [name, instance] : instances_) schedule(name);
+  ASPEN_CO_CHECK(co_await scan(cx));
+  ASPEN_CO_TRY(const auto watch, co_await store.watch(cx, prefix, prefix_end(prefix), now.revision + 1));
+  for (;;) {
+    ASPEN_CO_TRY(const kv::ChangeSet changes, co_await watch->next(cx));
+    for (const kv::Event& event : changes.events) {
+      std::optional<Owner> owner;
+      if (event.record) owner = codec::decode<Owner>(event.record->value, "owner").value_or(Owner{});
+      observe(event.key.substr(1), owner);
+    }
+  }
+}
+
+rt::Task<Result<>> Host::scan(rt::Cx& cx) {
+  for (std::string after;;) {
+    ASPEN_CO_TRY(const Listing page,
+                 co_await list_stored(cx, *services_.node.store, services_.node.identity.membership, after));
+    if (page.empty()) co_return Result<>();
+    for (const auto& [name, stored] : page) observe(name, stored.owner);
+    after = page.rbegin()->first;
+  }
+}
+
+void Host::on_suspected(const NodeId& node) {
+  if (queues_.empty() ||
+      std::ranges::count(services_.node.peers.members(), node, &crypto::TicketPeer::node) == 0)
+    return;
+  if (std::exchange(scan_until_, services_.node.executor.now() + limits::kIdleTimeout + limits::kKeepAlive) !=
+      0)
+    return;
+  persist("daemon scan", [this](rt::Cx& cx) -> rt::Task<Result<>> {
+    while (cx.now() < scan_until_) {
+      ASPEN_CO_CHECK(co_await scan(cx));
+      ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
+    }
+    scan_until_ = 0;
+    co_return Result<>();
+  });
+}
+
+// What was observed may be stale, so it only decides whether to read the current rows.
+void Host::observe(const std::string& name, const std::optional<Owner>& owner) {
+  const std::shared_ptr<Instance> instance = find(name);
+  if (!owner || (instance ? instance->owner() != *owner : owner->host == services_.id())) schedule(name);
+}
+
+void Host::schedule(const std::string& name, DurationNs delay) {
+  TimeNs& at = scheduled_.try_emplace(name, kNever).first->second;
+  scheduled_by_time_.erase({at, name});
+  at = std::min(at, services_.node.executor.now() + delay);
+  scheduled_by_time_.emplace(at, name);
+  schedule_changed_.notify_all();
+}
+
+rt::Task<Result<>> Host::run_scheduled(rt::Cx& cx) {
+  for (;;) {
+    ASPEN_CO_CHECK(cx.checkpoint());
+    const TimeNs due = scheduled_.empty() ? kNever : scheduled_by_time_.begin()->first;
+    if (due > cx.now()) {
+      ASPEN_CO_CHECK(co_await wait_until(cx, schedule_changed_, due));
+      continue;
+    }
+    const std::string name = scheduled_by_time_.extract(scheduled_by_time_.begin()).value().second;
+    scheduled_.erase(name);
+    const Result<> done = co_await reconcile(cx, name);
+    if (!done) schedule(name, done.error().retryable() ? kRetryDelayMax : kRestartDelayMin);
+  }
+}
+
+rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
+  const std::shared_ptr<Instance> instance = find(name);
+  const Instance::Stage stage = instance ? instance->stage() : Instance::Stage::preparing;
+  Storage storage = services_.storage(name);
+  ASPEN_CO_TRY(Stored stored, co_await storage.read(cx));
+  if (find(name) != instance) {
+    schedule(name);
+  } else if (instance && instance->following()) {
+    co_return co_await verify_follower(cx, instance, std::move(stored));
+  } else if (instance) {
+    verify(*instance, stage, stored);
+  } else if (stored.exists()) {
+    co_return co_await adopt(cx, std::move(name), std::move(stored));
+  } else {
+    failures_.erase(name);
+    // The node that began to stop the daemon may have crashed.
+    if (stored.stray_notes || (stored.life != 0 && !stored.owner && queue_of(stored.record.kind)))
+      co_return co_await storage.erase(cx, stored.revision);
+  }
+  co_return Result<>();
+}
+
+// `before` is the instance's stage from before `stored` was read.
+void Host::verify(Instance& instance, Instance::Stage before, const Stored& stored) {
+  const bool standing_by = instance.migration() != 0 && instance.stage() == Instance::Stage::preparing;
+  if (before >= Instance::Stage::acquired) {
+    if (stored.owner != instance.owner()) instance.end({kFenced, "it has moved, restarted or stopped"});
+  } else if (standing_by && (!stored.owner || stored.record.migration != instance.migration())) {
+    instance.end({kFenced, "the migration was abandoned"});
+  } else {
+    schedule(instance.name(), kRecheckPeriod);
+  }
+}
+
+bool Host::is_standby(const Stored& stored) const {
+  const std::shared_ptr<WorkQueue> work = queue_of(stored.record.kind);
+  return stored.exists() && std::ranges::count(stored.record.policy.standbys, services_.id()) > 0 && work &&
+         work->version() == stored.record.notes.version;
+}
+
+rt::Task<Result<>> Host::verify_follower(rt::Cx& cx, std::shared_ptr<Instance> follower, Stored stored) {
+  if (!is_standby(stored) || !is_alive(stored)) {
+    follower->end({kFenced, "this node is no longer its standby"});
+  } else if (!stored.owner) {
+    const std::string& name = follower->name();
+    const DurationNs delay =
+        co_await services_.placer->promotion_delay(cx, name, stored, follower->processed());
+    if (delay == 0) follower->promote(std::move(stored));
+    schedule(name, delay == 0 ? kRecheckPeriod : delay);
+  }
+  co_return Result<>();
+}
+
+// For a daemon that has no instance here.
+rt::Task<Result<>> Host::adopt(rt::Cx& cx, std::string name, Stored stored) {
+  Record& record = stored.record;
+  if (!is_alive(stored) || !authorize_record(services_.node.identity.membership, record))
+    co_return Result<>();
+  const Failure failure = failures_.contains(name) ? failures_.at(name) : Failure{};
+  const std::optional<Owner> owner = stored.owner;
+  // An earlier run of this node need not wait out its lease. A later one is left alone, so that two
+  // processes with one key do not take turns.
+  const bool this_run = owner && owner->session == services_.node.identity.session;
+  const bool mine =
+      owner && owner->host == services_.id() && (this_run || stored.owner_revision <= first_revision_);
+  const bool lost =
+      (!owner || (mine && !this_run)) && record.policy.supervised && record.phase != Phase::recovering;
+  if (mine || lost) {
+    record.phase = Phase::recovering;
+    record.failure = failure.error;
+    if (lost)
+      mark_exited(record, ExitKind::lost, fmt::format("its host {} is gone", record.host.short_string()));
+    if (mine && !this_run) record.host = services_.placer->writer_of(name, record).value_or(record.host);
+    co_return co_await services_.storage(name).release(cx, std::move(stored));
+  }
+  if (owner && !is_standby(stored)) {
+    if (record.phase == Phase::running) failures_.erase(name);
+    co_return Result<>();
+  }
+  if (!queue_of(record.kind)) co_return Result<>();
+  DurationNs delay = owner ? 0 : services_.placer->claim_delay(name, stored);
+  // Otherwise the daemon has run since, or an operator wants another try.
+  if (owner || record.failure)
+    delay = failure.retry_at == kNever ? kNever : std::max(delay, failure.retry_at - cx.now());
+  if (delay == 0) {
+    ASPEN_CO_CHECK(
+        start(owner ? Instance::Start::follower : Instance::Start::restart, name, std::move(stored)));
+  } else if (delay != kNever) {
+    schedule(name, delay);
+  }
+  co_return Result<>();
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,243 @@
+#include "core/modules/daemon/instance.h"
+
+#include "core/base/printable.h"
+
+namespace aspen::daemon {
+
+Instance::Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
+                   std::string name, Stored from)
+    : services_(services),
+      lease_(lease),
+      queue_(std::move(queue)),
+      name_(std::move(name)),
+      storage_(services.storage(name_)),
+      from_(std::move(from)),
+      owner_{services.id(), services.node.identity.session, id, from_.record.epoch + 1},
+      core_(name_, from_, owner_, version()),
+      kind_events_(services.totals.events[kind()]),
+      alarm_(services.node.executor, [this] { arm_timers(); }),
+      outcome_timer_(services.node.executor, [this] { commit_inputs(); }),
+      checkpoint_timer_(services.node.executor, [this] { consider_checkpoint(); }),
+      watchdog_(services.node.executor, [this] { report(); }),
+      tasks_(services.node.background) {}
+
+void Instance::start(Start how, Ended ended) {
+  how_ = how;
+  on_ended_ = std::move(ended);
+  // The inputs stay accepted. Their senders learn why they wait, and send them again.
+  storage_.on_disk_full = [this](const Error& refusal) {
+    core_.inbox.abandon(refusal.message);
+    if (saving_) saving_->refused = true;
+    report();
+  };
+  if (how == Start::standby) migration_ = from_.record.migration;
+  launch("daemon", [this](rt::Cx& cx) { return run(cx); });
+}
+
+void Instance::end(const Error& why) {
+  if (ended_) return;
+  const std::shared_ptr<Instance> self = shared_from_this();  // the host may hold the only other reference
+  if (closing_ && serving() && processed() > from_.record.checkpoint.position) {
+    log(LogLevel::error, "{} is closed without a checkpoint, so its next host {} the events since {}{}",
+        label(name_), settings().is_volatile ? "may lack" : "replays", from_.record.checkpoint.position,
+        trouble().second.empty() ? "" : ": " + printable_message(trouble().second));
+  }
+  ended_ = why;
+  tasks_.cancel();
+  for (rt::Timer* timer : {&alarm_, &outcome_timer_, &checkpoint_timer_, &watchdog_}) timer->disarm();
+  shared_turn_.reset();
+  if (last_reply_) core_.inbox.finish(std::move(*last_reply_));
+  core_.inbox.abandon(why.message);
+  queue_->destroy(owner_.instance, name_);
+  for (const uint64_t subscription : subscriptions_) services_.channels.close(subscription);
+  changed_.notify_all();
+  on_ended_(*this, why);
+}
+
+void Instance::launch(const char* name, module::Ordered<> body) {
+  tasks_.spawn(name,
+               [self = shared_from_this(), body = std::move(body)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+                 const Result<> outcome = co_await body(cx);
+                 if (!outcome)
+                   self->end(cx.cancelled() ? Error(kFenced, "its host is closing") : outcome.error());
+                 co_return Result<>();
+               });
+}
+
+rt::Task<Result<>> Instance::until(rt::Cx& cx, std::function<bool()> condition) {
+  while (!ended_ && !condition()) ASPEN_CO_CHECK(co_await changed_.wait(cx));
+  co_return ended_ ? std::unexpected(*ended_) : Result<>();
+}
+
+rt::Task<Result<>> Instance::wait_running(rt::Cx& cx) {
+  return until(cx, [this] { return stage_ == Stage::running; });
+}
+
+void Instance::unreserve() {
+  if (std::exchange(migrating_, false) && !closing_) core_.set_gate(Processor::kOpen);
+  reserved_ = false;
+  advance();
+}
+
+rt::Task<Result<>> Instance::run(rt::Cx& cx) {
+  if (how_ == Start::standby || how_ == Start::follower) ASPEN_CO_CHECK(co_await load_copy(cx));
+  if (how_ == Start::spawn) {
+    ASPEN_CO_CHECK(co_await load(cx));
+    ASPEN_CO_CHECK(co_await open_subscriptions(cx));
+    ASPEN_CO_CHECK(co_await acquire(cx, from_, Phase::running));
+  } else if (how_ == Start::standby) {
+    ASPEN_CO_CHECK(co_await stand_by(cx));
+    ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
+    ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
+    if (notes().unchecked) ASPEN_CO_CHECK(co_await settle(cx));
+  } else {
+    if (how_ == Start::follower) ASPEN_CO_CHECK(co_await await_promotion(cx));
+    ASPEN_CO_CHECK(co_await recover(cx, promotion_ ? *promotion_ : from_));
+  }
+  ASPEN_CO_CHECK(cx.checkpoint());
+
+  stage_ = Stage::serving;
+  pause_ = cx.now() - acquire_began_;
+  core_.defer_timers();
+  feed_.open(from_.record.restart_epoch);
+  start_deliveries();
+  commit_inputs();
+  if (how_ == Start::standby)
+    ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, [this](Record& record) {
+      record.phase = Phase::running;
+      record.notes.unchecked = notes().unchecked;
+    }));
+  stage_ = Stage::running;
+  advance();
+  if (how_ == Start::spawn) co_return Result<>();
+  co_return co_await storage_.truncate(cx, owner_, from_.record.checkpoint, 0);
+}
+
+rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
+  stage_ = Stage::acquiring;
+  ASPEN_CO_TRY(lease_id_, co_await lease_.get(cx));
+  // A forced cutover can lose channel messages, like a restart.
+  if (std::exchange(from.record.forced, false) || how_ != Start::standby)
+    from.record.restart_epoch = owner_.epoch;
+  from.record.host = owner_.host;
+  from.record.epoch = owner_.epoch;
+  from.record.phase = phase;
+  from.record.migration = 0;
+  const Notes before = from.record.notes;
+  Notes& next = from.record.notes;
+  next.epoch = owner_.epoch;
+  next.paused = false;
+  next.copy = {};
+  next.waits_for.clear();
+  if (next.trouble != Trouble::diverged) next.trouble = Trouble::none;
+  if (phase != Phase::recovering) next.version = version();
+  if (!next.state_version) next.state_version = version();
+  acquire_began_ = cx.now();
+  ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_));
+  from_ = std::move(from);
+  core_.take_over(before);
+  core_.outputs.skip_through(from_.record.delivered);
+  stage_ = Stage::acquired;
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Instance::update(rt::Cx& cx, std::function<void(Record&)> change) {
+  ASPEN_CO_CHECK(co_await storage_.update(cx, owner_, change));
+  change(from_.record);
+  active_at_ = cx.now();
+  co_return Result<>();
+}
+
+Work Instance::work(WorkKind kind, Bytes data) const {
+  return {.kind = kind, .instance = owner_.instance, .name = name_, .data = std::move(data), .channel = {}};
+}
+
+rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
+  closing_ = true;
+  if (!owns() || leaving_) co_return Result<>();
+  // This is no death.
+  if (!serving()) co_return co_await storage_.update(cx, owner_, acquit);
+  control(EventKind::shutdown);
+  log_until_ = kNever;
+  // A full disk may refuse the last inputs.
+  std::ignore = co_await within(cx, kRecheckPeriod, [this, goal = core_.inbox.accepted()](rt::Cx& task) {
+    return until(task, [this, goal] { return core_.inbox.durable() >= goal; });
+  });
+  core_.pause();
+  if (core_.gate() > from_.record.checkpoint.position && !ASPEN_MUTANT("daemon-closes-unsaved") &&
+      !co_await save(cx))
+    ASPEN_CO_CHECK(co_await store_outcomes(cx));
+  co_return co_await until(cx, [this] { return controls_ == 0; });
+}
+
+rt::Task<Result<>> Instance::open_subscriptions(rt::Cx& cx) {
+  for (const std::string& pattern : from_.record.subscriptions) {
+    ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, pattern));
+    start_reading(subscription);
+  }
+  loaded_ = true;
+  changed_.notify_all();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Instance::subscribe(rt::Cx& cx, std::string pattern) {
+  std::vector<std::string> patterns = from_.record.subscriptions;
+  if (std::ranges::count(patterns, pattern) > 0) co_return Result<>();
+  if (patterns.size() >= kSubscriptionsMax) {
+    co_return fail(Code::LIMIT_EXCEEDED, "{} has the maximum of {} subscriptions; use a wildcard",
+                   label(name_), kSubscriptionsMax);
+  }
+  patterns.push_back(pattern);
+  ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, std::move(pattern)));
+  const Result<> stored =
+      co_await storage_.update(cx, owner_, [&](Record& record) { record.subscriptions = patterns; });
+  if (!stored) end(stored.error());
+  from_.record.subscriptions = std::move(patterns);
+  start_reading(subscription);
+  co_return stored;
+}
+
+void Instance::start_reading(uint64_t subscription) {
+  if (ended_) return services_.channels.close(subscription);
+  launch("daemon feed",
+         [this, index = subscriptions_.size()](rt::Cx& cx) { return read_subscription(cx, index); });
+  subscriptions_.push_back(subscription);
+}
+
+rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
+  for (;;) {
+    const auto allowance = [this, before = processed()] {
+      // The migration of a paused daemon waits until its messages are logged.
+      const size_t earned = migrating_ && core_.gate() != Processor::kOpen
+                                ? 2 * kFeedBacklogEvents
+                                : (processed() - before) / subscriptions_.size();
+      return static_cast<uint32_t>(feed_.allowance(earned));
+    };
+    ASPEN_CO_CHECK(
+        co_await until(cx, [&] { return allowance() > 0 && !(serving() && core_.obstacle(false)); }));
+    ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance()));
+    if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
+    for (channel::Message& message : messages) {
+      std::optional<Source> source;
+      if (const auto& stamp = message.stamp)
+        source = Source{stamp->daemon, stamp->life, stamp->sequence, 0, stamp->cause};
+      feed_.receive(
+          {.origin = {.node = message.publisher, .session = message.session, .subscription = index + 1},
+           .sequence = message.sequence,
+           .channel = std::move(message.channel),
+           .missed = message.missed,
+           .data = std::move(message.data),
+           .source = std::move(source)});
+    }
+    commit_inputs();
+  }
+}
+
+rt::Task<Result<>> Instance::drain_subscriptions(rt::Cx& cx) {
+  for (const uint64_t subscription : subscriptions_)
+    ASPEN_CO_CHECK(co_await services_.channels.barrier(cx, subscription));
+  co_return co_await until(cx,
+                           [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; });
+}
+
+}  // namespace aspen::daemon

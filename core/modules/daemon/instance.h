@@ -1,0 +1,250 @@
+// One daemon on one host for one epoch: carries out what its Processor decides, with the store, the
+// mesh and the program's object.
+//
+// An instance starts in one of four ways, and then serves until it ends. It is never reused, so a daemon
+// that returns to a host cannot see stale state.
+//
+//   spawn     create the object, acquire the name
+//   restart   acquire the daemon, restore the checkpoint, replay the log
+//   standby   restore the checkpoint, replay as the source directs, acquire (the cutover), replay the rest
+//   follower  restore the checkpoint, follow the log until promoted, acquire, replay the rest
+//
+// An idle instance has no task. The sections of private methods name their source files.
+//
+// Invariants: the program sees only logged inputs, unless the daemon is volatile and its host's lease is
+// certain to hold. Every write is fenced by owner(). Lifetime: its tasks and the requests that use it share
+// ownership. Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/daemon/blame.h"
+#include "core/modules/daemon/chunker.h"
+#include "core/modules/daemon/feed.h"
+#include "core/modules/daemon/lease.h"
+#include "core/modules/daemon/processor.h"
+#include "core/modules/daemon/services.h"
+#include "core/modules/daemon/work_queue.h"
+
+namespace aspen::daemon {
+
+class Instance : public std::enable_shared_from_this<Instance> {
+ public:
+  enum class Start : uint8_t { spawn, restart, standby, follower };
+  enum class Stage : uint8_t { preparing, acquiring, acquired, serving, running };
+  using Ended = std::function<void(const Instance& instance, const Error& why)>;
+
+  Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id, std::string name,
+           Stored from);
+
+  void start(Start how, Ended ended);
+  // Cancels its tasks, redirects its senders and destroys the program's object. Idempotent.
+  void end(const Error& why);
+  void offer(const NodeId& sender, Event event, Respond respond);
+  // Gives the program a control event, which is not logged. Ignored unless the instance serves.
+  void control(EventKind kind);
+  Statistics statistics() const { return core_.statistics(now()); }
+
+  // These fail with the reason for end().
+  rt::Task<Result<>> wait_running(rt::Cx& cx);
+  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern);
+  // Logs an `exit` or `down` event, unless `sequence` was reached for this kind, source and session.
+  rt::Task<Result<>> signal(rt::Cx& cx, EventKind kind, std::string source, Bytes data, uint64_t session,
+                            uint64_t sequence);
+  // Sends the `shutdown` event, takes no further events, and stores a checkpoint that leaves nothing to
+  // replay.
+  rt::Task<Result<>> prepare_shutdown(rt::Cx& cx);
+  // Stores a new checkpoint.
+  rt::Task<Result<>> save(rt::Cx& cx);
+  // For the source of a migration, which logs its inputs until unreserve(). snapshot() begins a checkpoint
+  // and wait_checkpoint() awaits its storage. With `pause`, the program gets no input beyond that checkpoint.
+  rt::Task<Result<>> snapshot(rt::Cx& cx, bool pause);
+  rt::Task<Result<>> wait_checkpoint(rt::Cx& cx);
+  // Stores the outcomes of the inputs that are processed now.
+  rt::Task<Result<>> store_outcomes(rt::Cx& cx);
+  // While its replayed event calls `callee`. Fails once that one's replay waits for this one.
+  rt::Task<Result<>> watch_replay_call(rt::Cx& cx, std::string callee);
+  // Waits until all that was published to its subscriptions so far is in the log.
+  rt::Task<Result<>> drain_subscriptions(rt::Cx& cx);
+  // For the target: carries out the step. The result is meaningful after the cutover.
+  rt::Task<Result<Moved>> follow(rt::Cx& cx, Step step);
+
+  bool following() const { return how_ == Start::follower && !promotion_; }
+  // Acquires the daemon as `current` shows it. A follower that cannot continue from its state ends instead.
+  void promote(Stored current);
+
+  // A running instance is reserved for one migration, export or subscription at a time, and meanwhile begins
+  // no checkpoint of its own, which would truncate the log under a target.
+  bool reserve() { return stage_ == Stage::running && !std::exchange(reserved_, true); }
+  void unreserve();
+
+  const std::string& name() const { return name_; }
+  const std::string& kind() const { return queue_->kind(); }
+  uint32_t version() const { return queue_->version(); }
+  const Owner& owner() const { return owner_; }
+  Stage stage() const { return stage_; }
+  uint64_t processed() const { return core_.inbox.processed(); }
+  uint64_t state_bytes() const { return from_.record.checkpoint.state_bytes; }
+  // Its constructor or restore has failed in a way that suggests a fault of this host.
+  bool failed_to_start() const { return failed_to_start_; }
+  // Since when the program has been in its current callback; kNever if it has none.
+  TimeNs busy_since() const { return core_.busy_since(); }
+  // When a closing host stops waiting for it, unless it makes progress.
+  TimeNs patience() const;
+  // Empty unless it is stuck.
+  std::string why_stuck() const;
+  bool closing() const { return closing_; }
+  // The migration for which it stands by, or 0.
+  uint64_t migration() const { return migration_; }
+
+  bool pause_was_wasted = false;  // a migration's target kept it paused, and then failed
+
+ private:
+  struct Saving {
+    CheckpointId id;
+    Chunker chunks = {};
+    Result<> outcome = {};
+    bool answered = false;
+    bool refused = false;  // by a full disk
+  };
+
+  // instance.cc: starting and ending.
+  void launch(const char* name, module::Ordered<> body);  // a task whose failure ends the instance
+  rt::Task<Result<>> until(rt::Cx& cx, std::function<bool()> condition);
+  rt::Task<Result<>> run(rt::Cx& cx);
+  rt::Task<Result<>> acquire(rt::Cx& cx, Stored from, Phase phase);
+  // Changes the stored record and this instance's copy.
+  rt::Task<Result<>> update(rt::Cx& cx, std::function<void(Record&)> change);
+  rt::Task<Result<>> open_subscriptions(rt::Cx& cx);
+  void start_reading(uint64_t subscription);
+  rt::Task<Result<>> read_subscription(rt::Cx& cx, size_t index);
+  Work work(WorkKind kind, Bytes data = {}) const;
+  const Settings& settings() const { return from_.record.settings; }
+  const Notes& notes() const { return from_.record.notes; }
+  TimeNs now() const { return services_.node.executor.now(); }
+  bool owns() const { return stage_ >= Stage::acquired && !ended_; }
+  bool serving() const { return owns() && stage_ >= Stage::serving && !leaving_; }
+
+  // instance_events.cc: from an input's arrival to its reply.
+  bool logging() const;
+  void commit_inputs();
+  rt::Task<Result<>> write_log(rt::Cx& cx, bool with_inputs);
+  Batch seal();
+  void finish(Result<Bytes> result, std::vector<Effect> effects);
+  void advance();
+  void arm_timers();
+
+  // instance_outputs.cc
+  void start_deliveries();
+  bool deliverable(const std::string& queue) const;
+  rt::Task<Result<>> deliver(rt::Cx& cx, std::string queue);
+  rt::Task<Result<>> send_outputs(rt::Cx& cx, std::string queue);
+  rt::Task<Result<>> publish_outputs(rt::Cx& cx);
+  Result<> count_delivery(const Destination& to, const Result<>& outcome);
+  rt::Task<Result<>> record_delivered(rt::Cx& cx);
+
+  // instance_state.cc: restoring and checkpoints.
+  rt::Task<Result<>> load(rt::Cx& cx);
+  rt::Task<Result<>> initialize(rt::Cx& cx, Callback callback, Work item);
+  rt::Task<Result<Bytes>> read_state(rt::Cx& cx);
+  Error raised(Callback callback, const Error& error) const;
+  void consider_checkpoint();
+  void begin_checkpoint();
+  void submit_snapshot(Work item);
+  rt::Task<Result<>> probe_snapshot(rt::Cx& cx);
+  void add_state(Bytes part);
+  rt::Task<Result<Bytes>> write_state(rt::Cx& cx, Bytes part);
+  rt::Task<Result<>> write_checkpoint(rt::Cx& cx);
+
+  // instance_replay.cc: reading the log, also as a standby or follower.
+  rt::Task<Result<>> replay(rt::Cx& cx, uint64_t position);
+  rt::Task<Result<>> replay_batch(rt::Cx& cx, Batch batch);
+  rt::Task<Result<>> read_outcomes(rt::Cx& cx, uint64_t position);
+  rt::Task<Result<>> open_gate(rt::Cx& cx, uint64_t position);
+  rt::Task<Result<>> settle(rt::Cx& cx);
+  rt::Task<Result<>> stand_by(rt::Cx& cx);
+  rt::Task<Result<>> await_promotion(rt::Cx& cx);
+  rt::Task<Result<>> tail_log(rt::Cx& cx);
+  rt::Task<Result<>> confirm_inputs(rt::Cx& cx);
+  bool can_continue(const Stored& current) const;
+
+  // instance_crash.cc: exits, crashes and restarts.
+  rt::Task<Result<>> recover(rt::Cx& cx, Stored from);
+  rt::Task<Result<>> convict(rt::Cx& cx, Callback culprit);
+  rt::Task<Result<Error>> quarantine(rt::Cx& cx, Suspect suspect, std::string reason);
+  rt::Task<Result<>> leave(rt::Cx& cx, Verdict verdict);
+  rt::Task<Result<>> crash(rt::Cx& cx, Verdict verdict);
+  rt::Task<Result<>> exit(rt::Cx& cx, Verdict verdict);
+  rt::Task<Result<>> diverge(rt::Cx& cx, std::string reason);
+  rt::Task<Result<>> release(rt::Cx& cx, std::function<void(Record&)> change);
+
+  // instance_probe.cc: naming callbacks that may kill the host.
+  rt::Task<Result<>> probe(rt::Cx& cx, Callback callback, uint64_t position, module::Ordered<> body);
+  rt::Task<Result<>> name_suspect(rt::Cx& cx, Callback callback, Suspect suspect);
+  rt::Task<Result<>> load_copy(rt::Cx& cx);
+  rt::Task<Result<>> investigate(rt::Cx& cx);
+  rt::Task<Result<>> probe_inputs(rt::Cx& cx, uint64_t last);
+
+  // instance_trouble.cc: telling others what is wrong.
+  void report();
+  rt::Task<Result<>> write_report(rt::Cx& cx);
+  std::pair<Trouble, std::string> trouble() const;
+  bool report_is_current() const;
+
+  Services& services_;
+  Lease& lease_;
+  kv::LeaseId lease_id_ = 0;
+  std::shared_ptr<WorkQueue> queue_;
+  std::string name_;
+  Storage storage_;
+  Stored from_;  // as acquired; the subscriptions and what only the owner writes are kept current
+  Owner owner_;
+  Processor core_;
+  Feed feed_{core_.inbox};
+  std::vector<uint64_t> subscriptions_;  // the channel module's ids, in the record's order
+  uint64_t& kind_events_;
+
+  Start how_ = Start::spawn;
+  Stage stage_ = Stage::preparing;
+  bool loaded_ = false;
+  bool failed_to_start_ = false;
+  bool reserved_ = false;
+  uint64_t migration_ = 0;
+  Step step_;
+  std::unique_ptr<Stored> promotion_;
+  TimeNs acquire_began_ = 0;
+  DurationNs pause_ = 0;
+
+  TimeNs log_until_ = 0;  // of a volatile daemon
+  bool migrating_ = false;
+  bool writing_ = false;
+  size_t controls_ = 0;   // unanswered control events
+  TimeNs active_at_ = 0;  // when the program or the store last answered
+  rt::Timer alarm_;
+  rt::Timer outcome_timer_;
+
+  std::set<std::string> delivering_;
+  bool recording_ = false;
+
+  std::optional<Result<Bytes>> initialized_;
+  TimeNs initialize_by_ = 0;
+  uint64_t restored_bytes_ = 0;
+  std::unique_ptr<Saving> saving_;
+  uint64_t checkpoints_ = 0;
+  rt::Timer checkpoint_timer_;
+
+  Turns::Turn shared_turn_;
+  bool probes_snapshot_ = false;
+  std::string waits_for_;  // the daemon that its replay has been calling for a while
+  bool broke_cycle_ = false;
+  bool reporting_ = false;
+  rt::Timer watchdog_;
+
+  bool closing_ = false;
+  bool leaving_ = false;             // the program's answers no longer count
+  std::optional<Reply> last_reply_;  // to the input that ended the daemon; sent by end()
+  std::optional<Error> ended_;
+  Ended on_ended_;
+  rt::Notify changed_;
+  TaskSet tasks_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,158 @@
+// How an Instance exits, crashes and restarts.
+#include "core/modules/daemon/instance.h"
+
+namespace aspen::daemon {
+
+rt::Task<Result<>> Instance::recover(rt::Cx& cx, Stored from) {
+  const std::optional<Callback> culprit = count_restart(from.record);
+  ASPEN_CO_CHECK(co_await acquire(cx, std::move(from), Phase::recovering));
+  if (culprit) ASPEN_CO_CHECK(co_await convict(cx, *culprit));
+  probes_snapshot_ = true;
+  if (how_ == Start::follower) {
+    ASPEN_CO_CHECK(co_await open_gate(cx, Processor::kOpen));
+  } else if (const Result<> loaded = co_await load(cx); !loaded) {
+    if (loaded.error().code != code::REMOTE_ERROR) co_return loaded;
+    if (from_.record.policy.supervised)
+      co_return co_await release(cx, [&](Record& record) {
+        mark_exited(record, ExitKind::error, loaded.error().message);
+        record.failure = loaded.error();
+      });
+    ASPEN_CO_CHECK(co_await storage_.update(
+        cx, owner_, [this](Record& record) { record.recoveries = from_.record.recoveries - 1; }));
+    co_return loaded;
+  }
+  ASPEN_CO_CHECK(co_await open_subscriptions(cx));
+  if (probes(from_.record)) ASPEN_CO_CHECK(co_await investigate(cx));
+  ASPEN_CO_CHECK(co_await replay(cx, UINT64_MAX));
+  // A replay of the event that differed has now agreed.
+  const bool cured = notes().tolerated.position > from_.record.checkpoint.position;
+  ASPEN_CO_CHECK(co_await settle(cx));
+  ASPEN_CO_CHECK(co_await update(cx, [&](Record& record) {
+    record.phase = Phase::running;
+    record.failure.reset();
+    record.recoveries = 0;
+    record.suspect = {};
+    record.exit_position = std::min(record.exit_position, processed());  // a volatile daemon goes back
+    record.notes.version = version();
+    record.notes.unchecked = notes().unchecked;
+    record.notes.accepted = notes().accepted;
+    record.notes.trouble = Trouble::none;
+    if (cured || core_.divergence().position != 0) record.notes.tolerated = core_.divergence();
+  }));
+  // Its sender will retry an input that killed the last host, and only a logged one can be found.
+  if (owner_.epoch > 1) log_until_ = cx.after(kProbationTime);
+  co_return Result<>();
+}
+
+// An input that has never been survived is set aside. Anything else stops the daemon.
+rt::Task<Result<>> Instance::convict(rt::Cx& cx, Callback culprit) {
+  const Suspect suspect = suspect_of(from_.record, culprit);
+  std::string reason = fmt::format("its {} kept killing its host", to_string(culprit));
+  if (culprit == Callback::process) {
+    ASPEN_CO_TRY(const std::vector<Outcomes> rows, co_await storage_.read_outcomes(cx, suspect.position));
+    if (rows.empty() || rows.front().first > suspect.position || notes().accepted) {
+      ASPEN_CO_CHECK(co_await quarantine(cx, suspect, "the host died while processing it"));
+      co_return Result<>();
+    }
+    reason += fmt::format(" in the replay of event {}, which had succeeded before", suspect.position);
+  }
+  log(LogLevel::error, "{} has exited: {}", label(name_), reason);
+  co_return co_await release(cx, [&](Record& record) {
+    mark_exited(record, ExitKind::error, reason);
+    record.exit.is_final = true;
+    record.notes.trouble = Trouble::fatal;
+    record.notes.problem = fmt::format("{} has exited because {}; deploy code that does not, and resume it",
+                                       label(name_), reason);
+  });
+}
+
+// Returns the error for the input's caller.
+rt::Task<Result<Error>> Instance::quarantine(rt::Cx& cx, Suspect suspect, std::string reason) {
+  const std::string error = fmt::format("{} crashed on event {}, which is now in its quarantine: {}",
+                                        label(name_), suspect.position, reason);
+  ASPEN_CO_TRY(const bool moved,
+               co_await storage_.quarantine(cx, owner_, {.suspect = suspect, .reason = reason}, error));
+  if (moved) {
+    ++from_.record.quarantined;
+    ++services_.totals.quarantined;
+    log(LogLevel::warn, "{} quarantined event {} after attempt {}: {:?}", label(name_), suspect.position,
+        suspect.attempts, reason);
+  }
+  co_return Result<Error>(std::in_place, code::REMOTE_ERROR, error);
+}
+
+rt::Task<Result<>> Instance::leave(rt::Cx& cx, Verdict verdict) {
+  if (verdict.kind == Verdict::Kind::diverge) co_return co_await diverge(cx, std::move(verdict.reason));
+  ASPEN_CO_CHECK(co_await store_outcomes(cx));
+  auto left =
+      verdict.kind == Verdict::Kind::crash ? crash(cx, std::move(verdict)) : exit(cx, std::move(verdict));
+  co_return co_await std::move(left);
+}
+
+// An input that is not logged is lost with the state, unless its sender tries again.
+rt::Task<Result<>> Instance::crash(rt::Cx& cx, Verdict verdict) {
+  const uint64_t position = verdict.position;
+  const std::string& reason = verdict.reason;
+  Suspect suspect = from_.record.suspect.position == position ? from_.record.suspect : Suspect{position};
+  if (!std::exchange(suspect.running, false)) ++suspect.attempts;
+  if (suspect.attempts >= settings().attempts_max) {
+    Error error(code::REMOTE_ERROR, fmt::format("{} crashed: {}", label(name_), reason));
+    if (verdict.logged) {
+      ASPEN_CO_TRY(error, co_await quarantine(cx, suspect, reason));
+    }
+    last_reply_ = Reply{.error = error};
+    suspect = {};
+  }
+  co_return co_await release(cx, [&](Record& record) {
+    record.suspect = suspect;
+    mark_exited(record, ExitKind::error, reason);
+    if (!record.policy.supervised && record.policy.group.empty()) record.phase = Phase::recovering;
+  });
+}
+
+rt::Task<Result<>> Instance::exit(rt::Cx& cx, Verdict verdict) {
+  last_reply_ = std::move(verdict.reply);
+  start_deliveries();
+  const TimeNs give_up = cx.after(kExitFlushTime);
+  while (core_.outputs.size() > 0 && cx.now() < give_up)
+    ASPEN_CO_CHECK(co_await wait_until(cx, changed_, give_up));
+  co_return co_await release(cx, [&](Record& record) {
+    record.exit_position = verdict.position;
+    mark_exited(record, verdict.reason.empty() ? ExitKind::normal : ExitKind::error, verdict.reason);
+  });
+}
+
+// Nothing of what the replay did is stored.
+rt::Task<Result<>> Instance::diverge(rt::Cx& cx, std::string reason) {
+  const std::string problem = fmt::format(
+      "{} has diverged: {}; go back to the code that wrote its log, or go on with the new state "
+      "through `aspen daemon accept`",
+      label(name_), reason);
+  std::ignore = co_await release(cx, [&](Record& record) {
+    record.phase = Phase::recovering;
+    record.failure = Error(code::REMOTE_ERROR, Applied::NO, problem);
+    record.delivered = from_.record.delivered;
+    record.notes.trouble = Trouble::diverged;
+    record.notes.problem = problem;
+  });
+  co_return fail(kDiverged, "{}", problem);
+}
+
+// Gives the daemon up. Always fails, so that the instance ends.
+rt::Task<Result<>> Instance::release(rt::Cx& cx, std::function<void(Record&)> change) {
+  for (;;) {
+    ASPEN_CO_TRY(Stored stored, co_await storage_.read(cx));
+    if (stored.owner != owner_) break;
+    acquit(stored.record);
+    stored.record.notes.trouble = Trouble::none;
+    stored.record.failure.reset();
+    stored.record.delivered = core_.outputs.delivered();
+    change(stored.record);
+    const Result<> released = co_await storage_.release(cx, std::move(stored));
+    if (released) break;
+    if (released.error().code != kFenced) co_return released;
+  }
+  co_return fail(kFenced, "it has exited or crashed");
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,159 @@
+// An Instance's inputs, from their arrival through the log and the program to their replies.
+#include "core/base/printable.h"
+#include "core/modules/daemon/instance.h"
+
+namespace aspen::daemon {
+
+void Instance::offer(const NodeId& sender, Event event, Respond respond) {
+  if (stage_ < Stage::serving) {
+    return respond(Retry{fmt::format("node {} is restoring it", owner_.host.short_string())});
+  }
+  if (event.life != from_.life || event.epoch != owner_.epoch) return respond(Retry{"it has restarted"});
+
+  if (leaving_) return respond(Retry{"it is exiting"});
+  if (closing_) return respond(Retry{"its host is closing"});
+  if (!core_.offer(sender, std::move(event), std::move(respond))) {
+    ++services_.totals.events_refused;
+    if (const auto notice = core_.pressure(true)) control(*notice);
+  }
+  commit_inputs();
+}
+
+rt::Task<Result<>> Instance::signal(rt::Cx& cx, EventKind kind, std::string source, Bytes data,
+                                    uint64_t session, uint64_t sequence) {
+  ASPEN_CO_CHECK(co_await until(cx, [this] {
+    return serving() && !core_.obstacle(true) && core_.inbox.backlog() < 2 * kBacklogEventsMax;
+  }));
+  core_.inbox.offer_own(
+      {.data = std::move(data), .kind = kind, .source = Source{std::move(source), session, sequence}});
+  commit_inputs();
+  co_return co_await until(cx,
+                           [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; });
+}
+
+void Instance::control(EventKind kind) {
+  if (!serving()) return;
+  Work item = work(WorkKind::control);
+  item.event = kind;
+  ++controls_;
+  active_at_ = now();
+  queue_->submit(std::move(item), [this](const Result<Bytes>&, const std::vector<Effect>&) {
+    --controls_;
+    changed_.notify_all();
+  });
+}
+
+// A volatile daemon whose lease is in doubt may have a successor. Logging lets the store fence it.
+bool Instance::logging() const {
+  if (!settings().is_volatile || (migrating_ && !ASPEN_MUTANT("daemon-migrates-unlogged"))) return true;
+  return now() < log_until_ || !lease_.holds(lease_id_, now());
+}
+
+// Also stores the outcomes that are due.
+void Instance::commit_inputs() {
+  if (!owns()) return;
+  if (const auto notice = serving() ? core_.pressure(false) : std::nullopt) control(*notice);
+  while (!writing_) {
+    const bool with_inputs = serving() && core_.inbox.accepted() > core_.inbox.durable();
+    const TimeNs due = core_.history.due();
+    if (!with_inputs && due > now()) {
+      if (due != kNever) outcome_timer_.arm(due);
+      return;
+    }
+    writing_ = !with_inputs || logging();
+    if (writing_) return launch("daemon log", [=, this](rt::Cx& cx) { return write_log(cx, with_inputs); });
+    Batch batch = seal();
+    core_.inbox.commit(batch);
+    core_.dispatch(std::move(batch), false, now());
+    advance();
+  }
+}
+
+// One write at a time; it holds whatever arrived and was answered during the write before.
+rt::Task<Result<>> Instance::write_log(rt::Cx& cx, bool with_inputs) {
+  Batch batch = with_inputs || serving() ? seal() : Batch{};
+  const Outcomes outcomes = core_.history.seal();
+  ASPEN_CO_CHECK(co_await storage_.append(cx, owner_, batch, outcomes));
+  ASPEN_CO_CHECK(cx.checkpoint());
+  core_.commit_outcomes();
+  if (!batch.inputs.empty()) {
+    core_.inbox.commit(batch);
+    core_.dispatch(std::move(batch), true, now());
+  }
+  if (serving()) start_deliveries();
+  advance();
+  writing_ = false;
+  commit_inputs();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Instance::store_outcomes(rt::Cx& cx) {
+  core_.history.hurry();
+  commit_inputs();
+  return until(cx, [this, goal = processed() + (leaving_ ? 1 : 0)] {
+    return core_.history.stored_position() >= goal;
+  });
+}
+
+Batch Instance::seal() {
+  Batch batch = core_.inbox.seal();
+  batch.time = std::max<WallNs>(services_.node.executor.env().wall_now(), 0);
+  return batch;
+}
+
+// Does whatever has become possible.
+void Instance::advance() {
+  while (!leaving_ && !ended_) {
+    std::optional<Work> item = core_.next(now());
+    if (!item) break;
+    item->instance = owner_.instance;
+    if (item->kind == WorkKind::snapshot) {
+      submit_snapshot(std::move(*item));
+      continue;
+    }
+    queue_->submit(std::move(*item), [this](Result<Bytes> result, std::vector<Effect> effects) {
+      if (!leaving_) finish(std::move(result), std::move(effects));
+    });
+  }
+  commit_inputs();
+  arm_timers();
+  consider_checkpoint();
+  report();
+  changed_.notify_all();
+}
+
+void Instance::finish(Result<Bytes> result, std::vector<Effect> effects) {
+  active_at_ = now();
+  const bool has_effects = !effects.empty();
+  Verdict verdict = core_.finish(std::move(result), std::move(effects), active_at_);
+  if (verdict.is_new) {
+    ++kind_events_;
+    services_.totals.event_failures += verdict.raised ? 1 : 0;
+  }
+  if (verdict.kind == Verdict::Kind::go_on) {
+    if (!verdict.reason.empty())
+      log(LogLevel::warn, "{} {}", label(name_), printable_message(verdict.reason));
+    if (has_effects && serving()) start_deliveries();
+    return advance();
+  }
+  if (!owns()) {
+    return end(verdict.kind == Verdict::Kind::diverge
+                   ? Error(kDiverged, verdict.reason)
+                   : Error(kFenced, "it exited or crashed during the replay"));
+  }
+  leaving_ = true;
+  launch("daemon exit", [this, verdict = std::move(verdict)](rt::Cx& cx) { return leave(cx, verdict); });
+}
+
+void Instance::arm_timers() {
+  alarm_.disarm();
+  if (!serving()) return;
+  const WallNs wall = services_.node.executor.env().wall_now();
+  const DurationNs delay = core_.timer_delay(now(), wall);
+  if (delay == kNever) return;
+  if (delay > 0) return alarm_.arm(now() + delay);
+  core_.fire_timers(wall);
+  commit_inputs();
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,101 @@
+#include "core/modules/daemon/outbox.h"
+
+#include "core/base/assert.h"
+
+namespace aspen::daemon {
+
+Result<uint64_t> Outbox::add(Bytes data, bool wants_reply, Done done, std::optional<Source> source) {
+  if (bytes_ + data.size() > kOutboxBytesMax) {
+    return fail(Code::OVERLOADED, "{} bytes of events are waiting for {}; at most {}", bytes_, label_,
+                kOutboxBytesMax);
+  }
+  bytes_ += data.size();
+  events_.emplace(++last_added_, Pending{std::move(data), wants_reply, std::move(done), std::move(source)});
+  return last_added_;
+}
+
+void Outbox::reject(uint64_t first, uint64_t last, const Error& why) {
+  for (auto it = events_.lower_bound(first); it != events_.end() && it->first <= last;) {
+    land(it->second, true);
+    const Applied applied = it->second.maybe_applied ? Applied::MAYBE : Applied::NO;
+    complete(it++, std::unexpected(Error(why.code, applied, why.message)));
+  }
+}
+
+std::optional<Event> Outbox::next() {
+  const auto it = events_.upper_bound(last_sent_);
+  if (stalled_ || it == events_.end() || flying_ >= kWindowEvents || flying_bytes_ >= kWindowBytes) return {};
+  last_sent_ = it->first;
+  it->second.flying = true;
+  ++flying_;
+  flying_bytes_ += it->second.data.size();
+  return Event{.life = life_,
+               .epoch = epoch_,
+               .session = session_,
+               .since = since_,
+               .sequence = it->first,
+               .previous = it == events_.begin() ? 0 : std::prev(it)->first,
+               .floor = events_.begin()->first,
+               .wants_reply = it->second.wants_reply,
+               .data = it->second.data,
+               .source = it->second.source};
+}
+
+void Outbox::answered(uint64_t sequence, Answer answer) {
+  const auto it = events_.find(sequence);
+  if (it == events_.end()) return;
+  const auto* retry = std::get_if<Retry>(&answer);
+  land(it->second, retry != nullptr && retry->maybe_applied);
+  if (auto* reply = std::get_if<Reply>(&answer)) {
+    if (!reply->error) return complete(it, std::move(reply->data));
+    if (it->second.maybe_applied) reply->error->applied = Applied::MAYBE;
+    return complete(it, std::unexpected(*reply->error));
+  }
+  if (const auto* expired = std::get_if<Expired>(&answer)) expired_ = *expired;
+  stalled_ = true;
+}
+
+void Outbox::stall() {
+  stalled_ = true;
+  for (auto& [sequence, event] : events_) land(event, true);
+}
+
+void Outbox::resume(uint64_t life, uint64_t epoch) {
+  ASPEN_ASSERT(flying_ == 0);
+  if (life != life_) {
+    begin_session(0, {Code::NOT_FOUND, Applied::MAYBE, label_ + " was stopped before it answered"});
+  } else if (expired_) {
+    begin_session(expired_->position,
+                  {Code::SESSION_EXPIRED, Applied::MAYBE,
+                   fmt::format("{} cannot tell whether it applied the event; it remembers {} senders", label_,
+                               kSendersMax)});
+  }
+  life_ = life;
+  epoch_ = epoch;
+  last_sent_ = 0;
+  stalled_ = false;
+}
+
+void Outbox::begin_session(uint64_t since, const Error& why) {
+  ++session_;
+  since_ = since;
+  expired_.reset();
+  for (auto it = events_.begin(); it != events_.end();) {
+    const auto event = it++;
+    if (event->second.maybe_applied) complete(event, std::unexpected(why));
+  }
+}
+
+void Outbox::land(Pending& event, bool maybe_applied) {
+  if (!std::exchange(event.flying, false)) return;
+  event.maybe_applied = event.maybe_applied || maybe_applied;
+  --flying_;
+  flying_bytes_ -= event.data.size();
+}
+
+void Outbox::complete(Events::iterator event, Result<Bytes> result) {
+  bytes_ -= event->second.data.size();
+  events_.extract(event).mapped().done(std::move(result));
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,73 @@
+// The events that one node has for one daemon, without I/O.
+//
+// Events are numbered and sent in a window. Each names the unfinished event before it, which the host must
+// accept first, so order survives retries and an abandoned event blocks nothing. After any refusal the outbox
+// stalls until the driver has looked the host up and calls resume(), which starts again from the oldest
+// event.
+//
+// Invariants: an event that may have been applied is never sent in another session or to another life.
+// Thread safety: none.
+#pragma once
+
+#include <map>
+
+#include "core/modules/daemon/protocol.h"
+
+namespace aspen::daemon {
+
+class Outbox {
+ public:
+  using Done = std::move_only_function<void(Result<Bytes>)>;
+
+  // `session` is random. `label` names the daemon in errors.
+  Outbox(std::string label, uint64_t session) : label_(std::move(label)), session_(session) {}
+
+  // Returns the sequence number. Errors: OVERLOADED.
+  Result<uint64_t> add(Bytes data, bool wants_reply, Done done, std::optional<Source> source = {});
+  // Fails the unfinished events from `first` to `last`, each saying whether it may have been applied.
+  void reject(uint64_t first, uint64_t last, const Error& why);
+
+  // The next event to transmit, if the window allows one.
+  std::optional<Event> next();
+  void answered(uint64_t sequence, Answer answer);
+  // Gives up on the answers that are outstanding; the driver must not deliver them later.
+  void stall();
+  // Requires: nothing is in flight.
+  void resume(uint64_t life, uint64_t epoch);
+
+  bool empty() const { return events_.empty(); }
+  bool stalled() const { return stalled_; }
+  size_t in_flight() const { return flying_; }
+  uint64_t last_added() const { return last_added_; }
+
+ private:
+  struct Pending {
+    Bytes data;
+    bool wants_reply;
+    Done done;
+    std::optional<Source> source;
+    bool flying = false;
+    bool maybe_applied = false;  // by an earlier transmission
+  };
+  using Events = std::map<uint64_t, Pending>;
+
+  void land(Pending& event, bool maybe_applied);
+  void complete(Events::iterator event, Result<Bytes> result);
+  void begin_session(uint64_t since, const Error& why);
+
+  std::string label_;
+  uint64_t session_;
+  uint64_t since_ = 0;
+  uint64_t life_ = 0;
+  uint64_t epoch_ = 0;
+  std::optional<Expired> expired_;
+  bool stalled_ = true;
+  Events events_;
+  uint64_t last_added_ = 0;
+  uint64_t last_sent_ = 0;
+  size_t bytes_ = 0;
+  size_t flying_ = 0;
+  size_t flying_bytes_ = 0;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,75 @@
+#include "core/modules/daemon/outputs.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr unsigned kOutputBitsPerEpoch = 40;
+
+}  // namespace
+
+void Outputs::restore(Checkpoint& checkpoint) {
+  for (const ChainHead& head : checkpoint.chains) {
+    chains_[head.to] = head;
+    last_ = std::max(last_, head.sequence);
+  }
+  for (Output& output : checkpoint.outputs) push(std::move(output));
+}
+
+void Outputs::save(Checkpoint& checkpoint) const {
+  for (const auto& [to, head] : chains_) checkpoint.chains.push_back(head);
+  for (const auto& [name, queue] : queues_)
+    checkpoint.outputs.insert(checkpoint.outputs.end(), queue.begin(), queue.end());
+}
+
+void Outputs::add(Cause cause, Bytes data, uint64_t epoch) {
+  last_ = std::max(last_, epoch << kOutputBitsPerEpoch) + 1;
+  cause.previous = chains_[cause.to].hash;
+  cause.hash = output_hash(cause, data);
+  set_head({cause.to, last_, cause.hash});
+  push({cause.to, last_, codec::encode(cause), std::move(data)});
+}
+
+// A chain without a name takes the number into checkpoints.
+void Outputs::continue_after(uint64_t sequence) {
+  if (std::exchange(last_, sequence) < sequence) set_head({{}, sequence});
+}
+
+void Outputs::set_head(ChainHead head) {
+  ChainHead& stored = chains_[head.to];
+  stored = std::move(head);
+  if (chains_.size() > kChainsMax)
+    chains_.erase(
+        std::ranges::min_element(chains_, {}, [](const auto& chain) { return chain.second.sequence; }));
+}
+
+void Outputs::push(Output output) {
+  if (output.sequence <= skipped_) return;
+  ++size_;
+  bytes_ += output.cost();
+  std::list<Output>& queue = queues_[queue_of(output.to)];
+  queue.push_back(std::move(output));
+}
+
+void Outputs::pop(const std::string& queue) {
+  const auto found = queues_.find(queue);
+  --size_;
+  bytes_ -= found->second.front().cost();
+  found->second.pop_front();
+  if (found->second.empty()) queues_.erase(found);
+}
+
+void Outputs::skip_through(uint64_t sequence) {
+  skipped_ = std::max(skipped_, sequence);
+  size_ = bytes_ = 0;
+  for (auto& [name, queue] : std::exchange(queues_, {})) {
+    for (Output& output : queue) push(std::move(output));
+  }
+}
+
+uint64_t Outputs::delivered() const {
+  uint64_t through = last_;
+  for (const auto& [name, queue] : queues_) through = std::min(through, queue.front().sequence - 1);
+  return std::max(through, skipped_);
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,54 @@
+// The outputs of one daemon until they are delivered, without I/O.
+//
+// Outputs are numbered and chained as inputs are processed, so a replay makes the same ones again and
+// receivers can drop them. Each receiving daemon has a queue of its own, so that one which is down delays no
+// other. All channels share one, because a subscription can match several.
+//
+// Thread safety: none.
+#pragma once
+
+#include <list>
+#include <map>
+
+#include "core/modules/daemon/cause.h"
+
+namespace aspen::daemon {
+
+class Outputs {
+ public:
+  using Queues = std::map<std::string, std::list<Output>>;  // by daemon; "" for channels. None is empty.
+  static std::string queue_of(const Destination& to) { return to.is_channel ? "" : to.name; }
+
+  void restore(Checkpoint& checkpoint);
+  void save(Checkpoint& checkpoint) const;
+
+  // Completes the cause. A volatile daemon passes the epoch of the input, so that its numbers still rise
+  // after it has lost state; a durable one passes 0.
+  void add(Cause cause, Bytes data, uint64_t epoch);
+  // The sequence number of the last output. The next one follows the one that is set.
+  uint64_t last() const { return last_; }
+  void continue_after(uint64_t sequence);
+  // The first output of that queue has arrived.
+  void pop(const std::string& queue);
+  // An earlier host has delivered the outputs up to `sequence`, even those that are not yet added.
+  void skip_through(uint64_t sequence);
+
+  const Queues& queues() const { return queues_; }
+  // The sequence number up to which all outputs have arrived.
+  uint64_t delivered() const;
+  size_t size() const { return size_; }
+  size_t bytes() const { return bytes_; }
+
+ private:
+  void set_head(ChainHead head);
+  void push(Output output);
+
+  uint64_t last_ = 0;
+  uint64_t skipped_ = 0;
+  std::map<Destination, ChainHead> chains_;
+  Queues queues_;
+  size_t size_ = 0;
+  size_t bytes_ = 0;
+};
+
+}  // namespace aspen::daemon

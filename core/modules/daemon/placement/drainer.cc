@@ -1,0 +1,197 @@
+#include "core/modules/daemon/placement/drainer.h"
+
+#include "core/modules/daemon/control.h"
+#include "core/modules/daemon/placement/placer.h"
+
+namespace aspen::daemon {
+
+bool Drainer::draining() const {
+  return services_.placer->rules().state(services_.id()) == NodeState::draining;
+}
+
+bool Drainer::must_leave(const Instance& instance) const {
+  return !instance.following() && (draining() || host_.retiring(instance.kind()));
+}
+
+void Drainer::on_change() {
+  obstacles_.clear();
+  retry_delay_ = 0;
+  if (draining()) sweep();
+}
+
+void Drainer::on_record(const std::string& name) {
+  if (!obstacles_.contains(name)) enqueue(name);
+}
+
+void Drainer::sweep() {
+  std::erase_if(obstacles_, [this](const auto& entry) { return !host_.find(entry.first); });
+  for (const auto& [name, instance] : host_.instances()) enqueue(name);
+}
+
+void Drainer::enqueue(const std::string& name) {
+  const std::shared_ptr<Instance> instance = host_.find(name);
+  if (!instance || !must_leave(*instance) || syncing_.contains(instance->kind()) ||
+      services_.tasks.cancelled() || !pending_.insert(name).second)
+    return;
+  queue_.push_back(name);
+  start_moves();
+}
+
+void Drainer::start_moves() {
+  for (; moves_ < kMovesMax && !queue_.empty(); queue_.pop_front()) {
+    ++moves_;
+    services_.tasks.spawn("daemon drain",
+                          [this, name = queue_.front()](rt::Cx& cx) { return work(cx, name); });
+  }
+}
+
+rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
+  const std::shared_ptr<Instance> instance = host_.find(name);
+  bool counted = true;
+  const auto make_room = [&] {
+    if (!std::exchange(counted, false)) return;
+    --moves_;
+    if (!services_.tasks.cancelled()) start_moves();
+  };
+  Result<> moved;
+  const auto leave = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    moved = co_await move(task, instance);
+    if (!moved && host_.retiring(instance->kind()) && !instance->closing())
+      moved = co_await shut_down(task, instance);
+    co_return Result<>();
+  };
+  const auto watch = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    for (const TimeNs began = task.now();;) {
+      // A constructor or restore may hang too.
+      const TimeNs since = instance->stage() == Instance::Stage::running ? instance->busy_since() : began;
+      if (since <= task.now() - kMoveYieldTime) make_room();
+      ASPEN_CO_CHECK(co_await task.sleep(counted ? kMoveYieldTime / 2 : kControlTimeMax));
+    }
+  };
+  if (instance && must_leave(*instance)) std::ignore = co_await first_of(cx, leave, watch);
+  make_room();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  obstacles_.erase(name);
+  pending_.erase(name);
+  if (!moved) obstacles_.emplace(name, moved.error());
+  if (host_.find(name) && !retry_.armed()) {
+    retry_delay_ = std::clamp(2 * retry_delay_, kRecheckPeriod, kRestartDelayMax);
+    retry_.arm(cx.after(retry_delay_));
+  }
+  progress_at_ = cx.now();
+  changed_.notify_all();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Drainer::shut_down(rt::Cx& cx, std::shared_ptr<Instance> instance) {
+  std::ignore = co_await instance->prepare_shutdown(cx);
+  instance->end({kFenced, "its host is closing"});
+  progress_at_ = cx.now();
+  changed_.notify_all();
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Drainer::move(rt::Cx& cx, std::shared_ptr<Instance> instance) {
+  const std::string& name = instance->name();
+  if (host_.retiring(instance->kind()) && instance->stage() == Instance::Stage::acquired &&
+      instance->migration() == 0)
+    co_return fail(Code::UNAVAILABLE, "it is restarting");
+  if (!co_await instance->wait_running(cx) || instance->closing()) co_return Result<>();
+  if (services_.placer->providers({.kind = instance->kind()}).empty())
+    co_return fail(Code::NOT_FOUND, "there is no other host");
+  // The snapshot of a hung daemon would occupy one of the host's requests.
+  while (instance->busy_since() <= cx.now() - kMoveYieldTime && host_.find(name) == instance)
+    ASPEN_CO_CHECK(co_await cx.sleep(kMoveYieldTime / 2));
+  ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).read(cx));
+  if (stored.owner != instance->owner()) co_return Result<>();
+  ASPEN_CO_TRY(const NodeId target, co_await services_.placer->choose(cx, name, stored.record, {}));
+  instance->control(EventKind::drain);
+  ASPEN_CO_CHECK(co_await Control(services_, name).migrate(cx, target, true));
+  co_return Result<>();
+}
+
+void Drainer::retire(uint64_t registration) {
+  if (!host_.begin_retiring(registration)) return;
+  const std::string kind = host_.queue(registration)->kind();
+  if (std::ranges::none_of(host_.instances(), [&](const auto& entry) {
+        return entry.second->kind() == kind && !entry.second->following();
+      }))
+    return host_.remove_kind(registration);
+  ++retiring_;
+  syncing_.insert(kind);
+  services_.tasks.spawn("daemon hand-over", [this, registration, kind](rt::Cx& cx) -> rt::Task<Result<>> {
+    const Result<> finished = co_await finish_retiring(cx, kind);
+    host_.remove_kind(registration);
+    --retiring_;
+    changed_.notify_all();
+    co_return finished;
+  });
+}
+
+rt::Task<Result<>> Drainer::finish_retiring(rt::Cx& cx, std::string kind) {
+  // Gossip may not have brought the host that is to replace this one.
+  std::ignore = co_await within(cx, kConsultTime, [this](rt::Cx& task) { return services_.mesh.sync(task); });
+  syncing_.erase(kind);
+  sweep();
+  ASPEN_CO_CHECK(co_await wait_for_kind(cx, kind));
+  // Their moves have stalled, or never began.
+  bool any = false;
+  for (const auto& [name, instance] : host_.instances()) {
+    if (instance->kind() != kind || instance->following() || instance->closing()) continue;
+    any = true;
+    services_.tasks.spawn("daemon shutdown",
+                          [this, instance](rt::Cx& task) { return shut_down(task, instance); });
+  }
+  if (!any) co_return Result<>();
+  ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMin));  // for those tasks to begin
+  co_return co_await wait_for_kind(cx, kind);
+}
+
+rt::Task<Result<>> Drainer::wait_for_kind(rt::Cx& cx, const std::string& kind) {
+  progress_at_ = cx.now();
+  for (const TimeNs limit = cx.after(kHandOverTimeMax);;) {
+    TimeNs until = 0;
+    for (const auto& [name, instance] : host_.instances()) {
+      if (instance->kind() != kind || instance->following()) continue;
+      // One that is idle may be waiting for its turn.
+      const bool may_wait = instance->busy_since() == kNever || instance->stage() != Instance::Stage::running;
+      until = std::max({until, instance->patience(), may_wait ? progress_at_ + kHandOverStallTime : 0});
+      if (until > cx.now()) break;
+    }
+    until = std::min(until, limit);
+    if (cx.now() >= until) co_return Result<>();
+    ASPEN_CO_CHECK(co_await wait_until(cx, changed_, std::min(until, cx.after(kRecheckPeriod))));
+  }
+}
+
+rt::Task<Result<>> Drainer::wait_retired(rt::Cx& cx, std::string kind) {
+  while (host_.retiring(kind)) {
+    if (const Result<> woken = co_await changed_.wait(cx); !woken) {
+      co_return fail(woken.error().code,
+                     "{}: the closed registration of this kind is still moving its daemons; try again",
+                     woken.error().message);
+    }
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Drainer::hand_over(rt::Cx& cx) {
+  for (const uint64_t registration : host_.registrations()) retire(registration);
+  while (retiring_ > 0) ASPEN_CO_CHECK(co_await changed_.wait(cx));
+  co_return Result<>();
+}
+
+Report Drainer::report(const std::string& name) const {
+  if (!name.empty()) return {host_.find(name) ? host_.find(name)->processed() : 0};
+  Report report;
+  for (const auto& [hosted, instance] : host_.instances()) {
+    if (instance->following()) continue;
+    ++report.number;
+    if (obstacles_.contains(hosted) && ++report.blocked == 1) report.obstacle = obstacles_.at(hosted);
+    if (!report.obstacle && !instance->why_stuck().empty())
+      report.obstacle = Error(Code::UNAVAILABLE, instance->why_stuck());
+  }
+  return report;
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,37 @@
+#include "core/modules/daemon/row_access.h"
+
+#include "core/module/access.h"
+#include "core/module/system_store.h"
+#include "core/modules/daemon/protocol.h"
+
+namespace aspen::daemon {
+
+Result<> authorize_subscriptions(const crypto::Membership& who, const std::vector<std::string>& patterns) {
+  for (const std::string& pattern : patterns) {
+    // A ticket's prefix is literal: the prefix "*" must not allow all that "*/a" matches on the host.
+    const std::string literal = pattern.substr(0, pattern.find_first_of("*>"));
+    ASPEN_CHECK(module::authorize(who, module::Action::subscribe, literal));
+  }
+  return {};
+}
+
+Result<> authorize_record(const crypto::Membership& who, const Record& record) {
+  for (const Relation& relation : record.policy.relations)
+    ASPEN_CHECK(module::authorize(who, module::Action::daemon, relation.target));
+  return authorize_subscriptions(who, record.subscriptions);
+}
+
+Result<> authorize_rows(const crypto::Membership& who, const kv::Transaction& transaction) {
+  for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
+    for (const kv::Op& op : *ops) {
+      for (const kv::Transaction& nested : op.nested) ASPEN_CHECK(authorize_rows(who, nested));
+      if (!op.key.starts_with(module::system_key(module::Area::daemon_record, {}))) continue;
+      // No host acts on a record that it cannot decode.
+      const Result<Record> record = codec::decode<Record>(op.value, "daemon record");
+      if (record) ASPEN_CHECK(authorize_record(who, *record));
+    }
+  }
+  return {};
+}
+
+}  // namespace aspen::daemon

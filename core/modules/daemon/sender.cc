@@ -1,0 +1,207 @@
+#include "core/modules/daemon/sender.h"
+
+#include "core/base/codes.h"
+#include "core/base/utf8.h"
+#include "core/modules/daemon/placement/placer.h"
+#include "core/modules/daemon/trouble.h"
+#include "core/rt/oneshot.h"
+
+namespace aspen::daemon {
+
+std::string exit_text(const Exit& exit) {
+  return to_string(exit.kind) + (exit.message.empty() ? "" : ": " + exit.message);
+}
+
+Result<> check_not_exited(const std::string& name, const Record& record) {
+  if (record.phase != Phase::exited || (!record.policy.group.empty() && !record.exit.is_final)) return {};
+  return std::unexpected(
+      Error(code::REMOTE_ERROR, Applied::NO,
+            fmt::format("{} has exited ({}); resume or stop it", label(name), exit_text(record.exit))));
+}
+
+std::string why_unhosted(const Stored& stored) {
+  if (stored.record.phase == Phase::exited)
+    return fmt::format("it has exited ({})", exit_text(stored.record.exit));
+  if (const std::optional<Error> failure = failure_of(stored.record)) return failure->message;
+  return fmt::format("it has no host; a node has to register the kind {}",
+                     aspen::quoted(stored.record.kind, module::kNameBytesMax));
+}
+
+// A caller's place in the outbox.
+struct Sender::Submission {
+  explicit Submission(std::shared_ptr<Sender> owner) : sender(std::move(owner)) {}
+  Submission(const Submission&) = delete;
+  Submission& operator=(const Submission&) = delete;
+  ~Submission() {
+    if (!outcome.has_value()) sender->abandon(sequence, {Code::CANCELLED, "the event was withdrawn"});
+  }
+
+  rt::Task<Result<Bytes>> wait(rt::Cx& cx) {
+    auto result = co_await outcome.recv(cx);
+    if (!result) {
+      sender->abandon(sequence, result.error());  // sets the outcome
+      result = co_await outcome.recv(cx);
+    }
+    co_return std::move(*result);
+  }
+
+  std::shared_ptr<Sender> sender;
+  uint64_t sequence = 0;
+  rt::Oneshot<Result<Bytes>> outcome;
+};
+
+Sender::Sender(Services& services, const std::string& name)
+    : services_(services),
+      name_(name),
+      storage_(services.storage(name)),
+      outbox_(label(name), services.node.executor.env().random_u64()) {}
+
+module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply, std::optional<Source> source) {
+  if (outbox_.empty()) {
+    // An event sent to a dead host is in doubt, and would fail if the name has been spawned again since.
+    if (services_.node.executor.now() - active_at_ > kRecheckPeriod) stall();
+    active_at_ = services_.node.executor.now();
+    failure_revision_ = 0;
+    backoff_ = {};
+    changed_.notify_all();
+  }
+  auto submission = std::make_unique<Submission>(shared_from_this());
+  auto added = outbox_.add(
+      std::move(data), wants_reply,
+      [&outcome = submission->outcome](Result<Bytes> result) { outcome.set(std::move(result)); },
+      std::move(source));
+  if (!added) return module::ready<Bytes>(forward_error(std::move(added)));
+  submission->sequence = *added;
+  transmit();
+  return [submission = std::move(submission)](rt::Cx& cx) { return submission->wait(cx); };
+}
+
+rt::Task<void> Sender::run(rt::Cx& cx) {
+  while (!cx.cancelled()) {
+    const TimeNs due = active_at_ + (outbox_.empty() ? kSenderIdleTime : kRecheckPeriod);
+    if (outbox_.empty() && (cx.now() >= due || host_.epoch == 0)) break;
+    if (!outbox_.empty() && outbox_.stalled() && outbox_.in_flight() == 0) {
+      if (auto located = co_await locate(cx); !located) obstacle_ = located.error().message;
+    } else if (cx.now() >= due) {
+      co_await recheck(cx);
+    } else {
+      std::ignore = co_await wait_until(cx, changed_, due);
+    }
+  }
+  stall();
+  outbox_.reject(0, UINT64_MAX, {Code::SHUTDOWN, "the node is closing"});
+}
+
+rt::Task<Result<>> Sender::locate(rt::Cx& cx) {
+  if (const DurationNs delay = backoff_.next(); delay > 0) ASPEN_CO_CHECK(co_await cx.sleep(delay));
+  // What the lookup finds may be out of date for events that are added meanwhile.
+  const uint64_t last = outbox_.last_added();
+  if (obstacle_.empty()) obstacle_ = "the store has not answered; check that it has a quorum";
+  auto stored = co_await storage_.find(cx);
+  if (!stored && !stored.error().retryable()) outbox_.reject(0, last, stored.error());
+  ASPEN_CO_CHECK(stored);
+  if (!stored->hosted()) {
+    if (const Result<> alive = check_not_exited(name_, stored->record); !alive)
+      outbox_.reject(0, last, alive.error());
+    if (std::exchange(failure_revision_, stored->revision) != stored->revision) failure_seen_at_ = cx.now();
+    // Any host that has not failed would have claimed the daemon by now.
+    const std::optional<Error> failure = stored->record.failure ? failure_of(stored->record) : std::nullopt;
+    if (failure && cx.now() - failure_seen_at_ >= kRestartDelayMin / 2) outbox_.reject(0, last, *failure);
+    if (!failure && is_alive(*stored))
+      ASPEN_CO_CHECK(co_await services_.placer->explain(cx, name_, stored->record));
+    co_return fail(Code::UNAVAILABLE, "{}", why_unhosted(*stored));
+  }
+  host_ = stored->owner.value_or(Owner{});
+  obstacle_ = fmt::format("its host {} is unreachable", host_.host.short_string());
+  ASPEN_CO_CHECK(co_await services_.links.connect(cx, host_.host));
+  obstacle_.clear();
+  stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
+  active_at_ = cx.now();
+  outbox_.resume(stored->life, host_.epoch);
+  transmit();
+  co_return Result<>();
+}
+
+// A dead host says nothing, and its connection outlasts its lease.
+rt::Task<void> Sender::recheck(rt::Cx& cx) {
+  obstacle_ = "the store has not answered; check that it has a quorum";
+  const auto stored = co_await storage_.read(cx);
+  obstacle_.clear();
+  if (stored) stuck_ = phase_of(*stored) == "stuck" ? stored->record.notes.problem : "";
+  if (stored && stored->owner != host_) stall();
+  active_at_ = cx.now();
+}
+
+void Sender::transmit() {
+  while (std::optional<Event> event = outbox_.next()) {
+    const uint64_t sequence = event->sequence;
+    const auto request =
+        services_.links.send(host_.host, name_, std::move(*event), [this, sequence](Answer answer) {
+          answered(sequence, std::move(answer));
+          transmit();
+        });
+    if (request) {
+      requests_[sequence] = *request;
+    } else {
+      answered(sequence, Retry{request.error().message});
+    }
+  }
+}
+
+void Sender::answered(uint64_t sequence, Answer answer) {
+  requests_.erase(sequence);
+  active_at_ = services_.node.executor.now();
+  if (std::holds_alternative<Reply>(answer)) {
+    backoff_ = {};
+    last_retry_.clear();
+  }
+  if (const auto* retry = std::get_if<Retry>(&answer); retry != nullptr && !outbox_.stalled())
+    last_retry_ = obstacle_ = retry->reason;
+  outbox_.answered(sequence, std::move(answer));
+  if (outbox_.stalled()) changed_.notify_all();
+}
+
+void Sender::abandon(uint64_t sequence, const Error& why) {
+  if (const auto request = requests_.extract(sequence)) services_.links.forget(request.mapped());
+  std::string cause = obstacle_.empty()
+                          ? fmt::format("it is busy, or its host {} is silent", host_.host.short_string())
+                          : obstacle_;
+  if (!stuck_.empty()) cause = obstacle_.empty() ? stuck_ : obstacle_ + "; " + stuck_;
+  if (!last_retry_.empty() && last_retry_ != cause) cause += "; before: " + last_retry_;
+  outbox_.reject(sequence, sequence,
+                 {why.code, fmt::format("{}, waiting for {}: {}", why.message, label(name_), cause)});
+  transmit();
+  changed_.notify_all();
+}
+
+void Sender::stall() {
+  for (const auto& [sequence, request] : std::exchange(requests_, {})) services_.links.forget(request);
+  outbox_.stall();
+  changed_.notify_all();
+}
+
+module::Ordered<Bytes> Senders::submit(const std::string& name, Bytes data, bool wants_reply,
+                                       std::optional<Source> source) {
+  Result<> valid = check_daemon(services_.node.identity.membership, name);
+  if (valid && data.size() > kEventBytesMax) {
+    valid = fail(Code::LIMIT_EXCEEDED, "the event for {} is {} bytes; at most {}", label(name), data.size(),
+                 kEventBytesMax);
+  }
+  if (!valid) return module::ready<Bytes>(forward_error(std::move(valid)));
+  std::shared_ptr<Sender>& sender = senders_[name];
+  if (!sender) {
+    sender = std::make_shared<Sender>(services_, name);
+    services_.tasks.spawn("daemon sender", [this, name, sender](rt::Cx& cx) -> rt::Task<Result<>> {
+      co_await sender->run(cx);
+      senders_.erase(name);
+      co_return Result<>();
+    });
+  }
+  return sender->submit(std::move(data), wants_reply, std::move(source));
+}
+
+void Senders::stall(const std::string& name) {
+  if (senders_.contains(name)) senders_.at(name)->stall();
+}
+
+}  // namespace aspen::daemon

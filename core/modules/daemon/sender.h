@@ -1,0 +1,53 @@
+// Drives an Outbox: finds the daemon's host, transmits, and follows the daemon when it moves.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/daemon/outbox.h"
+#include "core/modules/daemon/services.h"
+
+namespace aspen::daemon {
+
+// Why a daemon takes no requests, for messages. Requires: !stored.hosted().
+std::string why_unhosted(const Stored& stored);
+// Fails if the daemon has exited and no supervisor will restart it.
+Result<> check_not_exited(const std::string& name, const Record& record);
+// "KIND" or "KIND: message".
+std::string exit_text(const Exit& exit);
+
+class Sender : public std::enable_shared_from_this<Sender> {
+ public:
+  Sender(Services& services, const std::string& name);
+
+  module::Ordered<Bytes> submit(Bytes data, bool wants_reply, std::optional<Source> source);
+  // Returns once the sender is no longer needed.
+  rt::Task<void> run(rt::Cx& cx);
+  // Sends nothing more until the host has been looked up again.
+  void stall();
+
+ private:
+  struct Submission;
+
+  rt::Task<Result<>> locate(rt::Cx& cx);
+  rt::Task<void> recheck(rt::Cx& cx);
+  void transmit();
+  void answered(uint64_t sequence, Answer answer);
+  void abandon(uint64_t sequence, const Error& why);
+
+  Services& services_;
+  std::string name_;
+  Storage storage_;
+  Outbox outbox_;
+  Owner host_;
+  std::map<uint64_t, uint64_t> requests_;  // in flight, by sequence number
+  std::string last_retry_;                 // the host's reason, until it replies
+  std::string obstacle_;                   // why the outbox is stalled
+  std::string stuck_;                      // what its host reported at the last recheck
+  TimeNs active_at_ = 0;
+  uint64_t failure_revision_ = 0;  // of a record that reports a failed restart
+  TimeNs failure_seen_at_ = 0;
+  Backoff backoff_;
+  rt::Notify changed_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,68 @@
+#include "core/modules/daemon/sender_table.h"
+
+namespace aspen::daemon {
+namespace {
+
+size_t reply_cost(const Reply& reply) {
+  return kItemOverheadBytes + reply.data.size() + (reply.error ? reply.error->message.size() : 0);
+}
+
+}  // namespace
+
+SenderTable::SenderTable(const Checkpoint& checkpoint) : horizon_(checkpoint.horizon) {
+  for (const Mark& sender : checkpoint.senders) record(sender);
+}
+
+const Mark* SenderTable::find(const Origin& origin) const {
+  const auto found = latest_.find(origin);
+  return found == latest_.end() ? nullptr : &found->second;
+}
+
+void SenderTable::record(const Mark& input, uint64_t floor) {
+  Mark& latest = latest_[input.origin];
+  senders_by_age_.erase({latest.position, input.origin});
+  latest = input;
+  senders_by_age_.emplace(input.position, input.origin);
+  if (floor > 0) drop_replies(input.origin, 0, floor - 1);
+  if (latest_.size() <= kSendersMax) return;
+
+  const Origin evicted = senders_by_age_.begin()->second;
+  senders_by_age_.erase(senders_by_age_.begin());
+  latest_.erase(evicted);
+  drop_replies(evicted, 0, UINT64_MAX);
+  horizon_ = std::max(horizon_, evicted.since + 1);
+}
+
+void SenderTable::keep(KeptReply kept) {
+  const InputId id{kept.input.origin, kept.input.sequence};
+  if (replies_.contains(id)) return;
+  reply_bytes_ += reply_cost(kept.reply);
+  replies_by_age_.emplace(kept.input.position, id);
+  replies_.emplace(id, std::move(kept));
+  while (reply_bytes_ > kRepliesBytesMax) {
+    const auto [origin, sequence] = replies_by_age_.begin()->second;
+    drop_replies(origin, sequence, sequence);
+  }
+}
+
+const KeptReply* SenderTable::reply(const InputId& input) const {
+  const auto found = replies_.find(input);
+  return found == replies_.end() ? nullptr : &found->second;
+}
+
+void SenderTable::drop_replies(Origin origin, uint64_t first, uint64_t last) {
+  const auto end = replies_.upper_bound({origin, last});
+  for (auto it = replies_.lower_bound({origin, first}); it != end; it = replies_.erase(it)) {
+    reply_bytes_ -= reply_cost(it->second.reply);
+    replies_by_age_.erase({it->second.input.position, it->first});
+  }
+}
+
+Checkpoint SenderTable::save() const {
+  Checkpoint checkpoint{.horizon = horizon_};
+  for (const auto& [origin, latest] : latest_) checkpoint.senders.push_back(latest);
+  for (const auto& [id, kept] : replies_) checkpoint.replies.push_back(kept);
+  return checkpoint;
+}
+
+}  // namespace aspen::daemon

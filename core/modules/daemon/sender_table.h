@@ -1,0 +1,48 @@
+// The deduplication table of one daemon: each sender's latest input, and the replies it may still ask for.
+//
+// The table is bounded, so an unknown session is either new or evicted. To tell them apart, a session's
+// identity includes a log position from before its first event (`since`), and evicting a session raises the
+// table's horizon above that position. Unknown sessions from below the horizon are refused.
+//
+// Invariants: a session that was evicted is expired() from then on.
+// Thread safety: none.
+#pragma once
+
+#include <map>
+
+#include "core/modules/daemon/protocol.h"
+
+namespace aspen::daemon {
+
+using InputId = std::pair<Origin, uint64_t>;  // with the sequence number
+
+class SenderTable {
+ public:
+  SenderTable() = default;
+  // Takes the senders but not the replies.
+  explicit SenderTable(const Checkpoint& checkpoint);
+
+  // The latest input from `origin`, or null.
+  const Mark* find(const Origin& origin) const;
+  bool expired(const Origin& origin) const { return origin.since < horizon_ && !latest_.contains(origin); }
+  // Also drops the origin's replies to events below `floor`.
+  void record(const Mark& input, uint64_t floor = 0);
+
+  void keep(KeptReply kept);
+  const KeptReply* reply(const InputId& input) const;
+
+  // Without position and state.
+  Checkpoint save() const;
+
+ private:
+  void drop_replies(Origin origin, uint64_t first, uint64_t last);
+
+  uint64_t horizon_ = 0;
+  std::map<Origin, Mark> latest_;
+  std::set<std::pair<uint64_t, Origin>> senders_by_age_;
+  std::map<InputId, KeptReply> replies_;
+  std::set<std::pair<uint64_t, InputId>> replies_by_age_;
+  size_t reply_bytes_ = 0;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,69 @@
+// What the parts of the daemon module share. It outlives them and their tasks.
+#pragma once
+
+#include "core/module/series.h"
+#include "core/modules/channel/channels.h"
+#include "core/modules/daemon/links.h"
+#include "core/modules/daemon/storage.h"
+#include "core/modules/daemon/turns.h"
+
+namespace aspen::daemon {
+
+class Drainer;
+class Placer;
+class Sender;
+struct Services;
+
+// This node's Sender for each daemon that it has used lately.
+class Senders {
+ public:
+  explicit Senders(Services& services) : services_(services) {}
+
+  module::Ordered<Bytes> submit(const std::string& name, Bytes data, bool wants_reply,
+                                std::optional<Source> source = {});
+  // The daemon's host is known to have changed.
+  void stall(const std::string& name);
+  size_t size() const { return senders_.size(); }
+
+ private:
+  Services& services_;
+  std::map<std::string, std::shared_ptr<Sender>> senders_;
+};
+
+struct Totals {
+  module::CounterByName events;  // by kind
+  std::map<std::string, Phase> migrating;
+  uint64_t event_failures = 0;
+  uint64_t events_refused = 0;
+  uint64_t outputs = 0;
+  uint64_t outputs_dropped = 0;
+  uint64_t quarantined = 0;
+  uint64_t checkpoints = 0;
+  uint64_t snapshot_failures = 0;
+  uint64_t migrations = 0;
+  uint64_t migration_failures = 0;
+};
+
+struct Services {
+  module::Context node;
+  mesh::Mesh& mesh;
+  channel::Channels& channels;
+  Links links;
+  TaskSet tasks;  // cancelled when the module stops
+  Senders senders{*this};
+  Turns turns = {};
+  Totals totals = {};
+  Placer* placer = nullptr;  // Fleet sets these two before the node starts
+  Drainer* drainer = nullptr;
+
+  const NodeId& id() const { return node.identity.id(); }
+  Storage storage(std::string name) const { return {*node.store, std::move(name)}; }
+};
+
+// Whether `name` is valid and `who` may use or host that daemon.
+inline Result<> check_daemon(const crypto::Membership& who, std::string_view name) {
+  ASPEN_CHECK(module::check_name("daemon name", name));
+  return module::authorize(who, module::Action::daemon, name);
+}
+
+}  // namespace aspen::daemon

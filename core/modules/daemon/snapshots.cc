@@ -1,0 +1,110 @@
+#include "core/modules/daemon/snapshots.h"
+
+#include "core/modules/daemon/chunker.h"
+#include "core/modules/daemon/control.h"
+#include "core/modules/daemon/lease.h"
+
+namespace aspen::daemon {
+namespace {
+
+struct Upload {
+  Services& services;
+  Storage storage;
+  Record record;
+  std::optional<NodeId> on;
+  bool wait;
+  Snapshot parent = {};  // the state is this one's, if any, after what is in `chunks`
+  Chunker chunks = {};
+  Lease lease{*services.node.store};
+  Info spawned = {};
+
+  rt::Task<Result<Info>> run(rt::Cx& cx) {
+    ASPEN_CO_CHECK(check_spawn(record));
+    const Result<> outcome =
+        co_await first_of(cx, std::bind_front(&Upload::spawn, this), std::bind_front(&Lease::keep, &lease));
+    std::ignore = co_await lease.revoke(cx);
+    if (outcome) co_return spawned;
+    const auto left = co_await storage.read(cx);
+    if (left && left->life != 0 && !left->exists()) std::ignore = co_await storage.erase(cx, left->revision);
+    co_return std::unexpected(outcome.error());
+  }
+
+  rt::Task<Result<>> claim(rt::Cx& cx, Owner owner) {
+    for (Backoff backoff;;) {
+      ASPEN_CO_TRY(const Stored stored, co_await storage.read(cx));
+      if (stored.exists())
+        co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first",
+                       label(storage.name()));
+      if (stored.life != 0) std::ignore = co_await storage.erase(cx, stored.revision);
+      ASPEN_CO_TRY(const kv::LeaseId id, co_await lease.get(cx));
+      const auto claimed = co_await storage.acquire(cx,
+                                                    {{.kind = record.kind,
+                                                      .nonce = record.nonce,
+                                                      .phase = Phase::stopping,
+                                                      .notes = {.state_version = parent.version}}},
+                                                    owner, id);
+      if (claimed) co_return Result<>();
+      if (claimed.error().code != kFenced) co_return std::unexpected(claimed.error());
+      ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+    }
+  }
+
+  rt::Task<Result<>> spawn(rt::Cx& cx) {
+    if (record.nonce == 0) record.nonce = cx.env().random_u64();
+    const Owner owner{.host = {}, .session = cx.env().random_u64()};
+    ASPEN_CO_CHECK(co_await claim(cx, owner));
+    CheckpointId& id = record.checkpoint;
+    id = {.number = 1, .state_bytes = chunks.added() + parent.checkpoint.state_bytes};
+    Storage source = services.storage(parent.name);
+    while (id.bytes == 0 || chunks.buffered() > 0) {
+      if (id.bytes != 0 || chunks.buffered() >= kStateChunkBytes) {
+        const uint64_t offset = chunks.taken();
+        ASPEN_CO_CHECK(co_await storage.write_chunk(cx, owner, id, offset, chunks.take()));
+      } else if (chunks.added() < id.state_bytes) {
+        ASPEN_CO_TRY(Bytes part,
+                     co_await source.read_state(cx, parent.checkpoint, parent.revision, chunks.added()));
+        chunks.add(std::move(part));
+      } else {
+        chunks.add(codec::encode(Checkpoint{}));
+        id.bytes = chunks.added();
+      }
+    }
+    ASPEN_CO_TRY(spawned, co_await Control(services, storage.name()).spawn(cx, record, on, wait));
+    co_return Result<>();
+  }
+};
+
+}  // namespace
+
+rt::Task<Result<Snapshot>> save_snapshot(rt::Cx& cx, Services& services, std::string name) {
+  ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
+  ASPEN_CO_TRY(const Stored stored, co_await Control(services, name).save(cx));
+  co_return Snapshot{name,
+                     stored.life,
+                     stored.read_revision,
+                     stored.record.checkpoint,
+                     stored.record.policy.ancestry,
+                     stored.record.notes.state_version};
+}
+
+rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
+                                  std::optional<NodeId> on, Snapshot parent, bool wait) {
+  std::vector<Ancestor>& ancestry = record.policy.ancestry;
+  ancestry = parent.ancestry;
+  ancestry.insert(ancestry.begin(), {parent.name, parent.life, parent.checkpoint.position});
+  if (ancestry.size() > kAncestorsMax) ancestry.pop_back();
+  Upload upload{services, services.storage(name), std::move(record), on, wait, std::move(parent)};
+  co_return co_await upload.run(cx);
+}
+
+rt::Task<Result<Info>> spawn_from(rt::Cx& cx, Services& services, std::string name, Record record,
+                                  std::optional<NodeId> on, std::vector<Bytes> parts, bool wait) {
+  Upload upload{services, services.storage(name), std::move(record), on, wait};
+  for (Bytes& part : parts) upload.chunks.add(std::move(part));
+  if (upload.chunks.added() > kStateBytesMax)
+    co_return fail(Code::LIMIT_EXCEEDED, "the snapshot is {} bytes; at most {}", upload.chunks.added(),
+                   kStateBytesMax);
+  co_return co_await upload.run(cx);
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,403 @@
+#include "core/modules/daemon/storage.h"
+
+#include "core/base/utf8.h"
+#include "core/module/disk.h"
+#include "core/modules/daemon/placement/edit.h"
+#include "core/modules/daemon/tasks.h"
+
+namespace aspen::daemon {
+
+using module::Area;
+
+namespace {
+
+// The last byte of an input row's key.
+constexpr char kMoreChunks = 0;
+constexpr char kLastChunk = 1;
+
+constexpr uint32_t kChunksPerRequest = 8;
+
+template <typename T>
+Result<T> decode_row(BytesView value, std::string_view name) {
+  Result<T> row = codec::decode<T>(value, "stored row");
+  if (row) return row;
+  return fail(Code::CORRUPT, "{} is damaged or was stored by a newer version: {}", label(name),
+              row.error().message);
+}
+
+Result<Stored> stored_from(const kv::Record& row, std::string_view name, uint64_t read_revision) {
+  ASPEN_TRY(Record record, decode_row<Record>(row.value, name));
+  Stored stored{std::move(record), row.create_revision, row.mod_revision, {}, 0, read_revision};
+  attach_notes(stored, nullptr);
+  return stored;
+}
+
+Bytes encode_record(Record record) {
+  std::vector<std::string>& tags = record.policy.placement.tags;
+  const Notes& notes = record.notes;
+  std::erase(tags, kCheckedTag);
+  if (((notes.version != 0 && !notes.paused) || notes.trouble == Trouble::diverged) &&
+      tags.size() < kRequiredTagsMax)
+    tags.emplace_back(kCheckedTag);
+  return codec::encode(record);
+}
+
+Bytes encode_rows(const Record& record) {
+  return encode_record(record) + codec::encode(record.notes);
+}
+
+Result<> add_owner(Stored& stored, const kv::Record& row, std::string_view name) {
+  ASPEN_TRY(stored.owner, decode_row<Owner>(row.value, name));
+  stored.owner_revision = row.mod_revision;
+  return {};
+}
+
+kv::Op store_op(kv::Op::Kind kind, Bytes key, Bytes value = {}, kv::LeaseId lease = 0) {
+  return {.kind = kind, .key = std::move(key), .value = std::move(value), .lease = lease, .nested = {}};
+}
+
+std::unexpected<Error> fenced_error() {
+  return fail(kFenced, "it has moved, restarted or stopped");
+}
+
+// Reads the next page of `range` and advances it. A page is empty only at the end.
+rt::Task<Result<kv::RangeReply>> next_page(rt::Cx& cx, module::SystemStore& store, kv::RangeRequest& range) {
+  kv::RangeReply page;
+  while (page.entries.empty() && range.start < range.end) {
+    ASPEN_CO_TRY(page, co_await store.range(cx, range));
+    range.start = page.more ? page.continuation : range.end;
+  }
+  co_return page;
+}
+
+rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, Bytes prefix,
+                                      std::string after) {
+  const Bytes start = std::max(prefix, after + '\0');
+  kv::RangeRequest records{module::system_key(Area::daemon_record, start),
+                           prefix_end(module::system_key(Area::daemon_record, prefix)), 2 * kPageRows};
+  Listing listing;
+  while (listing.empty() && records.start < records.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, records));
+    // An unreadable row must not hide the other daemons; using it by name reports the error.
+    for (const auto& [key, row] : page.entries) {
+      if (key.back() == kNotesMark) {
+        const auto found = listing.find(key.substr(1, key.size() - 2));
+        if (found != listing.end()) attach_notes(found->second, &row);
+      } else if (auto stored = stored_from(row, key, page.revision)) {
+        listing.emplace(key.substr(1), std::move(*stored));
+      }
+    }
+    // The notes of the last one may be on the next page.
+    if (page.more && listing.contains(page.entries.back().key.substr(1))) {
+      ASPEN_CO_TRY(const kv::GetReply notes, co_await store.get(cx, {page.entries.back().key + kNotesMark}));
+      if (notes.record) attach_notes(listing.rbegin()->second, &*notes.record);
+    }
+  }
+  if (listing.empty()) co_return listing;
+  kv::RangeRequest owners{module::system_key(Area::daemon_owner, start),
+                          module::system_key(Area::daemon_owner, listing.rbegin()->first + '\0')};
+  while (owners.start < owners.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, owners));
+    for (const auto& [key, row] : page.entries) {
+      const auto found = listing.find(key.substr(1));
+      if (found != listing.end()) std::ignore = add_owner(found->second, row, key);
+    }
+  }
+  co_return listing;
+}
+
+}  // namespace
+
+std::string label(std::string_view name) {
+  return "daemon " + aspen::quoted(name, module::kNameBytesMax);
+}
+
+void attach_notes(Stored& stored, const kv::Record* row) {
+  Record& record = stored.record;
+  std::optional<Notes> read;
+  if (row != nullptr && row->mod_revision >= stored.life) {
+    if (Result<Notes> decoded = codec::decode<Notes>(row->value, "daemon notes")) read = std::move(*decoded);
+  }
+  const bool current = read && read->epoch == record.epoch;
+  record.notes = current ? *read : Notes{.epoch = record.epoch, .unchecked = record.epoch != 0};
+  record.notes.state_epoch = record.checkpoint.epoch;
+  if (read && read->state_epoch == record.checkpoint.epoch) {
+    record.notes.state_version = read->state_version;
+  } else if (record.epoch != 0) {
+    record.notes.state_version = 0;
+  }
+}
+
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
+                                      std::string after) {
+  ASPEN_CO_CHECK(who.require_some(crypto::Permission::daemon));
+  for (const Bytes& prefix : who.prefixes(crypto::Permission::daemon)) {
+    ASPEN_CO_TRY(Listing page, co_await list_prefix(cx, store, prefix, after));
+    if (!page.empty()) co_return page;
+  }
+  co_return Listing();
+}
+
+// Names contain no NUL, so one daemon's rows are contiguous. Big-endian numbers sort numerically.
+Bytes Storage::key(Area area, std::initializer_list<uint64_t> numbers) const {
+  Bytes bytes = key(area) + '\0';
+  for (const uint64_t number : numbers) {
+    for (int shift = 56; shift >= 0; shift -= 8) bytes += static_cast<char>(number >> shift);
+  }
+  return bytes;
+}
+
+kv::Compare Storage::owned_by(const std::optional<Owner>& owner) const {
+  if (!owner) return kv::key_absent(key(Area::daemon_owner));
+  return kv::value_is(key(Area::daemon_owner), codec::encode(*owner));
+}
+
+kv::Transaction Storage::replace_record(const Stored& from) const {
+  return {.compares = {owned_by(from.owner), kv::mod_revision_is(key(Area::daemon_record), from.revision)},
+          .then = {store_op(kv::Op::Kind::put, key(Area::daemon_record), encode_record(from.record)),
+                   store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
+}
+
+rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
+  Result<kv::RangeReply> read;
+  do {
+    read = co_await read_span(cx, store_, {key(Area::daemon_record), notes_key() + '\0'});
+  } while (!read && read.error().code == Code::COMPACTED);
+  ASPEN_CO_TRY(const kv::RangeReply rows, std::move(read));
+  if (rows.entries.empty() || rows.entries[0].key == notes_key())
+    co_return Stored{.record = {}, .stray_notes = !rows.entries.empty()};
+  ASPEN_CO_TRY(Stored stored, stored_from(rows.entries[0].record, name_, rows.revision));
+  if (rows.entries.size() > 1) attach_notes(stored, &rows.entries[1].record);
+  co_return stored;
+}
+
+rt::Task<Result<Stored>> Storage::read(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
+  if (stored.life == 0) co_return stored;
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key(Area::daemon_owner)}));
+  if (got.record) ASPEN_CO_CHECK(add_owner(stored, *got.record, name_));
+  co_return stored;
+}
+
+rt::Task<Result<Stored>> Storage::find(rt::Cx& cx) {
+  ASPEN_CO_TRY(Stored stored, co_await read(cx));
+  if (stored.exists()) co_return stored;
+  co_return fail(Code::NOT_FOUND, "{} does not exist; check the name or spawn it", label(name_));
+}
+
+rt::Task<Result<std::vector<Batch>>> Storage::read_log(rt::Cx& cx, uint64_t first, uint64_t revision) {
+  kv::RangeRequest range{key(Area::daemon_input, {first}), prefix_end(key(Area::daemon_input, {})),
+                         kPageRows};
+  range.revision = revision;
+  std::vector<Batch> batches;
+  Bytes encoded;
+  while (batches.empty() && range.start < range.end) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    for (const kv::KeyRecord& chunk : page.entries) {
+      encoded += chunk.record.value;
+      if (chunk.key.back() == kMoreChunks && encoded.size() <= limits::kTransactionBytesMax) continue;
+      ASPEN_CO_TRY(batches.emplace_back(), decode_row<Batch>(std::exchange(encoded, {}), name_));
+    }
+  }
+  co_return batches;
+}
+
+rt::Task<Result<std::vector<Outcomes>>> Storage::read_outcomes(rt::Cx& cx, uint64_t position) {
+  kv::RangeRequest range{outcomes_key(position), outcomes_key(UINT64_MAX), kPageRows};
+  ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+  std::vector<Outcomes> rows;
+  for (const kv::KeyRecord& row : page.entries) {
+    ASPEN_CO_TRY(Outcomes read, decode_row<Outcomes>(row.record.value, name_));
+    if (row.key != outcomes_key(read.first + read.outcomes.size() - 1))
+      co_return fail(Code::CORRUPT, "the outcomes of {} are damaged at event {}", label(name_), read.first);
+    rows.push_back(std::move(read));
+  }
+  co_return rows;
+}
+
+rt::Task<Result<std::unique_ptr<module::SystemWatch>>> Storage::watch_log(rt::Cx& cx,
+                                                                          uint64_t first_revision) {
+  const Bytes prefix = key(Area::daemon_input, {});
+  return store_.watch(cx, prefix, prefix_end(prefix), first_revision);
+}
+
+Result<std::optional<Batch>> Storage::appended(const kv::ChangeSet& changes) const {
+  Bytes encoded;
+  for (const kv::Event& event : changes.events) {
+    if (event.record) encoded += event.record->value;
+  }
+  if (encoded.empty()) return std::nullopt;
+  return decode_row<Batch>(encoded, name_);
+}
+
+// Reads the history only if the checkpoint has been replaced.
+rt::Task<Result<Bytes>> Storage::read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision,
+                                             uint64_t offset) {
+  const uint64_t skip = offset % kStateChunkBytes;
+  const auto chunk_key = [&](uint64_t at) { return key(Area::daemon_checkpoint, {id.epoch, id.number, at}); };
+  for (const uint64_t as_of : {uint64_t{0}, revision}) {
+    kv::RangeRequest range{.start = chunk_key(offset - skip),
+                           .end = chunk_key(id.bytes),
+                           .limit = kChunksPerRequest,
+                           .revision = as_of};
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    Bytes part;
+    for (const auto& [found, chunk] : page.entries) {
+      if (found != chunk_key(offset - skip + part.size()) || chunk.create_revision > revision) break;
+      part += chunk.value;
+    }
+    if (part.size() > skip) co_return std::move(part.erase(0, skip));
+  }
+  co_return fail(Code::CORRUPT, "the checkpoint of {} is incomplete at byte {}", label(name_), offset);
+}
+
+rt::Task<Result<Bytes>> Storage::read_state(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset) {
+  if (offset >= id.state_bytes) co_return Bytes();
+  ASPEN_CO_TRY(Bytes part, co_await read_chunks(cx, id, revision, offset));
+  part.resize(std::min<uint64_t>(part.size(), id.state_bytes - offset));
+  co_return part;
+}
+
+rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId id, uint64_t revision) {
+  Bytes encoded;
+  while (id.state_bytes + encoded.size() < id.bytes) {
+    ASPEN_CO_TRY(const Bytes part, co_await read_chunks(cx, id, revision, id.state_bytes + encoded.size()));
+    encoded += part;
+  }
+  co_return decode_row<Checkpoint>(encoded, name_);
+}
+
+rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns) {
+  bool in_doubt = false;
+  for (Backoff backoff;;) {
+    auto reply = co_await store_.write(cx, transaction);
+    if (reply && ASPEN_BUGGIFY("daemon-write-outcome-lost")) reply = co_await store_.write(cx, transaction);
+    if (reply || cx.cancelled()) co_return reply;
+    if (!reply.error().retryable() && reply.error().applied == Applied::NO) co_return reply;
+    in_doubt |= reply.error().applied != Applied::NO;
+    if (module::is_disk_full(reply.error())) {
+      if ((spawns || cx.deadline() != kNever) && !in_doubt) co_return reply;
+      if (on_disk_full) on_disk_full(reply.error());
+    }
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+  }
+}
+
+rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction) {
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, std::move(transaction)));
+  co_return reply.succeeded ? Result<>() : fenced_error();
+}
+
+rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease) {
+  kv::Transaction take = replace_record(from);
+  take.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_owner), codec::encode(owner), lease));
+  auto reply = co_await resolve(cx, std::move(take), from.life == 0);
+  if (!reply && reply.error().code == Code::NOT_FOUND) co_return fail(kFenced, "the host's lease expired");
+  ASPEN_CO_CHECK(reply);
+  uint64_t revision = reply->revision;
+  if (!reply->succeeded) {
+    // The compare also fails when an earlier transmission succeeded.
+    const std::optional<kv::KeyRecord>& current = reply->current;
+    if (!current || current->record.value != codec::encode(owner)) co_return fenced_error();
+    revision = current->record.mod_revision;
+  }
+  co_return from.life != 0 ? from.life : revision;
+}
+
+rt::Task<Result<>> Storage::release(rt::Cx& cx, Stored from) {
+  from.record.migration = 0;
+  kv::Transaction transaction = replace_record(from);
+  if (from.record.phase == Phase::stopping) transaction.then.pop_back();  // its notes no longer matter
+  transaction.then.push_back(store_op(kv::Op::Kind::erase, key(Area::daemon_owner)));
+  return commit(cx, std::move(transaction));
+}
+
+rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change) {
+  for (std::optional<Bytes> written;;) {
+    ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
+    if (written == encode_rows(stored.record)) co_return Result<>();
+    change(stored.record);
+    stored.owner = owner;
+    written = encode_rows(stored.record);
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, replace_record(stored)));
+    if (reply.succeeded) co_return Result<>();
+    if (reply.failed_compare == 0) co_return fenced_error();
+  }
+}
+
+rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch, const Outcomes& outcomes) {
+  kv::Transaction transaction;
+  if (!ASPEN_MUTANT("daemon-appends-unfenced")) transaction.compares = {owned_by(owner)};
+  if (!batch.inputs.empty()) put_batch(transaction, batch);
+  if (!outcomes.outcomes.empty()) {
+    const uint64_t last = outcomes.first + outcomes.outcomes.size() - 1;
+    transaction.then.push_back(store_op(kv::Op::Kind::put, outcomes_key(last), codec::encode(outcomes)));
+  }
+  return commit(cx, std::move(transaction));
+}
+
+// A batch can exceed the store's value limit, so it is several rows of one transaction.
+void Storage::put_batch(kv::Transaction& transaction, const Batch& batch) const {
+  const Bytes encoded = codec::encode(batch);
+  for (size_t at = 0; at < encoded.size(); at += kChunkBytes) {
+    const char flag = at + kChunkBytes < encoded.size() ? kMoreChunks : kLastChunk;
+    transaction.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_input, {batch.first, at}) + flag,
+                                        encoded.substr(at, kChunkBytes)));
+  }
+}
+
+rt::Task<Result<>> Storage::write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset,
+                                        Bytes chunk) {
+  kv::Transaction transaction{.compares = {owned_by(owner)}};
+  transaction.then.push_back(store_op(
+      kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, offset}), std::move(chunk)));
+  return commit(cx, std::move(transaction));
+}
+
+// Page by page, because a transaction may delete only so many keys and bytes.
+rt::Task<Result<>> Storage::erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end) {
+  const uint32_t limit = start.starts_with(key(Area::daemon_checkpoint)) ? kChunksPerRequest : 8 * kPageRows;
+  kv::RangeRequest range{.start = std::move(start), .end = std::move(end), .limit = limit, .keys_only = true};
+  for (;;) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store_, range));
+    if (page.entries.empty()) co_return Result<>();
+    kv::Transaction transaction{.compares = {condition}, .then = {store_op(kv::Op::Kind::erase_range, {})}};
+    transaction.then[0].range = {page.entries.front().key, page.entries.back().key + '\0'};
+    const Result<> erased = co_await commit(cx, std::move(transaction));
+    if (erased) continue;
+    if (erased.error().code != Code::LIMIT_EXCEEDED || page.entries.size() == 1) co_return erased;
+    range.start = page.entries.front().key;
+    range.limit = static_cast<uint32_t>(page.entries.size() / 2);
+  }
+}
+
+rt::Task<Result<>> Storage::erase_log(rt::Cx& cx, Owner owner, uint64_t first) {
+  return erase_range(cx, owned_by(owner), key(Area::daemon_input, {first}),
+                     prefix_end(key(Area::daemon_input, {})));
+}
+
+rt::Task<Result<>> Storage::truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number) {
+  const kv::Compare owned = owned_by(owner);
+  const Bytes kept = key(Area::daemon_checkpoint, {current.epoch, current.number});
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, key(Area::daemon_checkpoint, {}), kept));
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, prefix_end(kept),
+                                      key(Area::daemon_checkpoint, {owner.epoch, last_number + 1})));
+  ASPEN_CO_CHECK(co_await erase_range(cx, owned, outcomes_key(0), outcomes_key(current.position + 1)));
+  co_return co_await erase_range(cx, owned, key(Area::daemon_input, {}),
+                                 key(Area::daemon_input, {current.position + 1}));
+}
+
+rt::Task<Result<>> Storage::erase(rt::Cx& cx, uint64_t record_revision) {
+  const kv::Compare stopping = kv::mod_revision_is(key(Area::daemon_record), record_revision);
+  ASPEN_CO_TRY(const kv::GetReply uploader, co_await store_.get(cx, {key(Area::daemon_owner)}));
+  if (uploader.record) co_return fenced_error();
+  for (const Area area : {Area::daemon_input, Area::daemon_checkpoint, Area::daemon_quarantine}) {
+    ASPEN_CO_CHECK(co_await erase_range(cx, stopping, key(area, {}), prefix_end(key(area, {}))));
+  }
+  kv::Transaction last{.compares = {stopping},
+                       .then = {store_op(kv::Op::Kind::erase, key(Area::daemon_record)),
+                                store_op(kv::Op::Kind::erase, notes_key())}};
+  co_return co_await commit(cx, std::move(last));
+}
+
+}  // namespace aspen::daemon

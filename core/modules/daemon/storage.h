@@ -1,0 +1,121 @@
+// One daemon's rows in the system keyspace: its record, its owner, its input log and its checkpoint.
+//
+// Every write is conditional and may be repeated, so a write with an unknown outcome is sent again until the
+// outcome is known or the task is cancelled. A write whose condition fails returns kFenced.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/base/codes.h"
+#include "core/crypto/grant.h"
+#include "core/module/system_store.h"
+#include "core/modules/daemon/protocol.h"
+
+namespace aspen::daemon {
+
+// The instance has lost the daemon through no fault of its own.
+inline constexpr Code kFenced = Code::UNAVAILABLE;
+
+// Its replay has disagreed with the first run. Callers get REMOTE_ERROR.
+inline constexpr Code kDiverged = code::WRONG_KIND;
+
+// `daemon "name"`, for messages.
+std::string label(std::string_view name);
+
+struct Stored {
+  Record record;
+  uint64_t life = 0;      // the record's create revision; 0: there is no such daemon
+  uint64_t revision = 0;  // its mod revision
+  std::optional<Owner> owner = {};
+  uint64_t owner_revision = 0;
+  uint64_t read_revision = 0;  // of the store when the record was read
+  bool stray_notes = false;    // an earlier release has deleted the daemon, and left that row
+
+  bool exists() const { return life != 0 && record.phase != Phase::stopping; }
+  // The two rows are read one after the other, so their epochs can differ.
+  bool hosted() const { return owner && owner->epoch == record.epoch; }
+};
+
+// The key of a daemon's Notes is that of its record and this byte.
+inline constexpr char kNotesMark = 0;
+// Sets the notes of a record that exists. `row` may be null, or from before an earlier release took over.
+void attach_notes(Stored& stored, const kv::Record* row);
+
+using Listing = std::map<std::string, Stored>;
+
+// One page of the daemons that `who` may use and whose names sort after `after`; empty at the end.
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
+                                      std::string after);
+
+class Storage {
+ public:
+  Storage(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
+  const std::string& name() const { return name_; }
+  // Called before a write is retried that a full disk has refused. A spawn, or a write with a deadline,
+  // fails.
+  std::function<void(const Error& refusal)> on_disk_full;
+
+  rt::Task<Result<Stored>> read(rt::Cx& cx);
+  // The same. Errors: NOT_FOUND unless the daemon exists.
+  rt::Task<Result<Stored>> find(rt::Cx& cx);
+  // The next batches from position `first` on; empty at the end of the log.
+  rt::Task<Result<std::vector<Batch>>> read_log(rt::Cx& cx, uint64_t first, uint64_t revision = 0);
+  // The next outcomes, beginning with the row that has `position` or else a later one; empty at the end.
+  rt::Task<Result<std::vector<Outcomes>>> read_outcomes(rt::Cx& cx, uint64_t position);
+  // A checkpoint that was current at `revision` stays readable until the store compacts that revision.
+  rt::Task<Result<Checkpoint>> read_checkpoint(rt::Cx& cx, CheckpointId id, uint64_t revision);
+  // The next part of the program's state; empty at its end.
+  rt::Task<Result<Bytes>> read_state(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
+  rt::Task<Result<std::unique_ptr<module::SystemWatch>>> watch_log(rt::Cx& cx, uint64_t first_revision);
+  // The batch that such a change wrote, if any.
+  Result<std::optional<Batch>> appended(const kv::ChangeSet& changes) const;
+  rt::Task<Result<std::vector<QuarantinedEvent>>> read_quarantine(rt::Cx& cx, uint64_t after);
+  // Errors: NOT_FOUND.
+  rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
+
+  // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
+  // was read. Returns the daemon's life.
+  rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease);
+  // Writes `from.record` and leaves the daemon without an owner, on the same condition.
+  rt::Task<Result<>> release(rt::Cx& cx, Stored from);
+  // Deletes all rows of a daemon that is in phase `stopping` and has no owner, the record last.
+  // With revision 0, those of a daemon that has no record.
+  rt::Task<Result<>> erase(rt::Cx& cx, uint64_t record_revision);
+
+  // These succeed only while `owner` owns the daemon. `change` may be applied more than once.
+  rt::Task<Result<>> update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change);
+  // Either may be empty.
+  rt::Task<Result<>> append(rt::Cx& cx, Owner owner, const Batch& batch, const Outcomes& outcomes);
+  // Requires: every chunk but a checkpoint's last has kStateChunkBytes.
+  rt::Task<Result<>> write_chunk(rt::Cx& cx, Owner owner, CheckpointId id, uint64_t offset, Bytes chunk);
+  // Deletes the inputs and outcomes that `current` includes, and the other checkpoints up to the owner's
+  // `last_number`.
+  rt::Task<Result<>> truncate(rt::Cx& cx, Owner owner, CheckpointId current, uint64_t last_number);
+  rt::Task<Result<>> erase_log(rt::Cx& cx, Owner owner, uint64_t first);
+  // Moves the input from the log to the quarantine, and leaves `error` in its place. False if it is not
+  // logged.
+  rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error);
+
+ private:
+  Bytes key(module::Area area) const { return module::system_key(area, name_); }
+  Bytes key(module::Area area, std::initializer_list<uint64_t> numbers) const;
+  Bytes notes_key() const { return key(module::Area::daemon_record) + kNotesMark; }
+  // Outcomes are by their last position, and sort before the quarantined inputs of the same area.
+  Bytes outcomes_key(uint64_t position) const {
+    return key(module::Area::daemon_quarantine, {0, 0, position});
+  }
+  kv::Compare owned_by(const std::optional<Owner>& owner) const;
+  kv::Transaction replace_record(const Stored& from) const;
+  void put_batch(kv::Transaction& transaction, const Batch& batch) const;
+  rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
+  rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
+  rt::Task<Result<Stored>> read_record(rt::Cx& cx);
+  rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns = false);
+  rt::Task<Result<>> commit(rt::Cx& cx, kv::Transaction transaction);
+  rt::Task<Result<>> erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end);
+
+  module::SystemStore& store_;
+  std::string name_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,52 @@
+#include "core/modules/daemon/trouble.h"
+
+#include "core/modules/daemon/blame.h"
+
+namespace aspen::daemon {
+namespace {
+
+bool is_stuck(const Stored& stored) {
+  return stored.owner && stored.record.notes.trouble == Trouble::stuck;
+}
+
+}  // namespace
+
+std::optional<Error> failure_of(const Record& record) {
+  if (record.notes.trouble != Trouble::diverged) return record.failure;
+  return Error(code::REMOTE_ERROR, Applied::NO, record.notes.problem);
+}
+
+std::string phase_of(const Stored& stored) {
+  const Record& record = stored.record;
+  if (record.phase == Phase::exited) return to_string(record.phase);
+  if (record.notes.trouble == Trouble::diverged) return "diverged";
+  if (is_stuck(stored)) return "stuck";
+  if (record.failure) return "failing";
+  return to_string(stored.owner ? record.phase : Phase::recovering);
+}
+
+std::string why_uncopyable(const std::string& name, const Notes& notes) {
+  return fmt::format(
+      "{} hosts died in the {} of {} while it moved to them or they stood by; deploy code that survives, and "
+      "use `aspen force restart`",
+      notes.copy.attempts, to_string(Callback::copy), label(name));
+}
+
+std::string problem_of(const std::string& name, const Stored& stored) {
+  const Record& record = stored.record;
+  const Notes& notes = record.notes;
+  if (record.phase == Phase::exited) return notes.trouble == Trouble::fatal ? notes.problem : "";
+  if (notes.trouble == Trouble::diverged || is_stuck(stored)) return notes.problem;
+  if (record.failure)
+    return fmt::format("{} cannot start: {}; deploy code that can", label(name), record.failure->message);
+  if (stored.owner && notes.trouble == Trouble::unsaved) return notes.problem;
+  if (notes.copy.running && notes.copy.attempts >= deaths_max(record.settings))
+    return why_uncopyable(name, notes);
+  if (notes.tolerated.position == 0) return {};
+  return fmt::format(
+      "{} may have another state than it acknowledged: {}; make `process` deterministic and give the kind a "
+      "version, and clear this notice with `aspen daemon accept`",
+      label(name), notes.tolerated.text);
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,67 @@
+// The work for one registered kind, between the engine and the program that hosts it.
+//
+// Invariants: the callbacks of one instance run in the order of submission, however the program answers.
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <deque>
+
+#include "core/modules/daemon/daemons.h"
+#include "core/rt/notify.h"
+
+namespace aspen::daemon {
+
+class WorkQueue {
+ public:
+  using Done = std::move_only_function<void(Result<Bytes>, std::vector<Effect>)>;
+  // Takes a part of a snapshot, or returns a part of a restore.
+  using Transfer = std::function<rt::Task<Result<Bytes>>(rt::Cx&, Bytes)>;
+
+  WorkQueue(std::string kind, uint32_t version) : kind_(std::move(kind)), version_(version) {}
+  const std::string& kind() const { return kind_; }
+  uint32_t version() const { return version_; }
+  bool streams_restore() const { return streams_restore_; }
+  void set_streams_restore(bool streams) { streams_restore_ = streams; }
+  // How many objects the program has.
+  size_t objects() const { return created_.size(); }
+
+  // Assigns the work's id.
+  void submit(Work work, Done done, Transfer transfer = nullptr);
+  // Drops the instance's work and callbacks. If the program knows the instance, tells it to destroy it.
+  void destroy(uint64_t instance, const std::string& name);
+  void close();
+
+  // Waits for work; empty once closed.
+  rt::Task<Result<std::vector<Work>>> next(rt::Cx& cx);
+  // Ignores unknown and repeated ids.
+  void answer(uint64_t work, Result<Bytes> result);
+  void emit(uint64_t work, Effect effect);
+  // Errors: NOT_FOUND unless `work` is an unanswered item of that kind.
+  rt::Task<Result<Bytes>> transfer(rt::Cx& cx, uint64_t work, WorkKind kind, Bytes part);
+
+ private:
+  struct Open {
+    WorkKind kind;
+    Done done;
+    Transfer transfer;
+    std::vector<Effect> effects = {};
+    size_t effect_bytes = 0;
+    Result<> effects_valid = {};
+    std::optional<Result<Bytes>> result = {};
+  };
+
+  Open* unanswered(uint64_t work, WorkKind kind);
+
+  std::string kind_;
+  uint32_t version_;
+  bool streams_restore_ = false;
+  std::deque<Work> ready_;
+  std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id
+  std::map<uint64_t, uint64_t> taken_;                  // the instance of each item that awaits an answer
+  std::set<uint64_t> created_;
+  uint64_t last_id_ = 0;
+  bool closed_ = false;
+  rt::Notify changed_;
+};
+
+}  // namespace aspen::daemon

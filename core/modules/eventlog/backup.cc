@@ -1,0 +1,198 @@
+#include "core/modules/eventlog/backup.h"
+
+#include "core/modules/eventlog/replica.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::eventlog {
+namespace {
+
+constexpr DurationNs kBackupCallTime = 15 * kSecond;
+constexpr DurationNs kStaleFindTime = 5 * kSecond;  // for any replica of a log
+constexpr int kCopyAttemptsMax = 5;
+
+rt::Task<Result<Reply>> bounded_call(rt::Cx& cx, Router& router, std::string name, Request request) {
+  co_return co_await rt::timeout(cx, kBackupCallTime,
+                                 [&](rt::Cx& task) { return router.call(task, name, request); });
+}
+
+rt::Task<Result<>> copy_log(rt::Cx& cx, Router& router, const Entry& entry, module::Backup& backup) {
+  const bool stale = backup.stale();
+  Export wanted{.id = entry.id(), .stale = stale, .state = true};
+  const auto find = [&](rt::Cx& task) { return router.call(task, entry.name, wanted); };
+  Result<Reply> found = co_await rt::timeout(cx, stale ? kStaleFindTime : kBackupCallTime, find);
+  if (!found && stale && found.error().code == Code::DEADLINE_EXCEEDED)
+    found.error().message = "no replica of it answers";
+  ASPEN_CO_TRY(Data encoded, expect<Data>(std::move(found)));
+  ASPEN_CO_TRY(const State state, codec::decode<State>(encoded.bytes, "state of a log"));
+  ASPEN_CO_CHECK(co_await backup.write(cx, codec::encode(entry)));
+  wanted = {entry.id(), stale, false, state.first_page(), state.end_page()};
+  for (; wanted.page < wanted.end_page; wanted.page = (wanted.page / kChunkPages + 1) * kChunkPages) {
+    ASPEN_CO_TRY(Data pages, expect<Data>(co_await bounded_call(cx, router, entry.name, wanted)));
+    ASPEN_CO_CHECK(co_await backup.write(cx, std::move(pages.bytes)));
+  }
+  co_return co_await backup.write(cx, std::move(encoded.bytes));
+}
+
+rt::Task<Result<>> copy_uncaptured(rt::Cx& cx, Router& router, module::Backup& backup,
+                                   std::set<uint64_t> done) {
+  for (List wanted{.stale = backup.stale()};;) {
+    const Result<Entries> page = expect<Entries>(co_await bounded_call(cx, router, "", wanted));
+    // A cluster with an older member has no logs.
+    if (page ? page->entries.empty() : page.error().code == Code::UNSUPPORTED) co_return Result<>();
+    if (!page) co_return std::unexpected(page.error());
+    for (const Entry& entry : page->entries) {
+      wanted.after = entry.name;
+      if (entry.settings.durability == Durability::memory || done.contains(entry.id())) continue;
+      Result<> copied = co_await copy_log(cx, router, entry, backup);
+      for (int attempt = 1; !copied && copied.error().code == Code::COMPACTED && attempt < kCopyAttemptsMax;
+           ++attempt) {
+        copied = co_await copy_log(cx, router, entry, backup);
+      }
+      if (copied) backup.mark_inconsistent();
+      if (copied || copied.error().code == Code::NOT_FOUND) continue;
+      // After a lost majority the log cannot be deleted either, and must not keep the rest from being saved.
+      if (!backup.stale() || backup.broken() || cx.cancelled())
+        co_return fail(copied.error().code, "cannot back up {}: {}", title(entry.name),
+                       copied.error().message);
+      backup.omit({"log", entry.name, copied.error().message});
+    }
+  }
+}
+
+class LogCapture final : public module::Capture {
+ public:
+  LogCapture(std::shared_ptr<Replica> replica, std::shared_ptr<const void> files)
+      : replica_(std::move(replica)), files_(std::move(files)), storage_(replica_->storage()) {
+    entry_ = codec::encode(replica_->row().entry);
+    State state = storage_->inspect([](const State& current) { return current; });
+    page_ = state.first_page();
+    stored_end_ = state.end_page();
+    pin_ = storage_->pin(page_);
+    for (const raft::EntryPtr& entry : replica_->unapplied()) {
+      state.applied = entry->index;
+      state.term = entry->term;
+      if (entry->kind == raft::EntryKind::command) state.apply(entry->data, entry->time, replayed_);
+    }
+    state_ = codec::encode(state);
+    page_ = state.first_page();
+    end_page_ = state.end_page();
+  }
+
+  rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
+    if (!entry_.empty()) co_return std::exchange(entry_, {});
+    if (page_ >= end_page_) co_return std::exchange(state_, {});
+    const uint64_t end = std::min(end_page_, (page_ / kChunkPages + 1) * kChunkPages);
+    ASPEN_CO_TRY(Pages pages, co_await replica_->read_pages(cx, storage_, page_, std::min(end, stored_end_)));
+    for (uint64_t page = std::max(page_, stored_end_); page < end; ++page)
+      pages.bytes += *replayed_.at(page - stored_end_);
+    page_ = end;
+    co_return codec::encode(pages);
+  }
+
+ private:
+  const std::shared_ptr<Replica> replica_;
+  const std::shared_ptr<const void> files_;
+  const Replica::StoragePtr storage_;
+  Storage::Pin pin_;
+  Bytes entry_;
+  Bytes state_;
+  uint64_t page_ = 0;
+  uint64_t stored_end_ = 0;
+  std::vector<Page> replayed_;  // from there on
+  uint64_t end_page_ = 0;
+};
+
+class LogReferences final : public module::References {
+ public:
+  Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
+    if (!key.starts_with(static_cast<char>(module::Area::event_log))) return {};
+    ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a log"));
+    if (entry.settings.durability != Durability::memory) missing_[entry.id()] = std::move(entry.name);
+    return {};
+  }
+
+  Result<> record(BytesView bytes) override {
+    if (wire::Reader(bytes).begin() != State::kKind) return {};
+    ASPEN_TRY(const State state, codec::decode<State>(bytes, "state of a log"));
+    if (!state.is_consistent()) return fail(Code::CORRUPT, "the state of a log contradicts itself");
+    missing_.erase(state.geometry.id);
+    return {};
+  }
+
+  std::vector<module::Omission> missing() const override {
+    std::vector<module::Omission> all;
+    all.reserve(missing_.size());
+    for (const auto& [id, name] : missing_) all.push_back({"log", name});
+    return all;
+  }
+
+ private:
+  std::map<uint64_t, std::string> missing_;
+};
+
+// A log's records may break off, and begin again.
+class Restorer {
+ public:
+  explicit Restorer(std::shared_ptr<journal::Directory> directory) : directory_(std::move(directory)) {}
+
+  Result<> take(BytesView record) {
+    const uint64_t kind = wire::Reader(record).begin();
+    if (kind == Entry::kKind) return begin(record);
+    if (sink_ == nullptr) return fail(Code::CORRUPT, "the backup has a log's records without its entry");
+    ASPEN_CHECK(sink_->write(record));
+    return kind == State::kKind ? std::exchange(sink_, nullptr)->finish() : Result<>();
+  }
+
+ private:
+  Result<> begin(BytesView record) {
+    ASPEN_TRY(const Entry entry, codec::decode<Entry>(record, "entry of a log in the backup"));
+    sink_ = nullptr;
+    ASPEN_TRY(auto files, Files::open(directory_, entry.id()));
+    ASPEN_CHECK(files->erase(true));
+    const auto storage =
+        std::make_shared<Storage>(std::move(files), State{entry.geometry, entry.settings}, nullptr);
+    ASPEN_CHECK(storage->checkpoint());
+    sink_ = make_sink(storage, std::nullopt);
+    return {};
+  }
+
+  const std::shared_ptr<journal::Directory> directory_;
+  std::unique_ptr<raft::SnapshotSink> sink_;
+};
+
+}  // namespace
+
+std::unique_ptr<module::Capture> capture_log(std::shared_ptr<Replica> replica,
+                                             std::shared_ptr<const void> files) {
+  return std::make_unique<LogCapture>(std::move(replica), std::move(files));
+}
+
+std::unique_ptr<module::References> make_log_references() {
+  return std::make_unique<LogReferences>();
+}
+
+rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& backup) {
+  std::set<uint64_t> done;
+  bool complete = backup.complete();
+  for (const uint64_t group : backup.captured()) {
+    if (node::is_program_group(group)) continue;
+    const Result<> copied = co_await backup.copy(cx, group);
+    if (!copied && (!backup.stale() || backup.broken() || cx.cancelled()))
+      co_return fail(copied.error().code, "cannot back up the logs: {}", copied.error().message);
+    if (copied) done.insert(group - kFirstLogGroup);
+    complete &= copied.has_value();
+  }
+  co_return complete ? Result<>() : co_await copy_uncaptured(cx, router, backup, std::move(done));
+}
+
+rt::Task<Result<>> restore_logs(rt::Cx& cx, module::Disk& disk, rt::Lane& lane,
+                                const module::BackupSource& source) {
+  ASPEN_CO_TRY(auto directory, disk.open_files(kFolder));
+  for (Restorer restorer(std::move(directory));;) {
+    ASPEN_CO_TRY(const Bytes record, co_await source(cx));
+    if (record.empty()) co_return Result<>();
+    ASPEN_CO_CHECK(co_await lane.run(cx, [&] { return restorer.take(record); }));
+  }
+}
+
+}  // namespace aspen::eventlog

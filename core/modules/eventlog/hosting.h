@@ -1,0 +1,25 @@
+// What a member's engine lends to the replicas of logs, and how the module is made.
+#pragma once
+
+#include "core/modules/eventlog/event_logs.h"
+#include "core/raft/types.h"
+
+namespace aspen::node {
+class Groups;
+}
+
+namespace aspen::eventlog {
+
+// The functions work from Module::start() on, and are not called on a client.
+struct Hosting {
+  std::function<node::Groups&()> groups;
+  std::function<std::vector<raft::GroupId>()> journal_groups;  // with a Raft log here; waits for the journal
+  std::function<const raft::Config&()> members;                // of the store
+  std::function<raft::PeerId()> incarnation;                   // this node's among them
+  size_t log_entries_max = 0;                                  // as NodeOptions say
+  bool small_files = false;  // new logs get tiny pages and segments, so that tests cross many
+};
+
+std::unique_ptr<EventLogs> make_event_logs(const module::Context& context, Hosting hosting);
+
+}  // namespace aspen::eventlog

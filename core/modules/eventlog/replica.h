@@ -1,0 +1,138 @@
+// A member's part in one log: its Raft group, its storage, and the leader's duties.
+//
+// Founding. The catalog entry names the first members with their incarnations in the store's group, and each
+// of them starts from the same snapshot. So a new log needs only a majority of them, and a member whose disk
+// was wiped, which has another incarnation, joins as a learner instead.
+//
+// Repair. A damaged page is fetched from another replica. A replica that cannot be used at all asks the
+// leader to remove it from the group, and only then discards its files and joins again.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <atomic>
+
+#include "core/group/groups.h"
+#include "core/modules/eventlog/catalog.h"
+#include "core/modules/eventlog/hosting.h"
+#include "core/modules/eventlog/machine.h"
+#include "core/modules/eventlog/router.h"
+
+namespace aspen::eventlog {
+
+class Host;
+
+class Replica {
+ public:
+  Replica(Host& host, Row row);
+
+  // Takes part until the replica is discarded, or the task is cancelled.
+  rt::Task<Result<>> run(rt::Cx& cx);
+  // In replica_requests.cc.
+  rt::Task<Result<Reply>> handle(rt::Cx& cx, const module::Caller& caller, const Request& request);
+  rt::Task<Result<>> scrub(rt::Cx& cx);
+
+  const Row& row() const { return row_; }
+  uint64_t id() const { return row_.entry.id(); }
+  // Ignores an older row.
+  void update(const Row& row);
+  // The log no longer exists.
+  void retire();
+  bool is_sealed();
+  bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
+  void report(module::Counters& counters);
+
+  using StoragePtr = std::shared_ptr<Storage>;
+  // Null while it is not open.
+  StoragePtr storage() { return group() != nullptr ? storage_ : nullptr; }
+  // Nothing unless it leads, and has applied what its predecessors committed.
+  std::optional<Mark> end_as_leader();
+  uint64_t received_bytes() { return group() != nullptr ? storage_->received_bytes.load() : 0; }
+  // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
+  rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
+
+  // It is open and has a state, but knows no leader.
+  bool lacks_leader();
+  // The entries of its Raft log that it has not applied. Requires: it is open.
+  std::vector<raft::EntryPtr> unapplied();
+  // A page that it needs has no intact copy on any replica.
+  bool is_beyond_repair();
+
+  // It cannot open, because it has no Raft log.
+  bool has_only_pages();
+  // Opens it again at once; with a `term`, as the group's only voter (GroupSpec::seize_in).
+  void reopen(raft::Term term);
+
+ private:
+  // Null while it is not open. Do not keep it across a suspension; `storage_` may be used only while it is
+  // there.
+  node::Group* group();
+  Durability durability() const { return row_.entry.first_settings.durability; }
+  const std::string& name() const { return row_.entry.name; }
+
+  rt::Task<Result<>> take_part(rt::Cx& cx);
+  rt::Task<Result<>> open(rt::Cx& cx);
+  void on_applied();
+  rt::Task<Result<>> watch(rt::Cx& cx);
+  rt::Task<Result<>> tend_disk(rt::Cx& cx, StoragePtr storage);
+  void check_space();
+
+  // In replica_upkeep.cc.
+  rt::Task<Result<>> keep_up(rt::Cx& cx);
+  rt::Task<Result<>> keep_up_once(rt::Cx& cx);
+  rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
+  rt::Task<Result<>> apply_retention(rt::Cx& cx);
+  rt::Task<Result<>> place(rt::Cx& cx);
+  // Of the nodes that `entry` adds. One that lacks the space is avoided for a while.
+  rt::Task<Result<bool>> have_space(rt::Cx& cx, const Entry& entry);
+  // Goes on checking and repairing all pages here. True at the end.
+  rt::Task<Result<bool>> verify_pages(rt::Cx& cx);
+  rt::Task<Result<bool>> is_lost(rt::Cx& cx);
+
+  // In replica_requests.cc.
+  Redirect redirect();
+  Result<node::Group*> leading();
+  rt::Task<Result<Bytes>> propose(rt::Cx& cx, Bytes command, raft::Driver::Adds adds);
+  // Returns when this member, as the leader, has applied all that was acknowledged before.
+  rt::Task<Result<>> confirm(rt::Cx& cx);
+  rt::Task<Result<Found>> find(rt::Cx& cx, Query query);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Write& write);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Read& read);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Describe& describe);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Export& wanted);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Fetch& fetch);
+  rt::Task<Result<Reply>> hand_over(rt::Cx& cx, NodeId except);
+  rt::Task<Result<Reply>> remove(rt::Cx& cx, NodeId node);
+
+  Host& host_;
+  Row row_;
+  const raft::GroupId group_id_;
+  bool retired_ = false;
+  bool reopens_ = false;
+  raft::Term seize_in_ = 0;       // for the next opening
+  std::optional<Error> failure_;  // why it last stopped, until it has opened again
+
+  // Of one opening. A worker thread sets the first three, `machine_` last.
+  StoragePtr storage_;
+  raft::PeerId founder_ = raft::kNobody;  // this node's incarnation, if it founds the group now
+  std::atomic<const raft::StateMachine*> machine_ = nullptr;
+  std::shared_ptr<MachineSignals> signals_;
+  std::optional<Result<>> opened_;
+
+  rt::Notify work_;     // for watch()
+  rt::Notify changed_;  // for readers at the end of the log
+  TimeNs sync_due_ = kNever;
+  TimeNs checkpoint_after_ = 0;
+  TimeNs space_checked_ = 0;
+  TimeNs repair_after_ = 0;
+  TimeNs scrub_after_ = 0;
+  uint64_t scrub_page_ = 0;
+  uint64_t verify_page_ = 0;
+  std::set<uint64_t> beyond_repair_;
+  std::map<NodeId, TimeNs> full_until_;
+  WallNs oldest_time_ = 0;  // no record that is kept is older
+  Storage::Pin export_pin_;
+  TimeNs export_until_ = 0;
+};
+
+}  // namespace aspen::eventlog

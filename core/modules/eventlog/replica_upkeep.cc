@@ -1,0 +1,220 @@
+// What a replica does in the background and needs other nodes for: repair, retention and placement.
+#include <ranges>
+
+#include "core/base/log.h"
+#include "core/base/mutant.h"
+#include "core/modules/eventlog/host.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::eventlog {
+namespace {
+
+constexpr DurationNs kUpkeepPeriod = 200 * kMillisecond;
+constexpr DurationNs kOpeningPeriod = 10 * kMillisecond;
+constexpr DurationNs kUpkeepTime = 10 * kSecond;
+constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
+constexpr DurationNs kPeerTime = kSecond;
+constexpr DurationNs kFullTime = 2 * kSecond;  // for which a member without space is not asked again
+
+bool votes(const raft::Config& config, const NodeId& node) {
+  const raft::Member* member = config.find(node);
+  return member != nullptr && member->role == raft::MemberRole::voter;
+}
+
+}  // namespace
+
+rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
+  while (group() == nullptr) ASPEN_CO_CHECK(co_await cx.sleep(kOpeningPeriod));
+  for (;;) {
+    const Result<> done =
+        co_await rt::timeout(cx, kUpkeepTime, [this](rt::Cx& task) { return keep_up_once(task); });
+    if (!done)
+      log(LogLevel::debug, "the upkeep of {} is put off: {}", title(name()), done.error().to_string());
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kUpkeepPeriod)));
+  }
+}
+
+rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
+  if (group() == nullptr) co_return Result<>();
+  if (is_sealed()) co_return co_await host_.erase(cx, name(), id());
+  if (durability() == Durability::memory && group()->driver().core().config().members.empty()) {
+    const Row row = row_;
+    ASPEN_CO_TRY(const bool lost, co_await is_lost(cx));
+    co_return lost ? co_await host_.found_again(cx, row) : Result<>();
+  }
+  if (const StoragePtr storage = storage_;
+      cx.now() >= repair_after_ && !ASPEN_MUTANT("eventlog-damage-not-repaired")) {
+    for (const uint64_t page : storage->damaged()) {
+      const Result<> repaired = co_await repair(cx, storage, page);
+      if (repaired) continue;
+      repair_after_ = cx.now() + kRepairPause;
+      if (repaired.error().code != Code::CORRUPT) break;
+      if (beyond_repair_.size() < kDamagedPagesMax) beyond_repair_.insert(page);
+    }
+  }
+  if (!leading()) co_return Result<>();
+  const Result<> retained = co_await apply_retention(cx);
+  ASPEN_CO_CHECK(co_await place(cx));
+  co_return retained;
+}
+
+// Errors: CORRUPT if no replica has the page intact; UNAVAILABLE if one that might did not answer.
+rt::Task<Result<>> Replica::repair(rt::Cx& cx, StoragePtr storage, uint64_t page) {
+  if (group() == nullptr) co_return fail(Code::UNAVAILABLE, "the replica is closing");
+  const std::vector<raft::Member> members = group()->driver().core().config().members;
+  const Request fetch = Fetch{id(), page, storage->inspect([](const State& state) { return state.term; })};
+  const std::string log_name = name();
+  Result<> outcome = fail(Code::CORRUPT, "no replica has an intact copy");
+  for (const raft::Member& member : members) {
+    if (member.node == host_.self()) continue;
+    const Result<Data> copy =
+        expect<Data>(co_await host_.links.ask(cx, member.node, log_name, fetch, kPeerTime));
+    Result<> repaired;
+    if (copy) repaired = co_await host_.writes->run(cx, [&] { return storage->repair(page, copy->bytes); });
+    if (!copy) repaired = std::unexpected(copy.error());
+    if (repaired) {
+      ++host_.counts.pages_repaired;
+      log(LogLevel::warn, "page {} of {} is repaired from member {}", page, title(log_name),
+          member.node.short_string());
+      co_return repaired;
+    }
+    if (repaired.error().code == Code::CORRUPT) continue;
+    outcome = fail(Code::UNAVAILABLE, "a damaged page of {} waits for repair: {}", title(log_name),
+                   repaired.error().message);
+  }
+  co_return outcome;
+}
+
+rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
+  ASPEN_CO_CHECK(leading());
+  const WallNs now = cx.env().wall_now();
+  Release release;
+  Query query;
+  const bool due = storage_->inspect([&](const State& state) {
+    const Settings& limits = state.settings;
+    const Mark& end = state.tail.end;
+    query.from = {state.first,
+                  limits.bytes_max > 0 ? end.position - std::min(end.position, limits.bytes_max) : 0,
+                  limits.age_max > 0 ? now - limits.age_max : 0};
+    query.hint = state.first_page();
+    release = {state.base, state.settings_index};
+    return state.base.offset < end.offset &&
+           (state.base.offset < state.first || state.base.position < query.from.position ||
+            oldest_time_ < query.from.time);
+  });
+  if (!due) co_return Result<>();
+  ASPEN_CO_TRY(const Found found, co_await find(cx, query));
+  if (found.start != release.base) {
+    release.base = found.start;
+    ASPEN_CO_CHECK(co_await propose(cx, codec::encode(release), raft::Driver::Adds::nothing));
+    ASPEN_CO_CHECK(leading());
+    if (storage_->inspect([](const State& state) { return state.base; }) != found.start) co_return Result<>();
+  }
+  oldest_time_ = found.time;
+  co_return Result<>();
+}
+
+// Brings the entry in line with the log's settings and the store's members, and then the group with the
+// entry.
+rt::Task<Result<>> Replica::place(rt::Cx& cx) {
+  ASPEN_CO_TRY(node::Group * open, leading());
+  const Row row = row_;
+  const auto settings = [this] {
+    return storage_->inspect([](const State& state) { return state.settings; });
+  };
+  Entry entry = row.entry;
+  entry.settings = settings();
+  std::erase_if(full_until_, [&](const auto& one) { return one.second <= cx.now(); });
+  const auto full = std::views::keys(full_until_);
+  entry.nodes = host_.choose(entry.nodes, entry.settings.replicas, {full.begin(), full.end()});
+  if (entry.nodes != row.entry.nodes || entry.settings != row.entry.settings) {
+    ASPEN_CO_TRY(const bool fits, co_await have_space(cx, entry));
+    if (!fits) co_return Result<>();
+    ASPEN_CO_CHECK(co_await confirm(cx));
+    if (entry.settings != settings()) co_return Result<>();
+    co_return co_await host_.publish(cx, row.revision, std::move(entry));
+  }
+  const raft::Config& config = open->driver().core().config();
+  const auto extra = std::ranges::find_if(
+      config.members, [&](const raft::Member& one) { return !entry.places_on(one.node); });
+  const bool complete =
+      std::ranges::all_of(entry.nodes, [&](const NodeId& node) { return votes(config, node); });
+  if (extra == config.members.end() || !complete) co_return Result<>();
+  const NodeId node = extra->node;
+  // That replica may have the only intact copy of a page. If it is this one, the next leader checks.
+  if (node != host_.self() && !host_.was_removed(node)) {
+    ASPEN_CO_TRY(const bool verified, co_await verify_pages(cx));
+    if (!verified) co_return Result<>();
+  }
+  ASPEN_CO_TRY(const Rows current, co_await host_.catalog.find(cx, entry.name));
+  if (!current.rows.empty() && current.rows[0].revision == row.revision)
+    ASPEN_CO_CHECK(co_await remove(cx, node));
+  co_return Result<>();
+}
+
+rt::Task<Result<bool>> Replica::have_space(rt::Cx& cx, const Entry& entry) {
+  if (durability() == Durability::memory) co_return true;
+  const Request space = Space{
+      storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; })};
+  for (const NodeId& node : entry.nodes) {
+    if (node == host_.self() || row_.entry.places_on(node)) continue;
+    const Result<Reply> reply = co_await host_.links.ask(cx, node, entry.name, space, kPeerTime);
+    if (reply || !module::is_disk_full(reply.error())) continue;
+    full_until_[node] = cx.after(kFullTime);
+    co_return false;
+  }
+  co_return true;
+}
+
+rt::Task<Result<bool>> Replica::verify_pages(rt::Cx& cx) {
+  const StoragePtr storage = storage_;
+  for (const TimeNs until = cx.after(kUpkeepTime / 4); cx.now() < until;) {
+    const auto step = [&storage, from = verify_page_] {
+      return Result<uint64_t>(storage->scrub(from, kScrubPages));
+    };
+    ASPEN_CO_TRY(const uint64_t next, co_await host_.reads->run(cx, step));
+    for (const uint64_t page : storage->damaged()) {
+      const Result<> repaired = co_await repair(cx, storage, page);
+      if (!repaired && repaired.error().code != Code::CORRUPT) co_return std::unexpected(repaired.error());
+    }
+    verify_page_ = next;
+    if (next == 0) co_return true;
+    storage->received_bytes += kScrubPages * storage->geometry.page_bytes;  // so that a removal sees progress
+  }
+  co_return false;
+}
+
+// Whether so many replicas of a log in memory have restarted that the others can never elect a leader.
+rt::Task<Result<bool>> Replica::is_lost(rt::Cx& cx) {
+  const Entry entry = row_.entry;
+  const Request probe = Probe{id()};
+  std::map<NodeId, Standing> standings;
+  for (const NodeId& node : entry.nodes) {
+    if (host_.was_removed(node)) continue;
+    ASPEN_CO_TRY(standings[node],
+                 expect<Standing>(co_await host_.links.ask(cx, node, entry.name, probe, kPeerTime)));
+  }
+  // The log may be moving away from a member that still has it.
+  for (const raft::Member& member : std::vector(host_.hosting.members().members)) {
+    if (entry.places_on(member.node)) continue;
+    const Result<Reply> reply = co_await host_.links.ask(cx, member.node, entry.name, probe, kPeerTime);
+    if (!reply && host_.hosting.groups().is_leaving(member.node)) co_return std::unexpected(reply.error());
+    if (Result<Standing> standing = expect<Standing>(reply)) standings[member.node] = *std::move(standing);
+  }
+  for (const auto& [node, standing] : standings) {
+    if (standing.config.empty()) continue;
+    ASPEN_CO_TRY(const raft::Config config, raft::decode_config(standing.config));
+    int balance = 0;
+    for (const raft::Member& member : config.members) {
+      if (member.role != raft::MemberRole::voter) continue;
+      const auto known = standings.find(member.node);
+      const bool lives =
+          known != standings.end() ? known->second.peer == member.peer : !host_.was_removed(member.node);
+      balance += lives ? 1 : -1;
+    }
+    if (balance > 0) co_return false;
+  }
+  co_return true;
+}
+
+}  // namespace aspen::eventlog

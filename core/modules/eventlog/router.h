@@ -1,0 +1,52 @@
+// Finds the member that serves a request about a log.
+//
+// It asks the member that answered last, follows redirects, and otherwise asks every member in turn, round
+// after round, with a pause between rounds.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <deque>
+
+#include "core/modules/eventlog/links.h"
+
+namespace aspen::eventlog {
+
+// The progress of one request.
+struct Search {
+  bool maybe_applied = false;  // an attempt's outcome is unknown
+  std::string obstacle = {};   // why it has not succeeded so far
+
+  std::deque<NodeId> next = {};
+  std::set<NodeId> asked = {};  // in this round
+  unsigned rounds = 0;
+  unsigned refusals = 0;
+  DurationNs patience = kAttemptTime;
+  std::optional<TimeNs> overloaded_since = {};
+};
+
+class Router {
+ public:
+  Router(const module::Context& context, Links& links) : context_(context), links_(links) {}
+
+  // Retries until the task's deadline. Never returns Failed or Redirect.
+  rt::Task<Result<Reply>> call(rt::Cx& cx, std::string name, Request request);
+
+  // The steps of call(): choose the next member, pausing if the round is over; then ask it, which gives
+  // nothing if the request has to be tried again.
+  rt::Task<Result<>> choose(rt::Cx& cx, const std::string& name, Search& search);
+  rt::Task<Result<std::optional<Reply>>> attempt(rt::Cx& cx, const std::string& name, const Request& request,
+                                                 Search& search);
+
+ private:
+  void begin_round(const std::string& name, Search& search);
+
+  const module::Context context_;
+  Links& links_;
+  std::map<std::string, NodeId> leaders_;
+};
+
+// The error of a wait that was cut short, with what held the request up.
+Error explain(const Error& error, const Search& search);
+
+}  // namespace aspen::eventlog

@@ -1,0 +1,186 @@
+#include "core/modules/fleet/controller.h"
+
+#include "core/modules/daemon/control.h"
+#include "core/modules/fleet/relations.h"
+
+namespace aspen::daemon {
+
+void Controller::wake() {
+  dirty_ = true;
+  changed_.notify_all();
+}
+
+void Controller::wake_leader() {
+  if (leads()) wake();
+}
+
+rt::Task<Result<>> Controller::run(rt::Cx& cx) {
+  for (;;) {
+    dirty_ = false;
+    const Result<TimeNs> due = co_await reconcile(cx);
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (gone_ && !dirty_) co_return Result<>();
+    if (!due && due.error().code == Code::PERMISSION_DENIED && leads()) {
+      log(LogLevel::warn, "this node leaves {} to another host: {:?}", group_label(name_),
+          due.error().message);
+      std::ignore = co_await Edit().expect(key(), term_).erase(key()).commit(cx, store_);
+      ASPEN_CO_CHECK(co_await cx.sleep(kRestartDelayMax));
+    }
+    const TimeNs at = due.value_or(cx.after(kRecheckPeriod));
+    if (!dirty_ && at > cx.now()) ASPEN_CO_CHECK(co_await wait_until(cx, changed_, at));
+  }
+}
+
+Edit Controller::guarded(const Group& group) const {
+  return Edit().expect(key(), term_).expect(group.key(), group.revision);
+}
+
+rt::Task<Result<>> Controller::campaign(rt::Cx& cx, const Group& group) {
+  const Bytes self = codec::encode(Owner{services_.id(), services_.node.identity.session});
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {key()}));
+  term_ = got.record && got.record->value == self ? got.record->mod_revision : 0;
+  if (got.record) co_return Result<>();
+  ASPEN_CO_TRY(const kv::LeaseId lease, co_await lease_.get(cx));
+  dirty_ = true;
+  ASPEN_CO_CHECK(co_await guarded(group).put(key(), self, lease).commit(cx, store_));
+  co_return Result<>();
+}
+
+rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
+  const uint64_t term = term_;
+  Result<Group> read = co_await read_group(cx, store_, name_);
+  gone_ = !read && (read.error().code == Code::NOT_FOUND || read.error().code == Code::CORRUPT);
+  ASPEN_CO_TRY(Group group, std::move(read));
+  if (const Result<> done = co_await campaign(cx, group); !done) {
+    dirty_ = false;
+    co_return std::unexpected(done.error());
+  }
+  if (!leads()) co_return kNever;
+  if (term_ != term) co_return 0;  // members may have changed before this node listened
+  if (std::exchange(built_for_, {term_, group.revision}) != std::pair(term_, group.revision))
+    supervisor_.emplace(group, cx.env().random_u64(), cx.now());
+
+  Edit edit = guarded(group);
+  uint64_t restarts = 0;
+  for (const auto& [action, index] : supervisor_->step(group, cx.now())) {
+    Stored& member = group.members[index];
+    if (action == Supervisor::Action::Kind::start) {
+      ASPEN_CO_CHECK(co_await start_member(cx, group, index, edit));
+      restarts += !member.exists() || member.record.epoch > 0 ? 1 : 0;
+      continue;
+    }
+    const bool stops = action == Supervisor::Action::Kind::stop;
+    if (stops) mark_exited(member.record, ExitKind::shutdown, "");
+    member.record.exit.is_final = !stops || group.spec.members[index].restart == actor::Restart::temporary;
+    edit.release(group.member_name(index), member);
+  }
+  if (group.spec.failure != supervisor_->failure()) {
+    group.spec.failure = supervisor_->failure();
+    log(LogLevel::error, "the supervisor of {} gave up: {:?}", group_label(name_), group.spec.failure);
+    edit.put(group.key(), codec::encode(group.spec));
+  }
+  if (edit.empty() && group.spec.type == GroupKind::standby && group.has(0)) {
+    const std::vector<NodeId> standbys = choose_standbys(group);
+    if (std::exchange(group.members[0].record.policy.standbys, standbys) != standbys)
+      edit.update(name_, group.members[0]);
+  }
+  if (edit.empty()) co_return std::min(co_await rebalance(cx, group), supervisor_->next_due());
+  ASPEN_CO_TRY(const uint64_t revision, co_await edit.commit(cx, store_));
+  if (revision != 0) restarts_ += restarts;
+  co_return revision != 0 ? 0 : cx.after(kRetryDelayMax);
+}
+
+rt::Task<Result<>> Controller::start_member(rt::Cx& cx, const Group& group, size_t index, Edit& edit) {
+  const std::string name = group.member_name(index);
+  Stored member = group.members[index];
+  if (member.exists()) {
+    ASPEN_CO_CHECK(co_await revive(cx, services_, member.record));
+  } else {
+    if (ASPEN_MUTANT("fleet-replaces-no-member")) co_return Result<>();
+    if (member.life != 0 && !member.owner)
+      ASPEN_CO_CHECK(co_await services_.storage(name).erase(cx, member.revision));
+    member = {group.new_record(index)};
+  }
+  if (member.life == 0 || member.record.exit.kind == ExitKind::lost) {
+    const Result<NodeId> host = co_await services_.placer->choose(cx, name, member.record, {});
+    if (host) member.record.host = *host;
+  }
+  edit.release(name, member);
+  co_return Result<>();
+}
+
+std::vector<NodeId> Controller::choose_standbys(const Group& group) const {
+  const Record& record = group.members[0].record;
+  const Placer& placer = *services_.placer;
+  if (!group.members[0].hosted() || record.phase != Phase::running) return record.policy.standbys;
+  Peers providers = placer.providers(record);
+  // A standby processes the same events.
+  std::erase_if(providers, [&](const mesh::Peer* peer) {
+    return offer_of(*peer, record.kind).version != record.notes.version;
+  });
+  std::vector<NodeId> chosen;
+  HostCounts copies{{record.host, 1}};
+  const auto add = [&](const NodeId& node) {
+    if (chosen.size() < group.spec.standbys && copies.emplace(node, 1).second) chosen.push_back(node);
+  };
+  for (const NodeId& node : record.policy.standbys) {
+    if (std::ranges::count(providers, node, &mesh::Peer::id) > 0 &&
+        placer.rules().state(node) != NodeState::draining)
+      add(node);
+  }
+  Peers peers = eligible(providers, name_, record, placer.rules()).value_or(Peers());
+  while (chosen.size() < group.spec.standbys && !peers.empty()) {
+    std::vector<Cost> costs = spread_costs(peers, providers, copies, record.policy.placement.spread);
+    for (size_t i = 0; i < peers.size(); ++i) costs[i].load = placer.loads().load(peers[i]->id());
+    const auto best = peers.begin() + (std::ranges::min_element(costs) - costs.begin());
+    add((*best)->id());
+    peers.erase(best);
+  }
+  return chosen;
+}
+
+std::optional<std::pair<size_t, NodeId>> Controller::find_move(const Group& group) const {
+  const Placer& placer = *services_.placer;
+  HostCounts counts;
+  std::map<NodeId, size_t> last_member;
+  for (size_t i = 0; i < group.members.size(); ++i) {
+    const Stored& member = group.members[i];
+    if (!group.has(i) || !is_alive(member)) continue;
+    if (!member.hosted() || member.record.phase != Phase::running) return {};
+    ++counts[member.record.host];
+    last_member[member.record.host] = i;
+  }
+  for (const auto& [host, index] : last_member) {
+    const Record& record = group.members[index].record;
+    const Peers providers = placer.providers(record);
+    Peers peers = eligible(providers, group.member_name(index), record, placer.rules()).value_or(Peers());
+    std::erase_if(peers, [&](const mesh::Peer* peer) {
+      const KindOffer offer = offer_of(*peer, record.kind);
+      return peer->id() != host && (offer.failing || offer.version < record.notes.version);
+    });
+    const auto current = std::ranges::find(peers, host, &mesh::Peer::id);
+    if (current == peers.end() || (*current)->state != mesh::State::alive) continue;
+    --counts[host];
+    const std::vector<Cost> costs = spread_costs(peers, providers, counts, record.policy.placement.spread);
+    ++counts[host];
+    const auto best = std::ranges::min_element(costs);
+    if (*best < *(costs.begin() + (current - peers.begin())))
+      return std::pair(index, (*(peers.begin() + (best - costs.begin())))->id());
+  }
+  return {};
+}
+
+rt::Task<TimeNs> Controller::rebalance(rt::Cx& cx, const Group& group) {
+  const auto move = group.spec.type == GroupKind::replica ? find_move(group) : std::nullopt;
+  if (!move) co_return kNever;
+  if (cx.now() < rebalance_at_) co_return rebalance_at_;
+  const Result<> moved = co_await within(cx, kRebalanceTimeMax, [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await Control(services_, group.member_name(move->first)).migrate(task, move->second));
+    co_return Result<>();
+  });
+  rebalance_delay_ = moved ? 0 : std::clamp(2 * rebalance_delay_, kRestartDelayMin, kRestartDelayMax);
+  rebalance_at_ = cx.after(rebalance_delay_);
+  co_return 0;
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,246 @@
+#include "core/modules/fleet/fleet.h"
+
+#include <sstream>
+
+#include "core/base/utf8.h"
+#include "core/modules/fleet/groups.h"
+#include "core/modules/fleet/monitors.h"
+#include "core/modules/fleet/operator.h"
+#include "core/modules/fleet/view.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr actor::SupervisionOptions kSupervisorDefaults{
+    .restarts_max = 5, .period = 60 * kSecond, .backoff = {100 * kMillisecond, 10 * kSecond}};
+
+// The first name is the default.
+template <typename Enum>
+Result<Enum> parse_choice(const char* what, const std::string& given,
+                          const std::array<const char*, 3>& names) {
+  for (size_t i = 0; i < names.size(); ++i) {
+    if (given.empty() || given == names.at(i)) return static_cast<Enum>(i);
+  }
+  return fail(Code::INVALID_ARGUMENT, "{} {} is unknown; use {}, {} or {}", what,
+              aspen::quoted(given, module::kNameBytesMax), names[0], names[1], names[2]);
+}
+
+Result<GroupSpec> supervisor_spec(const std::vector<std::string>& children,
+                                  const std::vector<std::string>& kinds, SupervisorOptions given) {
+  if (given.restarts.empty()) given.restarts.resize(children.size());
+  if (given.tags.empty()) given.tags.resize(children.size());
+  if (given.where.empty()) given.where.resize(children.size());
+  if (kinds.size() != children.size() || given.restarts.size() != children.size() ||
+      given.tags.size() != children.size() || given.where.size() != children.size())
+    return fail(Code::INVALID_ARGUMENT,
+                "kinds, restarts, tags and where need one entry for each of the {} children",
+                children.size());
+  GroupSpec spec{.options = kSupervisorDefaults, .is_volatile = given.is_volatile};
+  actor::SupervisionOptions& options = spec.options;
+  ASPEN_TRY(options.strategy, parse_choice<actor::Strategy>("strategy", given.strategy,
+                                                            {"one_for_one", "one_for_all", "rest_for_one"}));
+  if (given.restarts_max != 0) options.restarts_max = given.restarts_max;
+  if (given.period != 0) options.period = given.period;
+  options.backoff.max =
+      given.backoff_max != 0 ? given.backoff_max : std::max(options.backoff.max, given.backoff);
+  options.backoff.first =
+      given.backoff != 0 ? given.backoff : std::min(options.backoff.first, options.backoff.max);
+  for (size_t i = 0; i < children.size(); ++i) {
+    MemberSpec member{
+        .id = children[i], .kind = kinds[i], .placement = {.spread = given.spread, .where = given.where[i]}};
+    ASPEN_TRY(member.restart, parse_choice<actor::Restart>("restart policy", given.restarts[i],
+                                                           {"permanent", "transient", "temporary"}));
+    std::istringstream tags(given.tags[i]);
+    for (std::string tag; std::getline(tags, tag, ' ');) member.placement.tags.push_back(tag);
+    spec.members.push_back(std::move(member));
+  }
+  return spec;
+}
+
+Result<Group> sized_group(GroupKind type, const std::string& kind, const std::string& name, uint32_t size,
+                          const GroupOptions& options) {
+  Group group{name, {type, kSupervisorDefaults, options.is_volatile}};
+  group.spec.members.push_back(
+      {.id = {}, .kind = kind, .placement = {options.tags, options.spread, options.where}});
+  ASPEN_CHECK(set_size(group, size));
+  return group;
+}
+
+}  // namespace
+
+struct Fleet::Parts {
+  explicit Parts(Daemons& owner) : daemons(owner) {}
+
+  // A member that was removed, or is being replaced, has not taken the event; so another attempt is safe.
+  rt::Task<Result<Bytes>> deliver(rt::Cx& cx, std::string name, Bytes data, Bytes key, bool wants_reply) {
+    for (Backoff backoff;;) {
+      ASPEN_CO_TRY(const std::string member, co_await groups.route(cx, name, key));
+      Result<Bytes> reply;
+      if (wants_reply) {
+        reply = co_await daemons.call(member, data)(cx);
+      } else if (const Result<> sent = co_await daemons.send(member, data)(cx); !sent) {
+        reply = std::unexpected(sent.error());
+      }
+      if (reply || reply.error().code != Code::NOT_FOUND || reply.error().applied != Applied::NO)
+        co_return reply;
+      groups.forget_route(name);
+      ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
+    }
+  }
+
+  Daemons& daemons;
+  Services& services = daemons.services();
+  Placer placer{services};
+  Drainer drainer{services, daemons.host()};
+  View view{services, daemons.host()};
+  GroupClient groups{services};
+  Monitors monitors{services};
+  Operator orders{services};
+};
+
+Fleet::Fleet(Daemons& daemons) : parts_(std::make_unique<Parts>(daemons)) {
+  parts_->services.placer = &parts_->placer;
+  parts_->services.drainer = &parts_->drainer;
+  parts_->services.mesh.listen([this](const mesh::Change& change) { parts_->view.on_peer(change); });
+}
+
+Fleet::~Fleet() = default;
+
+rt::Task<Result<>> Fleet::stop(rt::Cx& cx) {
+  parts_->drainer.stop();
+  return parts_->view.close(cx);
+}
+
+module::Counters Fleet::status() const {
+  module::Counters counters = parts_->view.status();
+  counters["monitors"] = parts_->monitors.size();
+  return counters;
+}
+
+Operator& Fleet::orders() {
+  return parts_->orders;
+}
+
+void Fleet::close_exits(uint64_t id) {
+  parts_->monitors.close(id);
+}
+
+rt::Task<Result<GroupInfo>> Fleet::supervise(rt::Cx& cx, std::string name, std::vector<std::string> children,
+                                             std::vector<std::string> kinds, SupervisorOptions options) {
+  ASPEN_CO_TRY(GroupSpec spec, supervisor_spec(children, kinds, options));
+  co_return co_await parts_->groups.create(cx, {name, std::move(spec)});
+}
+
+rt::Task<Result<GroupInfo>> Fleet::replica_group(rt::Cx& cx, std::string kind, std::string name,
+                                                 uint32_t size, GroupOptions options) {
+  ASPEN_CO_TRY(Group group, sized_group(GroupKind::replica, kind, name, size, options));
+  co_return co_await parts_->groups.create(cx, std::move(group));
+}
+
+rt::Task<Result<GroupInfo>> Fleet::standby_group(rt::Cx& cx, std::string kind, std::string name,
+                                                 uint32_t size, GroupOptions options) {
+  ASPEN_CO_TRY(Group group, sized_group(GroupKind::standby, kind, name, size, options));
+  co_return co_await parts_->groups.create(cx, std::move(group));
+}
+
+rt::Task<Result<GroupInfo>> Fleet::fork_group(rt::Cx& cx, std::string parent, std::string name, uint32_t size,
+                                              GroupOptions options) {
+  ASPEN_CO_TRY(Group group, sized_group(GroupKind::fork, "", name, size, options));
+  co_return co_await parts_->groups.fork(cx, std::move(group), parent);
+}
+
+rt::Task<Result<GroupInfo>> Fleet::resize(rt::Cx& cx, std::string name, uint32_t size) {
+  return parts_->groups.resize(cx, std::move(name), size);
+}
+
+rt::Task<Result<GroupInfo>> Fleet::group(rt::Cx& cx, std::string name) {
+  ASPEN_CO_TRY(const Group found, co_await parts_->groups.read(cx, name));
+  co_return found.info();
+}
+
+rt::Task<Result<std::vector<GroupInfo>>> Fleet::groups(rt::Cx& cx, std::string after) {
+  return parts_->groups.list(cx, std::move(after));
+}
+
+rt::Task<Result<std::vector<MemberInfo>>> Fleet::members(rt::Cx& cx, std::string name) {
+  return parts_->groups.members(cx, std::move(name));
+}
+
+rt::Task<Result<Bytes>> Fleet::call(rt::Cx& cx, std::string name, Bytes data, Bytes key) {
+  return parts_->deliver(cx, std::move(name), std::move(data), std::move(key), true);
+}
+
+rt::Task<Result<>> Fleet::send(rt::Cx& cx, std::string name, Bytes data, Bytes key) {
+  ASPEN_CO_CHECK(co_await parts_->deliver(cx, name, std::move(data), key, false));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Fleet::resume_group(rt::Cx& cx, std::string name) {
+  return parts_->groups.resume(cx, std::move(name));
+}
+
+rt::Task<Result<>> Fleet::stop_group(rt::Cx& cx, std::string name) {
+  return parts_->groups.stop(cx, std::move(name));
+}
+
+rt::Task<Result<>> Fleet::link(rt::Cx& cx, std::string name, std::string other, bool trap) {
+  return relate(cx, parts_->services, std::move(name), std::move(other),
+                trap ? Relation::Kind::trap : Relation::Kind::link, false);
+}
+
+rt::Task<Result<>> Fleet::unlink(rt::Cx& cx, std::string name, std::string other) {
+  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::link, true);
+}
+
+rt::Task<Result<>> Fleet::monitor(rt::Cx& cx, std::string name, std::string other) {
+  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::monitor, false);
+}
+
+rt::Task<Result<>> Fleet::demonitor(rt::Cx& cx, std::string name, std::string other) {
+  return relate(cx, parts_->services, std::move(name), std::move(other), Relation::Kind::monitor, true);
+}
+
+rt::Task<Result<>> Fleet::kill(rt::Cx& cx, std::string name, std::string message) {
+  return kill_daemon(cx, parts_->services, std::move(name), std::move(message));
+}
+
+rt::Task<Result<>> Fleet::resume(rt::Cx& cx, std::string name) {
+  return resume_daemon(cx, parts_->services, std::move(name));
+}
+
+rt::Task<Result<uint64_t>> Fleet::open_exits(rt::Cx& cx, std::string name) {
+  return parts_->monitors.open(cx, std::move(name));
+}
+
+rt::Task<Result<std::vector<ExitInfo>>> Fleet::next_exits(rt::Cx& cx, uint64_t id) {
+  return parts_->monitors.next(cx, id);
+}
+
+rt::Task<Result<std::vector<HostInfo>>> Fleet::hosts(rt::Cx& cx) {
+  return orders().hosts(cx);
+}
+
+rt::Task<Result<>> Fleet::cordon(rt::Cx& cx, std::optional<NodeId> node) {
+  return orders().apply(cx, {Order::Kind::cordon, node});
+}
+
+rt::Task<Result<>> Fleet::uncordon(rt::Cx& cx, std::optional<NodeId> node) {
+  return orders().apply(cx, {Order::Kind::uncordon, node});
+}
+
+rt::Task<Result<HostInfo>> Fleet::drain(rt::Cx& cx, std::optional<NodeId> node) {
+  const HostInfo before = co_await orders().describe(cx, node.value_or(NodeId()), NodeState::draining);
+  ASPEN_CO_CHECK(co_await orders().apply(cx, {Order::Kind::drain, node}));
+  if (before.daemons > 0) co_return before;
+  co_return co_await orders().describe(cx, *node, NodeState::draining);
+}
+
+rt::Task<Result<HostInfo>> Fleet::drain_wait(rt::Cx& cx, std::optional<NodeId> node, uint64_t daemons) {
+  return orders().wait_for_progress(cx, node.value_or(NodeId()), daemons);
+}
+
+rt::Task<Result<>> Fleet::hand_over(rt::Cx& cx) {
+  return parts_->drainer.hand_over(cx);
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,92 @@
+// Supervision, groups and placement of daemons. capi/api/fleet.toml documents the operations.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/module.h"
+#include "core/modules/daemon/placement/types.h"
+
+namespace aspen::daemon {
+
+class Daemons;
+class Operator;
+
+// Zero or empty means the default.
+struct SupervisorOptions {
+  std::string strategy = {};
+  uint32_t restarts_max = 0;
+  DurationNs period = 0;
+  DurationNs backoff = 0;
+  DurationNs backoff_max = 0;
+  std::vector<std::string> restarts = {};  // one per child
+  std::vector<std::string> tags = {};      // one per child: its required tags, separated by spaces
+  std::string spread = {};
+  bool is_volatile = false;
+  std::vector<std::string> where = {};  // one per child
+};
+
+struct GroupOptions {
+  std::vector<std::string> tags = {};
+  std::string spread = {};
+  bool is_volatile = false;
+  std::string where = {};
+};
+
+class Fleet final : public module::Module {
+ public:
+  explicit Fleet(Daemons& daemons);
+  ~Fleet() override;
+
+  const char* name() const override { return "fleet"; }
+  std::vector<net::Subprotocol> subprotocols() override { return {}; }
+  rt::Task<Result<>> stop(rt::Cx& cx) override;
+  module::Counters status() const override;
+
+  // These return once the members run. Errors: ALREADY_EXISTS, REMOTE_ERROR, and those of placement.
+  rt::Task<Result<GroupInfo>> supervise(rt::Cx& cx, std::string name, std::vector<std::string> children,
+                                        std::vector<std::string> kinds, SupervisorOptions options);
+  rt::Task<Result<GroupInfo>> replica_group(rt::Cx& cx, std::string kind, std::string name, uint32_t size,
+                                            GroupOptions options);
+  rt::Task<Result<GroupInfo>> standby_group(rt::Cx& cx, std::string kind, std::string name, uint32_t size,
+                                            GroupOptions options);
+  rt::Task<Result<GroupInfo>> fork_group(rt::Cx& cx, std::string parent, std::string name, uint32_t size,
+                                         GroupOptions options);
+  rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size);
+
+  // Supervisors are groups too.
+  rt::Task<Result<GroupInfo>> group(rt::Cx& cx, std::string name);
+  rt::Task<Result<std::vector<GroupInfo>>> groups(rt::Cx& cx, std::string after);
+  rt::Task<Result<std::vector<MemberInfo>>> members(rt::Cx& cx, std::string name);
+  rt::Task<Result<Bytes>> call(rt::Cx& cx, std::string name, Bytes data, Bytes key);
+  rt::Task<Result<>> send(rt::Cx& cx, std::string name, Bytes data, Bytes key);
+  rt::Task<Result<>> resume_group(rt::Cx& cx, std::string name);
+  rt::Task<Result<>> stop_group(rt::Cx& cx, std::string name);
+
+  // See relations.h and monitors.h.
+  rt::Task<Result<>> link(rt::Cx& cx, std::string name, std::string other, bool trap);
+  rt::Task<Result<>> unlink(rt::Cx& cx, std::string name, std::string other);
+  rt::Task<Result<>> monitor(rt::Cx& cx, std::string name, std::string other);
+  rt::Task<Result<>> demonitor(rt::Cx& cx, std::string name, std::string other);
+  rt::Task<Result<>> kill(rt::Cx& cx, std::string name, std::string message);
+  rt::Task<Result<>> resume(rt::Cx& cx, std::string name);
+  rt::Task<Result<uint64_t>> open_exits(rt::Cx& cx, std::string name);
+  rt::Task<Result<std::vector<ExitInfo>>> next_exits(rt::Cx& cx, uint64_t id);
+  void close_exits(uint64_t id);
+
+  // See operator.h.
+  rt::Task<Result<std::vector<HostInfo>>> hosts(rt::Cx& cx);
+  rt::Task<Result<>> cordon(rt::Cx& cx, std::optional<NodeId> node);
+  rt::Task<Result<>> uncordon(rt::Cx& cx, std::optional<NodeId> node);
+  rt::Task<Result<HostInfo>> drain(rt::Cx& cx, std::optional<NodeId> node);
+  rt::Task<Result<HostInfo>> drain_wait(rt::Cx& cx, std::optional<NodeId> node, uint64_t daemons);
+  Operator& orders();
+
+  // Closes this node's registrations and waits until their daemons have moved.
+  rt::Task<Result<>> hand_over(rt::Cx& cx);
+
+ private:
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,275 @@
+#include "core/modules/fleet/groups.h"
+
+#include "core/base/codes.h"
+#include "core/base/hash.h"
+#include "core/modules/daemon/placement/placer.h"
+#include "core/modules/daemon/sender.h"
+#include "core/modules/daemon/snapshots.h"
+#include "core/modules/daemon/trouble.h"
+
+namespace aspen::daemon {
+namespace {
+
+void remove_members(const Group& group, size_t first, Edit& edit) {
+  for (size_t i = first; i < group.members.size(); ++i) {
+    if (group.has(i) || !group.members[i].exists()) edit.remove(group.member_name(i), group.members[i]);
+  }
+}
+
+std::unexpected<Error> left_unfinished(const std::string& name, const Error& why) {
+  return std::unexpected(Error(why.code, Applied::MAYBE,
+                               fmt::format("{} is stored, but not all of its members have started: {}",
+                                           group_label(name), why.message)));
+}
+
+MemberInfo describe_member(const Group& group, size_t index) {
+  MemberInfo info{.name = group.member_name(index), .phase = "stopped"};
+  if (!group.has(index)) return info;
+  const Stored& member = group.members[index];
+  if (member.hosted() && is_alive(member)) info.host = member.record.host;
+  info.phase = phase_of(member);
+  info.exits = member.record.exit.count;
+  if (info.exits > 0) info.last_exit = exit_text(member.record.exit);
+  return info;
+}
+
+}  // namespace
+
+Result<> set_size(Group& group, uint32_t size) {
+  GroupSpec& spec = group.spec;
+  const size_t size_max = spec.type == GroupKind::standby ? kStandbysMax + 1 : kMembersMax;
+  if (size == 0 || size > size_max) {
+    return fail(size == 0 ? Code::INVALID_ARGUMENT : Code::LIMIT_EXCEEDED,
+                "the size of {} is {}; use 1 to {}", group_label(group.name), size, size_max);
+  }
+  if (spec.type == GroupKind::standby) {
+    spec.standbys = size - 1;
+    return {};
+  }
+  spec.members.resize(size, MemberSpec(spec.members[0]));
+  for (size_t i = 0; i < size; ++i) spec.members[i].id = std::to_string(i);
+  return {};
+}
+
+rt::Task<Result<Group>> GroupClient::read(rt::Cx& cx, std::string name) {
+  ASPEN_CO_CHECK(module::check_name("group name", name));
+  ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, name));
+  co_return co_await read_group(cx, store_, name);
+}
+
+rt::Task<Result<>> GroupClient::add_members(rt::Cx& cx, Group& group, size_t first, Edit& edit) {
+  ASPEN_CO_CHECK(group.check());
+  ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  ASPEN_CO_CHECK(co_await read_members(cx, store_, group));
+  for (size_t i = first; i < group.members.size(); ++i) {
+    const std::string name = group.member_name(i);
+    Stored& member = group.members[i];
+    if (group.has(i) && group.life != 0) continue;  // a concurrent resize, which makes `edit` fail
+    if (member.exists())
+      co_return fail(Code::ALREADY_EXISTS, "{} already exists; stop it, or give the group another name",
+                     label(name));
+    if (member.life != 0 && !member.owner)
+      std::ignore = co_await services_.storage(name).erase(cx, member.revision);
+    member = {group.new_record(i)};
+    ASPEN_CO_TRY(member.record.host, co_await services_.placer->choose(cx, name, member.record, {}));
+    if (group.spec.type == GroupKind::supervisor) {  // which starts them in order
+      member.record.phase = Phase::exited;
+      member.record.exit.kind = ExitKind::shutdown;
+    }
+    if (group.spec.type != GroupKind::fork) edit.update(name, member);
+  }
+  edit.expect(group.key(), group.revision).put(group.key(), codec::encode(group.spec));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
+  for (uint64_t written = 0; written == 0;) {
+    const Result<Group> found = co_await read(cx, group.name);
+    if (found)
+      co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first",
+                     group_label(group.name));
+    if (found.error().code != Code::NOT_FOUND) co_return std::unexpected(found.error());
+    Edit edit;
+    ASPEN_CO_CHECK(co_await add_members(cx, group, 0, edit));
+    ASPEN_CO_TRY(written, co_await edit.commit(cx, store_));
+  }
+  forget_route(group.name);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, size_t first) {
+  for (Backoff backoff;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(backoff.next() / 4));
+    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+    if (!group.spec.failure.empty()) co_return fail(code::REMOTE_ERROR, "{}", group.spec.failure);
+    bool started = true;
+    for (size_t i = first; i < group.members.size(); ++i) {
+      const Record& record = group.members[i].record;
+      if (record.failure) co_return std::unexpected(*record.failure);
+      started = started && (record.phase == Phase::running || record.exit.is_final);
+    }
+    if (started) co_return Result<>();
+  }
+}
+
+rt::Task<Result<GroupInfo>> GroupClient::create(rt::Cx& cx, Group group) {
+  ASPEN_CO_CHECK(co_await store_new(cx, group));
+  const Result<> started = co_await wait_started(cx, group.name, 0);
+  if (started) co_return group.info();
+  if (started.error().code == code::REMOTE_ERROR && co_await stop(cx, group.name))
+    co_return std::unexpected(started.error());
+  co_return left_unfinished(group.name, started.error());
+}
+
+rt::Task<Result<GroupInfo>> GroupClient::fork(rt::Cx& cx, Group group, std::string parent) {
+  ASPEN_CO_CHECK(check_daemon(services_.node.identity.membership, parent));
+  ASPEN_CO_TRY(const Stored origin, co_await services_.storage(parent).find(cx));
+  for (MemberSpec& member : group.spec.members) {
+    member.kind = origin.record.kind;
+    member.restart = actor::Restart::transient;  // the state of one that was stopped is gone
+  }
+  ASPEN_CO_TRY(const Snapshot snapshot, co_await save_snapshot(cx, services_, parent));
+  ASPEN_CO_CHECK(co_await store_new(cx, group));
+  for (size_t i = 0; i < group.members.size(); ++i) {
+    const auto spawned = co_await spawn_from(cx, services_, group.member_name(i), group.new_record(i),
+                                             group.members[i].record.host, snapshot);
+    if (spawned) continue;
+    const Result<> undone = co_await stop(cx, group.name);
+    co_return undone ? std::unexpected(spawned.error()) : left_unfinished(group.name, spawned.error());
+  }
+  forget_route(group.name);
+  co_return group.info();
+}
+
+rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, uint32_t size) {
+  for (;;) {
+    ASPEN_CO_TRY(const Group before, co_await read(cx, name));
+    if (before.spec.type != GroupKind::replica && before.spec.type != GroupKind::standby)
+      co_return fail(code::WRONG_KIND, "{} has the type {}; only replica and standby groups can be resized",
+                     group_label(name), before.info().kind);
+    Group after = before;
+    ASPEN_CO_CHECK(set_size(after, size));
+    Edit edit;
+    ASPEN_CO_CHECK(co_await add_members(cx, after, before.members.size(), edit));
+    remove_members(before, after.members.size(), edit);
+    ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
+    if (written == 0) continue;
+    co_await erase_members(cx, before, after.members.size(), written);
+    const Result<> started = co_await wait_started(cx, name, before.members.size());
+    forget_route(name);
+    if (!started) co_return left_unfinished(name, started.error());
+    co_return after.info();
+  }
+}
+
+rt::Task<Result<>> GroupClient::stop(rt::Cx& cx, std::string name) {
+  for (;;) {
+    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+    Edit edit;
+    edit.expect(group.key(), group.revision).erase(group.key()).erase(group.key() + '\0');
+    remove_members(group, 0, edit);
+    ASPEN_CO_TRY(const uint64_t written, co_await edit.commit(cx, store_));
+    if (written == 0) continue;
+    forget_route(name);
+    co_await erase_members(cx, group, 0, written);
+    co_return Result<>();
+  }
+}
+
+// Hosts do the same, so a failure here is harmless.
+rt::Task<void> GroupClient::erase_members(rt::Cx& cx, const Group& group, size_t first, uint64_t revision) {
+  for (size_t i = first; i < group.members.size(); ++i) {
+    if (group.has(i)) std::ignore = co_await services_.storage(group.member_name(i)).erase(cx, revision);
+  }
+}
+
+rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name) {
+  for (uint64_t written = 0; written == 0;) {
+    ASPEN_CO_TRY(Group group, co_await read(cx, name));
+    if (std::exchange(group.spec.failure, {}).empty()) break;
+    Edit edit;
+    edit.expect(group.key(), group.revision).put(group.key(), codec::encode(group.spec));
+    for (size_t i = 0; i < group.members.size(); ++i) {
+      if (!group.has(i) || is_alive(group.members[i])) continue;
+      Exit& exit = group.members[i].record.exit;
+      exit = {exit.count, ExitKind::shutdown};
+      edit.update(group.member_name(i), group.members[i]);
+    }
+    ASPEN_CO_TRY(written, co_await edit.commit(cx, store_));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<std::vector<GroupInfo>>> GroupClient::list(rt::Cx& cx, std::string after) {
+  const crypto::Membership& who = services_.node.identity.membership;
+  ASPEN_CO_CHECK(who.require_some(crypto::Permission::daemon));
+  std::vector<GroupInfo> infos;
+  for (const Bytes& prefix : who.prefixes(crypto::Permission::daemon)) {
+    const Span span = Span::prefix(module::Area::daemon_group, prefix);
+    kv::RangeRequest range{std::max(span.start, Group{after}.key() + '\0'), span.end, kPageRows};
+    while (infos.empty() && range.start < range.end) {
+      ASPEN_CO_TRY(const kv::RangeReply page, co_await store_.range(cx, range));
+      range.start = page.more ? page.continuation : range.end;
+      for (const auto& [key, row] : page.entries) {
+        if (const Result<Group> group = parse_group(key.substr(1), row)) infos.push_back(group->info());
+      }
+    }
+  }
+  co_return infos;
+}
+
+rt::Task<Result<std::vector<MemberInfo>>> GroupClient::members(rt::Cx& cx, std::string name) {
+  ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+  std::vector<MemberInfo> infos;
+  for (size_t i = 0; i < group.members.size(); ++i) infos.push_back(describe_member(group, i));
+  if (group.spec.type != GroupKind::standby) co_return infos;
+  for (const NodeId& node : group.members[0].record.policy.standbys) {
+    if (node != infos[0].host) infos.push_back({name, node, "standby"});
+  }
+  for (MemberInfo& info : infos) {
+    if (info.host)
+      info.position = (co_await consult(cx, services_, *info.host, name, Probe{})).value_or(Report{}).number;
+  }
+  co_return infos;
+}
+
+void GroupClient::forget_route(const std::string& name) {
+  if (routes_.contains(name)) routes_.at(name).expires_at = 0;
+}
+
+rt::Task<Result<std::string>> GroupClient::route(rt::Cx& cx, std::string name, Bytes key) {
+  if (!routes_.contains(name) || routes_.at(name).expires_at <= cx.now()) {
+    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+    if (group.spec.type == GroupKind::supervisor)
+      co_return fail(code::WRONG_KIND, "{} is a supervisor; call one of its children", group_label(name));
+    // A host that a sync does not bring has failed or left.
+    const auto unknown = [this](const Stored& member) {
+      return member.hosted() && services_.mesh.peer(member.record.host) == nullptr;
+    };
+    if (std::ranges::any_of(group.members, unknown)) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+    if (routes_.size() >= kRoutesMax) routes_.clear();
+    Route fresh{{},
+                {},
+                cx.after(kRouteTime),
+                routes_.contains(name) ? routes_.at(name).turn : cx.env().random_u64() / 2};
+    for (size_t i = 0; i < group.members.size(); ++i) {
+      if (!group.has(i) && (group.spec.type == GroupKind::fork || group.members[i].exists())) continue;
+      const MemberInfo member = describe_member(group, i);
+      const mesh::Peer* host = member.host ? services_.mesh.peer(*member.host) : nullptr;
+      fresh.all.push_back(member.name);
+      if (host != nullptr && host->state == mesh::State::alive) fresh.healthy.push_back(member.name);
+    }
+    if (fresh.all.empty())
+      co_return fail(Code::NOT_FOUND, "all members of {} were stopped", group_label(name));
+    routes_[name] = std::move(fresh);
+  }
+  Route& route = routes_.at(name);
+  // Rendezvous hashing: a resize moves only the keys of the added or removed members.
+  if (!key.empty())
+    co_return std::ranges::max(
+        route.all, {}, [&](const std::string& member) { return hash("aspen group key", {member, key}); });
+  const std::vector<std::string>& choices = route.healthy.empty() ? route.all : route.healthy;
+  co_return choices[route.turn++ % choices.size()];
+}
+
+}  // namespace aspen::daemon

@@ -1,0 +1,56 @@
+// The caller's side of supervisors and groups.
+//
+// A group and its members' records are created, resized and stopped in one transaction, so a caller that
+// fails leaves nothing half done. Forks are the exception: each is spawned with a copy of the state.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/daemon/services.h"
+#include "core/modules/fleet/group_spec.h"
+
+namespace aspen::daemon {
+
+// Gives a replica, fork or standby group `size` copies of its first member.
+Result<> set_size(Group& group, uint32_t size);
+
+class GroupClient {
+ public:
+  explicit GroupClient(Services& services) : services_(services), store_(*services.node.store) {}
+
+  // These wait until the new members run.
+  rt::Task<Result<GroupInfo>> create(rt::Cx& cx, Group group);
+  rt::Task<Result<GroupInfo>> fork(rt::Cx& cx, Group group, std::string parent);
+  rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size);
+
+  rt::Task<Result<Group>> read(rt::Cx& cx, std::string name);
+  rt::Task<Result<std::vector<GroupInfo>>> list(rt::Cx& cx, std::string after);
+  rt::Task<Result<std::vector<MemberInfo>>> members(rt::Cx& cx, std::string name);
+  rt::Task<Result<>> resume(rt::Cx& cx, std::string name);
+  rt::Task<Result<>> stop(rt::Cx& cx, std::string name);
+
+  // The member for an event: the running ones in turn, or always the same one for a `key`.
+  rt::Task<Result<std::string>> route(rt::Cx& cx, std::string name, Bytes key);
+  void forget_route(const std::string& name);
+
+ private:
+  struct Route {
+    std::vector<std::string> all;
+    std::vector<std::string> healthy;
+    TimeNs expires_at = 0;
+    uint64_t turn = 0;
+  };
+
+  // Adds the members from `first` on to `edit`.
+  rt::Task<Result<>> add_members(rt::Cx& cx, Group& group, size_t first, Edit& edit);
+  rt::Task<Result<>> store_new(rt::Cx& cx, Group& group);
+  rt::Task<Result<>> wait_started(rt::Cx& cx, std::string name, size_t first);
+  // Deletes the remaining rows of the members from `first` on, which were marked at `revision`.
+  rt::Task<void> erase_members(rt::Cx& cx, const Group& group, size_t first, uint64_t revision);
+
+  Services& services_;
+  module::SystemStore& store_;
+  std::map<std::string, Route> routes_;
+};
+
+}  // namespace aspen::daemon

@@ -1,0 +1,184 @@
+#include "core/modules/fleet/relations.h"
+
+#include "core/base/crc32c.h"
+#include "core/modules/daemon/sender.h"
+
+namespace aspen::daemon {
+namespace {
+
+constexpr uint64_t kStoppedSequence = INT64_MAX;  // after every exit
+
+// The exit of `target` that the holder of `relation` has not handled.
+std::optional<Exit> unseen_exit(const Relation& relation, const Stored& target) {
+  if (!target.exists() || target.life != relation.life) return Exit{kStoppedSequence, ExitKind::stopped};
+  return target.record.exit.count > relation.seen ? std::optional(target.record.exit) : std::nullopt;
+}
+
+uint64_t cause_of(const std::string& name, uint64_t life, const Exit& exit) {
+  return exit.cause != 0 ? exit.cause : (life << 32U) | crc32c(fmt::format("{} {}", name, exit.count));
+}
+
+// A daemon holds at most one link and one monitor to another.
+auto find_relation(Record& record, const std::string& target, Relation::Kind kind) {
+  return std::ranges::find_if(record.policy.relations, [&](const Relation& one) {
+    return one.target == target && (one.kind == Relation::Kind::monitor) == (kind == Relation::Kind::monitor);
+  });
+}
+
+void drop_relation(Record& record, const std::string& target, Relation::Kind kind) {
+  const auto found = find_relation(record, target, kind);
+  if (found != record.policy.relations.end()) record.policy.relations.erase(found);
+}
+
+// If the target has exited already, that exit is delivered.
+Result<> add_relation(const Services& services, const std::string& name, Record& record,
+                      const std::string& other, const Stored& target, Relation::Kind kind) {
+  const auto found = find_relation(record, other, kind);
+  if (found != record.policy.relations.end() && found->life == target.life) return {};
+  drop_relation(record, other, kind);
+  if (record.policy.relations.size() >= kRelationsMax)
+    return fail(Code::LIMIT_EXCEEDED, "{} has the maximum of {} links and monitors", label(name),
+                kRelationsMax);
+  if (const mesh::Peer* host = services.mesh.peer(record.host)) {
+    if (const Result<> able = check_daemon(host->membership, other); !able)
+      return fail(able.error().code, "the host of {} {}", label(name), able.error().message);
+  }
+  const uint64_t exits = target.record.exit.count;
+  record.policy.relations.push_back(
+      {other, target.life, kind, is_alive(target) || exits == 0 ? exits : exits - 1});
+  return {};
+}
+
+}  // namespace
+
+rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std::string other,
+                          Relation::Kind kind, bool remove) {
+  ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
+  ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, other));
+  if (name == other)
+    co_return fail(Code::INVALID_ARGUMENT, "{} cannot link to or monitor itself", label(name));
+  ASPEN_CO_CHECK(co_await services.mesh.enter(cx));
+  for (Storage others = services.storage(other);;) {
+    ASPEN_CO_TRY(Stored first, co_await services.storage(name).find(cx));
+    ASPEN_CO_TRY(Stored second, co_await (remove ? others.read(cx) : others.find(cx)));
+    const bool mutual = kind != Relation::Kind::monitor && second.exists();
+    if (remove) {
+      drop_relation(first.record, other, kind);
+      drop_relation(second.record, name, kind);
+    } else {
+      ASPEN_CO_CHECK(add_relation(services, name, first.record, other, second, kind));
+      find_relation(first.record, other, kind)->kind = kind;
+      if (mutual)
+        ASPEN_CO_CHECK(add_relation(services, other, second.record, name, first, Relation::Kind::link));
+    }
+    Edit edit;
+    if (mutual) edit.update(other, second);
+    ASPEN_CO_TRY(const uint64_t written, co_await edit.update(name, first).commit(cx, *services.node.store));
+    if (written != 0) co_return Result<>();
+  }
+}
+
+rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message) {
+  ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
+  if (message.size() > kReasonBytesMax)
+    co_return fail(Code::LIMIT_EXCEEDED, "the exit message is {} bytes; at most {}", message.size(),
+                   kReasonBytesMax);
+  for (uint64_t written = 0; written == 0;) {
+    ASPEN_CO_TRY(Stored stored, co_await services.storage(name).find(cx));
+    if (!is_alive(stored)) break;
+    mark_exited(stored.record, ExitKind::killed, message);
+    ASPEN_CO_TRY(written, co_await Edit().release(name, stored).commit(cx, *services.node.store));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name) {
+  ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
+  for (uint64_t written = 0; written == 0;) {
+    ASPEN_CO_TRY(Stored stored, co_await services.storage(name).find(cx));
+    if (is_alive(stored)) break;
+    ASPEN_CO_CHECK(co_await revive(cx, services, stored.record));
+    ASPEN_CO_TRY(written, co_await Edit().release(name, stored).commit(cx, *services.node.store));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record) {
+  record.phase = Phase::recovering;
+  record.exit.is_final = false;
+  for (Relation& relation : std::exchange(record.policy.relations, {})) {
+    if (relation.kind == Relation::Kind::link) {
+      ASPEN_CO_TRY(const Stored target, co_await services.storage(relation.target).read(cx));
+      if (!target.exists() || target.life != relation.life) continue;
+      relation.seen = target.record.exit.count;
+    }
+    record.policy.relations.push_back(std::move(relation));
+  }
+  co_return Result<>();
+}
+
+void ExitRelay::on_record(const std::string& name, const Stored& stored) {
+  for (auto it = watchers_.lower_bound({name, ""}); it != watchers_.end() && it->first == name; ++it) {
+    for (const Relation& relation : relations_.at(it->second)) {
+      if (relation.target == name && unseen_exit(relation, stored)) schedule(it->second);
+    }
+  }
+  const auto before = relations_.extract(name);
+  if (before) {
+    for (const Relation& relation : before.mapped()) watchers_.erase({relation.target, name});
+  }
+  const std::vector<Relation>& relations = stored.record.policy.relations;
+  if (relations.empty() || !is_alive(stored) || stored.record.host != services_.id()) return;
+  relations_[name] = relations;
+  for (const Relation& relation : relations) watchers_.emplace(relation.target, name);
+  const bool unchecked = !before || before.mapped() != relations;
+  if (unchecked && !ASPEN_MUTANT("fleet-misses-exits-while-down")) schedule(name);
+}
+
+void ExitRelay::schedule(const std::string& name) {
+  if (!running_.insert_or_assign(name, true).second) return;
+  services_.tasks.spawn("daemon exit relay", [this, name](rt::Cx& cx) -> rt::Task<Result<>> {
+    while (std::exchange(running_.at(name), false) && relations_.contains(name)) {
+      const Result<bool> delivered = co_await deliver(cx, name);
+      if (!delivered) ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
+      if (delivered.value_or(true)) running_.at(name) = true;
+    }
+    running_.erase(name);
+    co_return Result<>();
+  });
+}
+
+rt::Task<Result<bool>> ExitRelay::deliver(rt::Cx& cx, std::string name) {
+  ASPEN_CO_TRY(Stored stored, co_await services_.storage(name).read(cx));
+  // It may be restarted before this host's view shows that it exited.
+  if (!is_alive(stored)) co_return fail(Code::UNAVAILABLE, "it has exited");
+  Record& record = stored.record;
+  for (Relation& relation : record.policy.relations) {
+    ASPEN_CO_TRY(const Stored target, co_await services_.storage(relation.target).read(cx));
+    const std::optional<Exit> exit = unseen_exit(relation, target);
+    if (!exit) continue;
+    const uint64_t cause = cause_of(relation.target, relation.life, *exit);
+    if (relation.kind != Relation::Kind::link) {
+      // The daemon drops a repeated event, so it does not matter if the write below fails.
+      const EventKind kind = relation.kind == Relation::Kind::trap ? EventKind::exit : EventKind::down;
+      const std::shared_ptr<Instance> instance = host_.find(name);
+      if (!instance || instance->owner() != stored.owner)
+        co_return fail(Code::UNAVAILABLE, "it does not run here");
+      ASPEN_CO_CHECK(
+          co_await instance->signal(cx, kind, relation.target, exit_text(*exit), relation.life, exit->count));
+    } else if (exit->kind != ExitKind::normal && cause != cause_of(name, stored.life, record.exit)) {
+      mark_exited(record, ExitKind::linked,
+                  exit->cause != 0 ? exit->message : relation.target + ": " + exit_text(*exit));
+      record.exit.cause = cause;
+    }
+    relation.seen = exit->count;
+    if (exit->kind == ExitKind::stopped) drop_relation(record, relation.target, relation.kind);
+    Edit edit;
+    is_alive(stored) ? edit.update(name, stored) : edit.release(name, stored);
+    ASPEN_CO_CHECK(co_await edit.commit(cx, *services_.node.store));
+    co_return true;
+  }
+  co_return false;
+}
+
+}  // namespace aspen::daemon

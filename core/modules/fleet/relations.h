@@ -1,0 +1,43 @@
+// Links and monitors between daemons, and exits that other nodes cause.
+//
+// A daemon's record lists the daemons that it watches and the last exit of each that it has handled. Its
+// host compares that with their records, so no exit is lost when either side's host fails.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/daemon/host.h"
+#include "core/modules/daemon/placement/edit.h"
+
+namespace aspen::daemon {
+
+// Makes `name` watch `other`; a link also works in the other direction. With `remove`, undoes that.
+rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std::string other,
+                          Relation::Kind kind, bool remove);
+// Ends the daemon with the reason `killed` and keeps its state. Does nothing if it has exited.
+rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message);
+// Starts a daemon that has exited. Does nothing if it runs.
+rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name);
+// Prepares the record of an exited daemon for a restart. Exits since its own no longer cascade to it.
+rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record);
+
+// Delivers exits to the daemons of this host.
+class ExitRelay {
+ public:
+  ExitRelay(Services& services, Host& host) : services_(services), host_(host) {}
+
+  void on_record(const std::string& name, const Stored& stored);
+
+ private:
+  void schedule(const std::string& name);
+  // Handles one exit; false if there was none.
+  rt::Task<Result<bool>> deliver(rt::Cx& cx, std::string name);
+
+  Services& services_;
+  Host& host_;
+  std::map<std::string, std::vector<Relation>> relations_;  // of this host's daemons
+  std::set<std::pair<std::string, std::string>> watchers_;  // target and watcher
+  std::map<std::string, bool> running_;                     // whether the task has to look again
+};
+
+}  // namespace aspen::daemon

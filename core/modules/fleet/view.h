@@ -1,0 +1,45 @@
+// A host's copy of the records, groups and placement rules that its ticket covers. It passes each change to
+// the parts that act on it, so idle daemons cause no work. A node that registers no kind has none.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include <list>
+
+#include "core/modules/daemon/placement/drainer.h"
+#include "core/modules/daemon/placement/mirror.h"
+#include "core/modules/fleet/controller.h"
+#include "core/modules/fleet/relations.h"
+
+namespace aspen::daemon {
+
+class View {
+ public:
+  View(Services& services, Host& host) : services_(services), host_(host), lease_(*services.node.store) {}
+
+  void on_peer(const mesh::Change& change);
+  // Lets other hosts take over its groups at once.
+  rt::Task<Result<>> close(rt::Cx& cx);
+  module::Counters status() const;
+
+ private:
+  void start();
+  rt::Task<Result<>> load(rt::Cx& cx);
+  void poll_for_a_while();
+  void on_record(const std::string& name, const kv::Record* row);
+  void on_group(const Bytes& key, const kv::Record* row);
+  void on_hosts_changed();
+
+  Services& services_;
+  Host& host_;
+  Lease lease_;
+  bool keeps_lease_ = false;
+  ExitRelay relay_{services_, host_};
+  std::list<Mirror> mirrors_;
+  std::map<std::string, Controller> controllers_;
+  uint64_t restarts_ = 0;
+  TimeNs poll_until_ = 0;  // 0: not polling
+  TaskSet tasks_{services_.node.background};
+};
+
+}  // namespace aspen::daemon

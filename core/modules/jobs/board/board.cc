@@ -1,0 +1,355 @@
+// The life cycle of jobs: submission, dependencies, retries, timers and retention.
+#include "core/modules/jobs/board/board.h"
+
+#include "core/base/mutant.h"
+#include "core/module/access.h"
+#include "core/module/object_name.h"
+
+namespace aspen::coord::board {
+namespace {
+
+constexpr uint64_t kStoredJobBytes = 512;  // beside its data
+
+Bytes timed(WallNs time, uint64_t id) {
+  return sortable(static_cast<uint64_t>(time)) + sortable(id);
+}
+
+WallNs first_time(const Line& line) {
+  return line.size == 0 ? kNever : static_cast<WallNs>(from_sortable(line.front));
+}
+
+uint64_t kept_size(const JobRow& job) {
+  return kStoredJobBytes + job.payload_bytes + job.extra_bytes + job.result.data.size();
+}
+
+DurationNs backoff_after(const JobRow& job) {
+  DurationNs delay = job.policy.backoff;
+  for (uint32_t left = job.failures; left > 1 && delay > 0 && delay < kBackoffMax; --left)
+    delay = std::min(2 * delay, kBackoffMax);
+  return delay;
+}
+
+std::string dependency_error(const std::string& dependency, Status status) {
+  return fmt::format("its dependency {} {}", dependency,
+                     status == Status::failed ? "failed" : "was cancelled");
+}
+
+}  // namespace
+
+struct Board::Sibling {
+  explicit Sibling(Object of) : object(std::move(of)) {}
+  Object object;
+  Board board{object};
+};
+
+Board::Board(Object& object) : object_(object), kind_(module::ObjectName(object.name()).name) {}
+Board::~Board() = default;
+
+Result<> Board::load() {
+  ASPEN_TRY(state_, State::decode(object_.state()));
+  return {};
+}
+
+Result<> Board::save() {
+  for (const auto& [kind, sibling] : siblings_) {
+    ASPEN_CHECK(sibling->board.save());
+    ASPEN_CHECK(sibling->object.save());
+  }
+  for (const auto& [id, worker] : workers_) ASPEN_CHECK(object_.grant(id, codec::encode(worker)));
+  if (object_.waiters() == 0 || state_.count(Status::ready) == 0) state_.unserved = false;
+  const bool overfull = state_.expiries.size > kKeptJobsMax || state_.kept_bytes > kKeptBytesMax;
+  const WallNs due = std::min(first_time(state_.timers), first_time(state_.expiries));
+  object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
+  // Ids are never used twice, so the state of a kind that had a job stays.
+  const bool needed = state_.last_id > 0 || state_.workers > 0 || state_.schedules > 0;
+  object_.state() = needed ? codec::encode(state_) : Bytes();
+  return {};
+}
+
+Result<JobRow> Board::require(uint64_t id) {
+  ASPEN_TRY(std::optional<JobRow> job, find(id));
+  if (!job) return fail(Code::CORRUPT, "job {} is missing", name(id));
+  return *std::move(job);
+}
+
+Result<> Board::store(const JobRow& job) {
+  return object_.put(key(Table::job, sortable(job.id)), codec::encode(job));
+}
+
+// A sibling never reaches back: what it has to tell other kinds waits for its own timer.
+Result<Board*> Board::board_of(const std::string& kind) {
+  if (kind == kind_) return this;
+  std::unique_ptr<Sibling>& sibling = siblings_[kind];
+  if (sibling == nullptr) {
+    sibling = std::make_unique<Sibling>(object_.sibling(object_name(kind)));
+    ASPEN_CHECK(sibling->object.load(Kind::job_board));
+    ASPEN_CHECK(sibling->board.load());
+  }
+  return &sibling->board;
+}
+
+Result<> Board::push(Line& line, Table table, const Bytes& rest, BytesView value) {
+  if (line.size++ == 0 || rest < line.front) line.front = rest;
+  return object_.put(key(table, rest), value);
+}
+
+Result<> Board::remove(Line& line, Table table, const Bytes& rest) {
+  --line.size;
+  return object_.erase(key(table, rest));
+}
+
+Result<std::vector<kv::KeyRecord>> Board::peek(Line& line, Table table, uint64_t count) {
+  const Bytes prefix = key(table);
+  ASPEN_TRY(auto rows, object_.scan(prefix + line.front, prefix_end(prefix),
+                                    static_cast<uint32_t>(std::min(count, line.size))));
+  if (rows.empty()) return fail(Code::CORRUPT, "an index of job kind {} has lost rows", kind_);
+  for (kv::KeyRecord& row : rows) row.key.erase(0, prefix.size());
+  line.front = rows.front().key;
+  return rows;
+}
+
+Lane* Board::find_lane(const Policy& policy) {
+  for (Lane& lane : state_.lanes) {
+    if (lane.rank == policy.rank && lane.tags == policy.tags) return &lane;
+  }
+  return nullptr;
+}
+
+Result<> Board::check_space(const Submit& submit) {
+  uint64_t jobs = 0;
+  for (const Lane& lane : state_.lanes) jobs += lane.jobs;
+  if (jobs + submit.payloads.size() > kUnfinishedJobsMax || state_.unfinished_bytes >= kUnfinishedBytesMax) {
+    return fail(Code::LIMIT_EXCEEDED,
+                "job kind {} is full: it has {} unfinished jobs with {} bytes; add workers or cancel jobs",
+                kind_, jobs, state_.unfinished_bytes);
+  }
+  if (find_lane(submit.policy) == nullptr && state_.lanes.size() >= kLanesMax) {
+    return fail(Code::LIMIT_EXCEEDED,
+                "the unfinished jobs of kind {} have {} combinations of priority and tags; use one of those",
+                kind_, kLanesMax);
+  }
+  return {};
+}
+
+Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
+  if (submit.payloads.empty()) return Outcome();
+  if (!submit.dedup_id.empty()) {
+    if (submit.payloads.size() > 1)
+      return Outcome{
+          Error(Code::INVALID_ARGUMENT, "a deduplication id names one job; submit them one by one")};
+    ASPEN_TRY(const auto seen, object_.get(key(Table::dedup, submit.dedup_id)));
+    if (seen) return Outcome{.first_id = from_sortable(*seen)};
+  }
+  if (const Result<> space = check_space(submit); !space) return Outcome{space.error()};
+  for (const JobRef& dependency : submit.after) {
+    ASPEN_CHECK(module::check_name("job kind", dependency.kind));
+    ASPEN_TRY(const auto row, object_.get(row_key(dependency.kind, Table::job, sortable(dependency.id))));
+    if (row) continue;
+    return Outcome{Error(
+        Code::NOT_FOUND,
+        fmt::format("the dependency {} does not exist, or its retention has ended", dependency.to_string()))};
+  }
+
+  if (find_lane(submit.policy) == nullptr)
+    state_.lanes.push_back({++state_.last_number, submit.policy.rank, submit.policy.tags});
+  find_lane(submit.policy)->jobs += submit.payloads.size();
+  const uint64_t first = state_.last_id + 1;
+  if (!submit.dedup_id.empty()) ASPEN_CHECK(object_.put(key(Table::dedup, submit.dedup_id), sortable(first)));
+  for (const Bytes& payload : submit.payloads) {
+    JobRow job{.id = ++state_.last_id,
+               .policy = submit.policy,
+               .json = submit.json,
+               .payload_bytes = payload.size(),
+               .dedup_id = submit.dedup_id,
+               .submitted = object_.now(),
+               .tick = tick,
+               .not_before = object_.now() + submit.delay};
+    ++state_.counts[static_cast<size_t>(Status::blocked)];
+    state_.unfinished_bytes += payload.size();
+    if (!payload.empty()) ASPEN_CHECK(object_.put(key(Table::payload, sortable(job.id)), payload));
+    ASPEN_CHECK(add_dependencies(job, submit.after));
+    if (!job.ended() && job.dependencies == 0) ASPEN_CHECK(enqueue(job, job.not_before));
+    ASPEN_CHECK(store(job));
+  }
+  return Outcome{.first_id = first};
+}
+
+Result<> Board::add_dependencies(JobRow& job, const std::set<JobRef>& after) {
+  for (const JobRef& reference : after) {
+    ASPEN_TRY(Board * board, board_of(reference.kind));
+    ASPEN_TRY(JobRow dependency, board->require(reference.id));
+    if (dependency.status == Status::succeeded) continue;
+    if (dependency.ended()) {
+      job.error = dependency_error(reference.to_string(), dependency.status);
+      return end(job, Status::failed);
+    }
+    const Bytes row =
+        board->key(Table::dependent, sortable(dependency.id) + sortable(dependency.dependents++));
+    ASPEN_CHECK(board->object_.put(row, codec::encode(JobRef{kind_, job.id})));
+    ASPEN_CHECK(board->store(dependency));
+    if (!ASPEN_MUTANT("job-ignores-dependencies")) ++job.dependencies;
+  }
+  return {};
+}
+
+void Board::set_status(JobRow& job, Status status) {
+  --state_.counts[static_cast<size_t>(std::exchange(job.status, status))];
+  ++state_.counts[static_cast<size_t>(status)];
+  ++state_.totals[static_cast<size_t>(status)];
+}
+
+Result<> Board::set_timer(JobRow& job, WallNs time) {
+  if (job.timer != 0) ASPEN_CHECK(remove(state_.timers, Table::timer, timed(job.timer, job.id)));
+  job.timer = time;
+  return time == 0 ? Result<>() : push(state_.timers, Table::timer, timed(time, job.id));
+}
+
+Result<> Board::leave_lane(JobRow& job) {
+  if (job.position == 0) return {};
+  Lane& lane = *find_lane(job.policy);
+  return remove(lane.ready, Table::ready, sortable(lane.number) + sortable(std::exchange(job.position, 0)));
+}
+
+Result<> Board::enqueue(JobRow& job, WallNs not_before) {
+  job.not_before = not_before;
+  const bool waits = not_before > object_.now();
+  set_status(job, waits ? Status::delayed : Status::ready);
+  ASPEN_CHECK(set_timer(job, waits ? not_before : 0));
+  if (waits) return {};
+  Lane& lane = *find_lane(job.policy);
+  job.position = ++state_.last_number;
+  state_.unserved = true;
+  return push(lane.ready, Table::ready, sortable(lane.number) + sortable(job.position), sortable(job.id));
+}
+
+Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries, bool backs_off) {
+  if (job.cancelling && !job.compensating) return give_up(job);
+  if (!job.compensating) job.error = error;
+  if (++job.failures < job.policy.attempts_max && retries)
+    return enqueue(job, object_.now() + (backs_off ? backoff_after(job) : 0));
+  if (!job.compensating) return give_up(job);
+  job.error = fmt::format("compensation failed: {}; it began because: {}", error, job.error);
+  return end(job, Status::failed);
+}
+
+Result<> Board::give_up(JobRow& job) {
+  if (job.cancelling) job.error = "it was cancelled";
+  if (job.uncompensated == 0) return end(job, job.cancelling ? Status::cancelled : Status::failed);
+  job.compensating = true;
+  job.failures = 0;
+  return enqueue(job, 0);
+}
+
+Result<> Board::end(JobRow& job, Status status) {
+  set_status(job, status);
+  job.finished = object_.now();
+  state_.unfinished_bytes -= job.payload_bytes;
+  if (--find_lane(job.policy)->jobs == 0)
+    std::erase_if(state_.lanes, [](const Lane& lane) { return lane.jobs == 0; });
+  object_.signal(key(Table::job, sortable(job.id)));
+  return job.dependents > 0 ? set_timer(job, object_.now()) : notify_dependents(job);
+}
+
+// The retention begins when all have been notified.
+Result<> Board::notify_dependents(JobRow& job) {
+  for (; job.notified < job.dependents; ++job.notified) {
+    if (!has_room()) return set_timer(job, object_.now());
+    const Bytes row = key(Table::dependent, sortable(job.id) + sortable(job.notified));
+    ASPEN_TRY(const auto dependent, read<JobRef>(row));
+    if (!dependent) continue;
+    ASPEN_CHECK(object_.erase(row));
+    ASPEN_TRY(Board * board, board_of(dependent->kind));
+    ASPEN_CHECK(board->on_dependency_ended(dependent->id, name(job.id), job.status));
+  }
+  ASPEN_CHECK(set_timer(job, 0));
+  state_.kept_bytes += kept_size(job);
+  // Rounded, so that deletions share log entries.
+  const WallNs expires = next_multiple(object_.now() + job.policy.retention, kSecond);
+  return push(state_.expiries, Table::expiry, timed(expires, job.id));
+}
+
+Result<> Board::on_dependency_ended(uint64_t id, const std::string& dependency, Status status) {
+  ASPEN_TRY(std::optional<JobRow> job, find(id));
+  if (!job || job->status != Status::blocked) return {};
+  if (status != Status::succeeded) {
+    job->error = dependency_error(dependency, status);
+    ASPEN_CHECK(end(*job, Status::failed));
+  } else if (--job->dependencies == 0) {
+    ASPEN_CHECK(enqueue(*job, job->not_before));
+  }
+  return store(*job);
+}
+
+Result<Outcome> Board::run(const Cancel& cancel) {
+  ASPEN_TRY(std::optional<JobRow> job, find(cancel.id));
+  if (!job) return Outcome{no_such_job({kind_, cancel.id})};
+  if (job->ended() || job->cancelling || job->compensating) return Outcome();
+  job->cancelling = true;
+  const bool runs = job->status == Status::running;
+  if (runs) ASPEN_CHECK(revoke(*job));
+  // A workflow keeps its attempt, so that the step in progress is recorded and can be compensated.
+  if (!runs || !job->workflow) {
+    ASPEN_CHECK(runs ? end_attempt(*job) : leave_lane(*job));
+    ASPEN_CHECK(give_up(*job));
+  }
+  ASPEN_CHECK(store(*job));
+  return Outcome{.changed = true};
+}
+
+Result<> Board::fire(uint64_t id) {
+  ASPEN_TRY(JobRow job, require(id));
+  if (job.ended()) {
+    ASPEN_CHECK(notify_dependents(job));
+  } else if (job.status == Status::running) {
+    ASPEN_CHECK(revoke(job));
+    ASPEN_CHECK(end_attempt(job));
+    ASPEN_CHECK(fail_attempt(job, fmt::format("it timed out after {} s", in_seconds(job.policy.timeout)),
+                             true, true));
+  } else {
+    ASPEN_CHECK(enqueue(job, job.not_before));
+  }
+  return store(job);
+}
+
+// A job with many steps takes several calls.
+Result<> Board::purge(const Bytes& expiry) {
+  const Bytes id = expiry.substr(sizeof(uint64_t));
+  ASPEN_TRY(JobRow job, require(from_sortable(id)));
+  if (job.steps > 0) {
+    const Bytes prefix = key(Table::step, id);
+    ASPEN_TRY(const auto steps,
+              object_.scan(prefix, prefix_end(prefix), std::min<uint32_t>(job.steps, kBatchJobsMax)));
+    for (const kv::KeyRecord& step : steps) ASPEN_CHECK(object_.erase(step.key));
+    job.steps = steps.empty() ? 0 : job.steps - static_cast<uint32_t>(steps.size());
+    return store(job);
+  }
+  for (uint64_t line = job.log_lines; line > 0 && line + kLogLinesMax > job.log_lines; --line)
+    ASPEN_CHECK(object_.erase(key(Table::log, id + sortable(line))));
+  if (!job.dedup_id.empty()) ASPEN_CHECK(object_.erase(key(Table::dedup, job.dedup_id)));
+  if (job.payload_bytes > 0) ASPEN_CHECK(object_.erase(key(Table::payload, id)));
+  ASPEN_CHECK(object_.erase(key(Table::job, id)));
+  --state_.counts[static_cast<size_t>(job.status)];
+  state_.kept_bytes -= kept_size(job);
+  return remove(state_.expiries, Table::expiry, expiry);
+}
+
+Result<> Board::maintain() {
+  while (has_room() && first_time(state_.timers) <= object_.now()) {
+    ASPEN_TRY(const auto first, peek(state_.timers, Table::timer, 1));
+    if (first_time(state_.timers) > object_.now()) break;
+    const uint64_t id = from_sortable(BytesView(first[0].key).substr(sizeof(uint64_t)));
+    ASPEN_CHECK(id != 0 ? fire(id) : fire_schedule(first[0].key.substr(2 * sizeof(uint64_t))));
+  }
+  ASPEN_CHECK(serve_waiters());
+  const auto must_purge = [this] {
+    return first_time(state_.expiries) <= object_.now() || state_.expiries.size > kKeptJobsMax ||
+           state_.kept_bytes > kKeptBytesMax;
+  };
+  while (has_room() && must_purge()) {
+    ASPEN_TRY(const auto first, peek(state_.expiries, Table::expiry, 1));
+    if (must_purge()) ASPEN_CHECK(purge(first[0].key));
+  }
+  return {};
+}
+
+}  // namespace aspen::coord::board

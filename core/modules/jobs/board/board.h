@@ -1,0 +1,115 @@
+// The jobs of one kind during one step or hook, from loading their state to saving it.
+//
+//   submit --> blocked --> delayed --> ready --> running --> succeeded, failed or cancelled --> deleted
+//                             ^                     |
+//                             '---retry or sleep----'
+//
+// A workflow that would fail or be cancelled first runs again, to compensate its steps.
+//
+// Invariants: only the holder of a job's token changes it while it runs; an ended job never changes its
+// status; whoever changes a JobRow writes it with store().
+// Thread safety: none.
+#pragma once
+
+#include <map>
+#include <memory>
+
+#include "core/module/steps/object.h"
+#include "core/modules/jobs/board/rows.h"
+
+namespace aspen::coord::board {
+
+class Board {
+ public:
+  explicit Board(Object& object);
+  ~Board();
+  Result<> load();
+  Result<> save();
+
+  // An error undoes the command; a refusal is part of the outcome.
+  Result<Outcome> run(const Submit& submit) { return add_jobs(submit, 0); }
+  Result<Outcome> run(const Cancel& cancel);
+  // Fires timers, deletes expired jobs and serves waiters, as far as the entry has room.
+  Result<> maintain();
+
+  // In workers.cc.
+  Result<> open(ClaimId id, const Open& offer);
+  Result<> abandon(const Claim& claim);
+  Result<Outcome> run(const Take& take);
+  Result<Outcome> run(const Withdraw& withdraw);
+  Result<Outcome> run(const Report& report);
+  Result<Outcome> run(const Record& record);
+  Result<Outcome> run(const Finish& finish);
+
+  // In schedules.cc.
+  Result<Outcome> run(const SetSchedule& plan);
+  Result<Outcome> run(const RemoveSchedule& remove);
+
+ private:
+  struct Sibling;
+
+  template <typename Row>
+  Result<std::optional<Row>> read(BytesView key) {
+    ASPEN_TRY(const std::optional<Bytes> row, object_.get(key));
+    if (!row) return std::optional<Row>();
+    ASPEN_TRY(Row decoded, codec::decode<Row>(*row, "job row"));
+    return std::optional<Row>(std::move(decoded));
+  }
+  Bytes key(Table table, BytesView rest = {}) const { return row_key(kind_, table, rest); }
+  std::string name(uint64_t id) const { return JobRef{kind_, id}.to_string(); }
+  Result<std::optional<JobRow>> find(uint64_t id) { return read<JobRow>(key(Table::job, sortable(id))); }
+  Result<JobRow> require(uint64_t id);
+  Result<> store(const JobRow& job);
+  Result<Board*> board_of(const std::string& kind);
+  // Saving a sibling changes up to three more rows.
+  bool has_room() const {
+    return object_.changed_rows() + (3 * siblings_.size()) < kEntryRowsMax && bytes_ < kPayloadBytesMax;
+  }
+
+  Result<> push(Line& line, Table table, const Bytes& rest, BytesView value = {});
+  Result<> remove(Line& line, Table table, const Bytes& rest);
+  // The keys are without the table's prefix. Requires: the line is not empty.
+  Result<std::vector<kv::KeyRecord>> peek(Line& line, Table table, uint64_t count);
+
+  Result<Outcome> add_jobs(const Submit& submit, WallNs tick);
+  Result<> check_space(const Submit& submit);
+  Result<> add_dependencies(JobRow& job, const std::set<JobRef>& after);
+  Lane* find_lane(const Policy& policy);
+  void set_status(JobRow& job, Status status);
+  Result<> set_timer(JobRow& job, WallNs time);
+  Result<> leave_lane(JobRow& job);
+  Result<> enqueue(JobRow& job, WallNs not_before);
+  Result<> fail_attempt(JobRow& job, const std::string& error, bool retries, bool backs_off);
+  // Ends the job as cancelled or failed, unless it has steps to compensate first.
+  Result<> give_up(JobRow& job);
+  Result<> end(JobRow& job, Status status);
+  Result<> fire(uint64_t id);
+  Result<> notify_dependents(JobRow& job);
+  Result<> on_dependency_ended(uint64_t id, const std::string& dependency, Status status);
+  Result<> purge(const Bytes& expiry);
+
+  // In workers.cc. Null if the claim is not a worker's.
+  Result<WorkerRow*> find_worker(ClaimId id);
+  Result<std::optional<JobRow>> find_running(Receipt receipt);
+  Result<> remove_waiter(ClaimId id, bool releases);
+  Result<> release_handed(const Claim& claim);
+  Lane* best_lane(const WorkerRow& worker);
+  Result<Outcome> deliver(const Take& take, WorkerRow& worker);
+  Result<> serve_waiters();
+  Result<> revoke(const JobRow& job);
+  Result<> end_attempt(JobRow& job);
+  Result<bool> add_step(JobRow& job, const Record& record);
+
+  // In schedules.cc.
+  Result<> set_tick(ScheduleRow& schedule, WallNs time);
+  Result<> fire_schedule(const std::string& name);
+
+  Object& object_;
+  const std::string kind_;
+  State state_;
+  std::map<ClaimId, WorkerRow> workers_;
+  std::map<std::string, std::unique_ptr<Sibling>> siblings_;
+  size_t bytes_ = 0;  // of payloads that were delivered or copied from schedules
+};
+
+}  // namespace aspen::coord::board

@@ -1,0 +1,330 @@
+// The body and the reply of a job kind's step. As for queues, one step carries all operations that a node
+// collected meanwhile, and each has its own outcome.
+#pragma once
+
+#include "core/module/steps/step.h"
+#include "core/modules/jobs/board/cron.h"
+#include "core/modules/jobs/board/limits.h"
+
+namespace aspen::coord::board {
+
+inline constexpr codec::Bounds kLabelBounds{.max = kLabelBytesMax, .text = true};
+inline constexpr codec::Bounds kTextBounds{.max = kTextBytesMax, .text = true};
+inline constexpr codec::Bounds kTagBounds{.max = kLabelBytesMax, .count = kTagsMax, .text = true};
+inline constexpr codec::Bounds kDurationBounds{.max = kDurationMax};
+
+using Tags = std::set<std::string>;
+
+struct Value {
+  Bytes data = {};
+  bool json = false;
+
+  static void fields(auto& self, auto& field) {
+    field("data", self.data, {.max = kPayloadBytesMax});
+    field("json", self.json);
+  }
+};
+
+struct Policy {
+  uint32_t rank = kPriorityMax;  // the priority plus kPriorityMax
+  Tags tags = {};
+  uint32_t attempts_max = kAttemptsDefault;
+  DurationNs backoff = kBackoffDefault;
+  DurationNs timeout = 0;  // of an attempt; 0: none
+  DurationNs retention = kRetentionDefault;
+
+  static void fields(auto& self, auto& field) {
+    field("rank", self.rank, {.max = 2 * kPriorityMax});
+    field("tags", self.tags, kTagBounds);
+    field("attempts_max", self.attempts_max, {.min = 1});
+    field("backoff", self.backoff, kDurationBounds);
+    field("timeout", self.timeout, kDurationBounds);
+    field("retention", self.retention, kDurationBounds);
+  }
+};
+
+struct JobRef {
+  static constexpr uint64_t kKind = 20;
+  std::string kind = {};
+  uint64_t id = 0;
+
+  auto operator<=>(const JobRef&) const = default;
+  // KIND/NUMBER. Errors: INVALID_ARGUMENT.
+  static Result<JobRef> parse(std::string_view text);
+  std::string to_string() const;
+  static void fields(auto& self, auto& field) {
+    field("kind", self.kind, kLabelBounds);
+    field("id", self.id);
+  }
+};
+
+// Identifies one attempt.
+struct Receipt {
+  uint64_t id = 0;
+  uint64_t token = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("token", self.token);
+  }
+};
+
+struct Submit {
+  static constexpr uint64_t kKind = 1;
+  std::vector<Bytes> payloads = {};
+  bool json = false;
+  Policy policy = {};
+  DurationNs delay = 0;
+  std::string dedup_id = {};
+  std::set<JobRef> after = {};
+
+  static void fields(auto& self, auto& field) {
+    field("payloads", self.payloads, {.max = kPayloadBytesMax, .count = kBatchJobsMax});
+    field("json", self.json);
+    field("policy", self.policy);
+    field("delay", self.delay, kDurationBounds);
+    field("dedup_id", self.dedup_id, kLabelBounds);
+    field("after", self.after, {.count = kDependenciesMax});
+  }
+};
+
+// Also removes the worker's previous waiter.
+struct Take {
+  static constexpr uint64_t kKind = 2;
+  ClaimId worker = {};
+  uint32_t count = 0;
+  uint64_t waiter = 0;  // if no job is ready, a claim with the worker's lease and this number waits
+
+  static void fields(auto& self, auto& field) {
+    field("worker", self.worker);
+    field("count", self.count, {.max = kBatchJobsMax});
+    field("waiter", self.waiter);
+  }
+};
+
+// Removes a waiter, and releases the jobs that were handed to it.
+struct Withdraw {
+  static constexpr uint64_t kKind = 3;
+  ClaimId worker = {};
+  uint64_t waiter = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("worker", self.worker);
+    field("waiter", self.waiter);
+  }
+};
+
+struct Progress {
+  uint32_t percent = 0;
+  std::string note = {};
+
+  static void fields(auto& self, auto& field) {
+    field("percent", self.percent, {.max = 100});
+    field("note", self.note, kTextBounds);
+  }
+};
+
+struct Report {
+  static constexpr uint64_t kKind = 4;
+  Receipt receipt = {};
+  std::optional<Progress> progress = {};
+  std::vector<std::string> lines = {};
+  uint32_t dropped = 0;  // lines before these, which the worker could not keep
+
+  static void fields(auto& self, auto& field) {
+    field("receipt", self.receipt);
+    field("progress", self.progress);
+    field("lines", self.lines, {.max = kTextBytesMax, .count = kLogLinesMax, .text = true});
+    field("dropped", self.dropped);
+  }
+};
+
+enum class StepRole : uint8_t { plain = 0, compensable = 1, compensation = 2 };
+
+// Records a step of a workflow, unless it has been recorded.
+struct Record {
+  static constexpr uint64_t kKind = 5;
+  Receipt receipt = {};
+  std::string key = {};
+  StepRole role = StepRole::plain;
+  Value value = {};
+
+  static void fields(auto& self, auto& field) {
+    field("receipt", self.receipt);
+    field("key", self.key, kTextBounds);
+    field("role", self.role, {.max = 2});
+    field("value", self.value);
+  }
+};
+
+enum class Ending : uint8_t {
+  success = 0,
+  failure = 1,
+  rejection = 2,  // a failure without further attempts
+  release = 3,    // the attempt does not count
+  sleep = 4,      // records the step `text`, and runs the job again after `delay`
+};
+
+struct Finish {
+  static constexpr uint64_t kKind = 6;
+  ClaimId worker = {};
+  Receipt receipt = {};
+  Ending ending = Ending::success;
+  Value result = {};
+  std::string text = {};  // of a success: the blob that has the result, if any; of a failure: the error
+  DurationNs delay = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("worker", self.worker);
+    field("receipt", self.receipt);
+    field("ending", self.ending, {.max = 4});
+    field("result", self.result);
+    field("text", self.text, kTextBounds);
+    field("delay", self.delay, kDurationBounds);
+  }
+};
+
+struct Cancel {
+  static constexpr uint64_t kKind = 7;
+  uint64_t id = 0;
+
+  static void fields(auto& self, auto& field) { field("id", self.id); }
+};
+
+enum class Missed : uint8_t { once = 0, skip = 1, all = 2 };
+
+struct SetSchedule {
+  static constexpr uint64_t kKind = 8;
+  std::string name = {};
+  DurationNs every = 0;  // 0: by `cron`
+  Cron cron = {};
+  std::string cron_text = {};
+  std::string zone_name = {};
+  Missed missed = Missed::once;
+  Value payload = {};
+  Policy policy = {};
+
+  static void fields(auto& self, auto& field) {
+    field("name", self.name, kLabelBounds);
+    field("every", self.every, kDurationBounds);
+    field("cron", self.cron);
+    field("cron_text", self.cron_text, kLabelBounds);
+    field("zone_name", self.zone_name, kLabelBounds);
+    field("missed", self.missed, {.max = 2});
+    field("payload", self.payload);
+    field("policy", self.policy);
+  }
+};
+
+struct RemoveSchedule {
+  static constexpr uint64_t kKind = 9;
+  std::string name = {};
+
+  static void fields(auto& self, auto& field) { field("name", self.name, kLabelBounds); }
+};
+
+using Operation =
+    std::variant<Submit, Take, Withdraw, Report, Record, Finish, Cancel, SetSchedule, RemoveSchedule>;
+
+struct Batch {
+  static constexpr uint64_t kKind = 10;
+  std::vector<Operation> operations = {};
+  bool atomic = false;  // a refused operation fails the step, and with it the transaction
+
+  static void fields(auto& self, auto& field) {
+    field("operations", self.operations, {.count = kBatchJobsMax});
+    field("atomic", self.atomic);
+  }
+};
+
+// Makes the step's claim a worker.
+struct Open {
+  static constexpr uint64_t kKind = 11;
+  NodeId node = {};
+  Tags tags = {};
+  bool workflow = false;
+
+  static void fields(auto& self, auto& field) {
+    field("node", self.node);
+    field("tags", self.tags, {.max = kLabelBytesMax, .count = kWorkerTagsMax, .text = true});
+    field("workflow", self.workflow);
+  }
+};
+
+using Request = std::variant<Batch, Open>;
+
+struct Delivery {
+  Receipt receipt = {};
+  Value payload = {};
+  uint32_t attempt = 0;
+  bool has_steps = false;
+  bool compensating = false;
+  WallNs tick = 0;
+  DurationNs retention = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("receipt", self.receipt);
+    field("payload", self.payload);
+    field("attempt", self.attempt);
+    field("has_steps", self.has_steps);
+    field("compensating", self.compensating);
+    field("tick", self.tick);
+    field("retention", self.retention, kDurationBounds);
+  }
+};
+
+// The data of a waiter's claim once it has been served.
+struct Grant {
+  static constexpr uint64_t kKind = 12;
+  ClaimId worker = {};
+  std::vector<Delivery> deliveries = {};
+
+  static void fields(auto& self, auto& field) {
+    field("worker", self.worker);
+    field("deliveries", self.deliveries, {.count = kBatchJobsMax});
+  }
+};
+
+struct Outcome {
+  std::optional<Error> refusal = {};  // then the operation changed nothing
+  uint64_t first_id = 0;              // of a Submit
+  bool changed = false;               // of a Cancel
+  std::vector<Delivery> deliveries = {};
+  uint64_t position = 0;  // of a Take that waits: its grant follows this log index
+
+  static void fields(auto& self, auto& field) {
+    field("refusal", self.refusal);
+    field("first_id", self.first_id);
+    field("changed", self.changed);
+    field("deliveries", self.deliveries, {.count = kBatchJobsMax});
+    field("position", self.position);
+  }
+};
+
+struct Reply {
+  static constexpr uint64_t kKind = 13;
+  std::vector<Outcome> outcomes = {};
+
+  static void fields(auto& self, auto& field) { field("outcomes", self.outcomes, {.count = kBatchJobsMax}); }
+};
+
+// The rows that an entry may have changed before it starts another operation, timer or hand-over.
+inline constexpr size_t kEntryRowsMax = 5100;
+
+// An upper bound on what a batch changes.
+struct Weight {
+  size_t rows = 0;
+  size_t bytes = 0;
+
+  // Returns whether the batch is still within its limits.
+  bool add(const Operation& operation);
+};
+
+// Whether it adds work, and so is refused on a full disk.
+bool is_producer(const Operation& operation);
+Error no_such_job(const JobRef& job);
+Error too_many_steps();
+std::string object_name(std::string_view kind);
+Step make_step(std::string_view kind, const Request& request);
+
+}  // namespace aspen::coord::board

@@ -1,0 +1,24 @@
+#include "core/modules/jobs/board/rows.h"
+
+#include "core/module/system_store.h"
+
+namespace aspen::coord::board {
+
+Bytes row_key(std::string_view kind, Table table, BytesView rest) {
+  Bytes key = module::system_key(module::Area::job, kind) + '\0' + static_cast<char>(table);
+  key += rest;
+  return key;
+}
+
+Bytes schedule_key(std::string_view kind, std::string_view name) {
+  return (module::system_key(module::Area::job_schedule, kind) + '\0').append(name);
+}
+
+Result<State> State::decode(BytesView bytes) {
+  ASPEN_TRY(State state, decode_state<State>(bytes));
+  state.counts.resize(kStatusCount);
+  state.totals.resize(kStatusCount);
+  return state;
+}
+
+}  // namespace aspen::coord::board

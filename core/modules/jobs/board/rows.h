@@ -1,0 +1,220 @@
+// How the jobs of one kind are stored.
+//
+// A key is Area::job, the kind, a zero byte, a Table and the table's own key. A schedule's key is
+// Area::job_schedule, the kind, a zero byte and its name.
+#pragma once
+
+#include "core/modules/jobs/board/protocol.h"
+
+namespace aspen::coord::board {
+
+enum class Table : char {
+  dependent = 'd',  // id, number: the JobRef that waits for the job
+  expiry = 'e',     // time, id: empty
+  job = 'j',        // id: JobRow
+  dedup = 'k',      // deduplication id: id
+  log = 'l',        // id, number: LogRow
+  payload = 'p',    // id: the bytes
+  ready = 'r',      // lane, position: id
+  step = 's',       // id, key: StepRow
+  timer = 't',      // time, id, and for id 0 the name of a schedule: empty
+};
+
+Bytes row_key(std::string_view kind, Table table, BytesView rest = {});
+Bytes schedule_key(std::string_view kind, std::string_view name);
+
+enum class Status : uint8_t { blocked, delayed, ready, running, succeeded, failed, cancelled };
+inline constexpr const char* kStatusNames[] = {"blocked",   "delayed", "ready",    "running",
+                                               "succeeded", "failed",  "cancelled"};
+inline constexpr size_t kStatusCount = std::size(kStatusNames);
+
+struct JobRow {
+  static constexpr uint64_t kKind = 21;
+  uint64_t id = 0;
+  Status status = Status::blocked;
+  Policy policy = {};
+  bool json = false;  // of the payload
+  uint64_t payload_bytes = 0;
+  uint64_t extra_bytes = 0;  // of its logs and steps
+  std::string dedup_id = {};
+  WallNs submitted = 0;
+  WallNs started = 0;
+  WallNs finished = 0;
+  WallNs tick = 0;
+  WallNs not_before = 0;
+  WallNs timer = 0;       // ends a delay or an attempt, or notifies dependents; 0: none
+  uint64_t position = 0;  // in its lane, while it is ready
+  uint32_t attempt = 0;
+  uint32_t failures = 0;  // since its last recorded step
+  uint64_t token = 0;     // 0 unless it is running
+  ClaimId worker = {};
+  std::optional<NodeId> node = {};
+  uint32_t dependencies = 0;  // that have not succeeded
+  uint64_t dependents = 0;
+  uint64_t notified = 0;  // of those
+  bool workflow = false;
+  bool cancelling = false;
+  bool compensating = false;
+  uint32_t steps = 0;
+  uint32_t uncompensated = 0;
+  uint64_t log_lines = 0;  // including deleted ones
+  Progress progress = {};
+  std::string error = {};
+  Value result = {};
+  std::string blob = {};
+
+  bool ended() const { return status >= Status::succeeded; }
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("status", self.status, {.max = kStatusCount - 1});
+    field("policy", self.policy);
+    field("json", self.json);
+    field("payload_bytes", self.payload_bytes);
+    field("extra_bytes", self.extra_bytes);
+    field("dedup_id", self.dedup_id, kLabelBounds);
+    field("submitted", self.submitted);
+    field("started", self.started);
+    field("finished", self.finished);
+    field("tick", self.tick);
+    field("not_before", self.not_before);
+    field("timer", self.timer);
+    field("position", self.position);
+    field("attempt", self.attempt);
+    field("failures", self.failures);
+    field("token", self.token);
+    field("worker", self.worker);
+    field("node", self.node);
+    field("dependencies", self.dependencies);
+    field("dependents", self.dependents);
+    field("notified", self.notified);
+    field("workflow", self.workflow);
+    field("cancelling", self.cancelling);
+    field("compensating", self.compensating);
+    field("steps", self.steps);
+    field("uncompensated", self.uncompensated);
+    field("log_lines", self.log_lines);
+    field("progress", self.progress);
+    field("error", self.error, kTextBounds);
+    field("result", self.result);
+    field("blob", self.blob, kTextBounds);
+  }
+};
+
+struct LogRow {
+  static constexpr uint64_t kKind = 22;
+  WallNs time = 0;
+  uint32_t attempt = 0;
+  std::string text = {};
+
+  static void fields(auto& self, auto& field) {
+    field("time", self.time);
+    field("attempt", self.attempt);
+    field("text", self.text, kTextBounds);
+  }
+};
+
+struct StepRow {
+  static constexpr uint64_t kKind = 23;
+  Value value = {};
+
+  static void fields(auto& self, auto& field) { field("value", self.value); }
+};
+
+struct ScheduleRow {
+  static constexpr uint64_t kKind = 24;
+  SetSchedule plan = {};
+  WallNs next = 0;      // 0: never
+  uint32_t behind = 0;  // missed ticks that have fired in a row
+  uint64_t last_job = 0;
+  uint64_t refused = 0;  // ticks, because the kind was full
+
+  static void fields(auto& self, auto& field) {
+    field("plan", self.plan);
+    field("next", self.next);
+    field("behind", self.behind);
+    field("last_job", self.last_job);
+    field("refused", self.refused);
+  }
+};
+
+// The data of a worker's claim.
+struct WorkerRow {
+  static constexpr uint64_t kKind = 25;
+  Open offer = {};
+  uint64_t waiter = 0;
+  std::set<uint64_t> held = {};     // ids
+  std::set<uint64_t> revoked = {};  // tokens of attempts that it should stop, until it finishes them
+
+  static void fields(auto& self, auto& field) {
+    field("offer", self.offer);
+    field("waiter", self.waiter);
+    field("held", self.held, {.count = kBatchJobsMax});
+    field("revoked", self.revoked, {.count = 2 * kBatchJobsMax});
+  }
+};
+
+// Rows that are consumed in key order. A scan starts at `front` and reads at most `size` rows, so it passes
+// neither the consumed rows' tombstones nor the next table's.
+struct Line {
+  Bytes front = {};  // no key is lower
+  uint64_t size = 0;
+
+  static void fields(auto& self, auto& field) {
+    field("front", self.front);
+    field("size", self.size);
+  }
+};
+
+// The unfinished jobs with one priority and one set of tags.
+struct Lane {
+  uint64_t number = 0;
+  uint32_t rank = 0;
+  Tags tags = {};
+  uint64_t jobs = 0;
+  Line ready = {};
+
+  static void fields(auto& self, auto& field) {
+    field("number", self.number);
+    field("rank", self.rank);
+    field("tags", self.tags, kTagBounds);
+    field("jobs", self.jobs);
+    field("ready", self.ready);
+  }
+};
+
+// The object's state.
+struct State {
+  static constexpr uint64_t kKind = 26;
+  uint64_t last_id = 0;
+  uint64_t last_number = 0;  // of tokens, positions and lanes
+  std::vector<Lane> lanes = {};
+  Line timers = {};
+  Line expiries = {};
+  std::vector<uint64_t> counts = {};  // by Status
+  std::vector<uint64_t> totals = {};  // of jobs that have entered each
+  uint64_t unfinished_bytes = 0;
+  uint64_t kept_bytes = 0;
+  uint64_t workers = 0;
+  uint64_t schedules = 0;
+  bool unserved = false;  // a waiter may match a ready job
+
+  uint64_t count(Status status) const { return counts[static_cast<size_t>(status)]; }
+  // That of a new object is empty.
+  static Result<State> decode(BytesView bytes);
+  static void fields(auto& self, auto& field) {
+    field("last_id", self.last_id);
+    field("last_number", self.last_number);
+    field("lanes", self.lanes, {.count = kLanesMax});
+    field("timers", self.timers);
+    field("expiries", self.expiries);
+    field("counts", self.counts, {.count = kStatusCount});
+    field("totals", self.totals, {.count = kStatusCount});
+    field("unfinished_bytes", self.unfinished_bytes);
+    field("kept_bytes", self.kept_bytes);
+    field("workers", self.workers);
+    field("schedules", self.schedules);
+    field("unserved", self.unserved);
+  }
+};
+
+}  // namespace aspen::coord::board

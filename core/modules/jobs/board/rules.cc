@@ -1,0 +1,81 @@
+#include "core/modules/jobs/board/rules.h"
+
+#include "core/modules/jobs/board/board.h"
+
+namespace aspen::coord::board {
+namespace {
+
+Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
+  Reply reply;
+  Weight weight;
+  for (const Operation& operation : batch.operations) {
+    if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
+    ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
+    if (batch.atomic && outcome.refusal) return std::unexpected(*outcome.refusal);
+    reply.outcomes.push_back(std::move(outcome));
+  }
+  ASPEN_CHECK(board.maintain());
+  for (size_t i = 0; i < reply.outcomes.size(); ++i) {
+    if (reply.outcomes[i].position == 0) continue;
+    // If this very entry has served it, the client must not wait for a later change.
+    const Take& take = std::get<Take>(batch.operations[i]);
+    ASPEN_TRY(const auto claim, object.find({take.worker.lease, take.waiter}));
+    if (claim && !claim->waiting) --reply.outcomes[i].position;
+  }
+  return reply;
+}
+
+Result<Bytes> apply_request(Object& object, const Step& step) {
+  ASPEN_TRY(const Request request, codec::decode<Request>(step.body, "job step"));
+  Board board(object);
+  ASPEN_CHECK(board.load());
+  Reply reply;
+  if (const auto* batch = std::get_if<Batch>(&request)) {
+    ASPEN_TRY(reply, run_batch(object, board, *batch));
+  } else {
+    ASPEN_CHECK(board.open(step.claim, std::get<Open>(request)));
+  }
+  ASPEN_CHECK(board.save());
+  return codec::encode(reply);
+}
+
+Result<> on_abandoned(Object& object, const Claim& claim) {
+  Board board(object);
+  ASPEN_CHECK(board.load());
+  ASPEN_CHECK(board.abandon(claim));
+  ASPEN_CHECK(board.maintain());
+  return board.save();
+}
+
+Result<> on_due(Object& object) {
+  Board board(object);
+  ASPEN_CHECK(board.load());
+  ASPEN_CHECK(board.maintain());
+  return board.save();
+}
+
+bool adds_work(const Step& step) {
+  const Result<Batch> batch = codec::decode<Batch>(step.body, "job step");
+  return batch && std::ranges::any_of(batch->operations, is_producer);
+}
+
+}  // namespace
+}  // namespace aspen::coord::board
+
+namespace aspen::coord {
+
+const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due, board::adds_work};
+
+bool is_idle_worker_step(const Step& step, const Header& header) {
+  const auto routine = [](const board::Operation& operation) {
+    const auto* finish = std::get_if<board::Finish>(&operation);
+    return finish != nullptr ? finish->ending == board::Ending::success
+                             : std::holds_alternative<board::Take>(operation);
+  };
+  const Result<board::Batch> batch = codec::decode<board::Batch>(step.body, "job step");
+  if (!batch || !std::ranges::all_of(batch->operations, routine)) return false;
+  const Result<board::State> state = board::State::decode(header.state);
+  return state && state->count(board::Status::ready) == 0 && state->count(board::Status::blocked) == 0;
+}
+
+}  // namespace aspen::coord

@@ -1,0 +1,284 @@
+// Workers and their attempts.
+//
+// A worker is a claim that holds running jobs for as long as its lease is renewed. An idle worker also has a
+// waiter, a claim in line. As in a queue, the entry that makes a job ready hands it to the first matching
+// waiter with a provisional grant, so a worker that has died keeps it only briefly and costs it no attempt.
+#include "core/base/mutant.h"
+#include "core/modules/jobs/board/board.h"
+
+namespace aspen::coord::board {
+namespace {
+
+constexpr uint32_t kFirstWaiters = 4;  // are read before the whole line is
+constexpr uint64_t kExtraRowBytes = 128;
+
+bool is_waiter(const Claim& claim) {
+  return claim.waiting || claim.provisional;
+}
+
+bool has_capacity(const WorkerRow& worker) {
+  return worker.held.size() < kBatchJobsMax && worker.revoked.size() < kBatchJobsMax;
+}
+
+Outcome fenced(const std::string& job) {
+  return {Error(
+      code::FENCED,
+      fmt::format("this attempt of job {} is over: it was cancelled, timed out or lost its lease", job))};
+}
+
+}  // namespace
+
+Result<> Board::open(ClaimId id, const Open& offer) {
+  ASPEN_TRY(const auto claim, object_.find(id));
+  if (claim) return fail(Code::ALREADY_EXISTS, "the worker of job kind {} exists already", kind_);
+  if (2 * state_.workers >= kClaimsPerKindMax)
+    return fail(Code::LIMIT_EXCEEDED, "job kind {} has {} workers; close some", kind_, state_.workers);
+  ++state_.workers;
+  return object_.grant(id, codec::encode(WorkerRow{offer}));
+}
+
+Result<WorkerRow*> Board::find_worker(ClaimId id) {
+  if (const auto found = workers_.find(id); found != workers_.end()) return &found->second;
+  ASPEN_TRY(const auto claim, object_.find(id));
+  if (!claim || is_waiter(*claim)) return nullptr;
+  ASPEN_TRY(WorkerRow worker, codec::decode<WorkerRow>(claim->data, "worker"));
+  return &(workers_[id] = std::move(worker));
+}
+
+Result<std::optional<JobRow>> Board::find_running(Receipt receipt) {
+  ASPEN_TRY(std::optional<JobRow> job, find(receipt.id));
+  if (job && (job->token == 0 || (job->token != receipt.token && !ASPEN_MUTANT("job-accepts-stale-attempt"))))
+    job.reset();
+  return job;
+}
+
+Result<> Board::abandon(const Claim& claim) {
+  if (is_waiter(claim)) return release_handed(claim);
+  ASPEN_TRY(const WorkerRow worker, codec::decode<WorkerRow>(claim.data, "worker"));
+  --state_.workers;
+  ASPEN_CHECK(remove_waiter({claim.id.lease, worker.waiter}, false));
+  for (const uint64_t id : worker.held) {
+    ASPEN_TRY(JobRow job, require(id));
+    ASPEN_CHECK(end_attempt(job));
+    ASPEN_CHECK(fail_attempt(job, "its worker ended or lost its lease", true, false));
+    ASPEN_CHECK(store(job));
+  }
+  return {};
+}
+
+Result<> Board::remove_waiter(ClaimId id, bool releases) {
+  ASPEN_TRY(const auto claim, object_.find(id));
+  if (!claim || !is_waiter(*claim)) return {};
+  ASPEN_CHECK(object_.remove(id));
+  return releases ? release_handed(*claim) : Result<>();
+}
+
+// Once the lease has ended, the worker may have run the jobs, so their attempts count.
+Result<> Board::release_handed(const Claim& claim) {
+  ASPEN_TRY(const bool lives, object_.alive(claim.id.lease));
+  if (!claim.provisional || !lives) return {};
+  ASPEN_TRY(const Grant grant, codec::decode<Grant>(claim.data, "grant"));
+  for (const Delivery& delivery : grant.deliveries)
+    ASPEN_CHECK(run(Finish{grant.worker, delivery.receipt, Ending::release}));
+  return {};
+}
+
+// The highest priority, and among equals the lane that has waited longest.
+Lane* Board::best_lane(const WorkerRow& worker) {
+  const auto age = [](const Lane& lane) { return BytesView(lane.ready.front).substr(sizeof(uint64_t)); };
+  Lane* best = nullptr;
+  for (Lane& lane : state_.lanes) {
+    if (lane.ready.size == 0 || !std::ranges::includes(worker.offer.tags, lane.tags)) continue;
+    if (best == nullptr || lane.rank > best->rank || (lane.rank == best->rank && age(lane) < age(*best)))
+      best = &lane;
+  }
+  return best;
+}
+
+Result<Outcome> Board::deliver(const Take& take, WorkerRow& worker) {
+  Outcome outcome;
+  const auto wants = [&] {
+    return outcome.deliveries.size() < take.count && has_capacity(worker) && bytes_ < kPayloadBytesMax;
+  };
+  for (Lane* lane = nullptr; wants() && (lane = best_lane(worker)) != nullptr;) {
+    ASPEN_TRY(const auto rows, peek(lane->ready, Table::ready, take.count - outcome.deliveries.size()));
+    for (const kv::KeyRecord& row : rows) {
+      lane->ready.front = row.key;
+      if (!wants()) break;
+      ASPEN_TRY(JobRow job, require(from_sortable(row.record.value)));
+      ASPEN_CHECK(leave_lane(job));
+      set_status(job, Status::running);
+      ++job.attempt;
+      job.token = ++state_.last_number;
+      job.worker = take.worker;
+      job.node = worker.offer.node;
+      job.workflow = worker.offer.workflow;
+      job.started = object_.now();
+      if (job.policy.timeout != 0) ASPEN_CHECK(set_timer(job, object_.now() + job.policy.timeout));
+      ASPEN_CHECK(store(job));
+      worker.held.insert(job.id);
+      std::optional<Bytes> payload;
+      if (job.payload_bytes > 0) {
+        ASPEN_TRY(payload, object_.get(key(Table::payload, sortable(job.id))));
+      }
+      bytes_ += job.payload_bytes;
+      outcome.deliveries.push_back({{job.id, job.token},
+                                    {std::move(payload).value_or(""), job.json},
+                                    job.attempt,
+                                    job.steps > 0,
+                                    job.compensating,
+                                    job.tick,
+                                    job.policy.retention});
+    }
+  }
+  return outcome;
+}
+
+Result<Outcome> Board::run(const Take& take) {
+  ASPEN_TRY(WorkerRow * worker, find_worker(take.worker));
+  ASPEN_TRY(const bool lives, object_.alive(take.worker.lease));
+  if (worker == nullptr || !lives) return Outcome{Error(code::FENCED, "the worker's lease has ended")};
+  if (worker->waiter != 0)
+    ASPEN_CHECK(remove_waiter({take.worker.lease, std::exchange(worker->waiter, 0)}, false));
+  if (best_lane(*worker) != nullptr || take.waiter == 0) return deliver(take, *worker);
+  ASPEN_CHECK(object_.wait({take.worker.lease, take.waiter}, codec::encode(take)));
+  worker->waiter = take.waiter;
+  return Outcome{.position = object_.index()};
+}
+
+Result<Outcome> Board::run(const Withdraw& withdraw) {
+  ASPEN_CHECK(remove_waiter({withdraw.worker.lease, withdraw.waiter}, true));
+  return Outcome();
+}
+
+Result<> Board::serve_waiters() {
+  for (const uint32_t limit : {kFirstWaiters, static_cast<uint32_t>(kClaimsPerKindMax)}) {
+    if (!state_.unserved || state_.count(Status::ready) == 0) break;
+    ASPEN_TRY(const std::vector<Claim> line, object_.line(limit));
+    for (const Claim& claim : line) {
+      if (state_.count(Status::ready) == 0) break;
+      if (!has_room()) return {};
+      ASPEN_TRY(const Take take, codec::decode<Take>(claim.data, "waiter"));
+      const bool loaded = workers_.contains(take.worker);
+      ASPEN_TRY(WorkerRow * worker, find_worker(take.worker));
+      ASPEN_TRY(const bool lives, object_.alive(claim.id.lease));
+      if (worker != nullptr && lives && best_lane(*worker) != nullptr) {
+        ASPEN_TRY(Outcome outcome, deliver(take, *worker));
+        ASPEN_CHECK(
+            object_.grant(claim.id, codec::encode(Grant{take.worker, std::move(outcome.deliveries)}), true));
+      } else if (!loaded) {
+        workers_.erase(take.worker);  // unchanged, so it need not be saved
+      }
+    }
+  }
+  state_.unserved = false;
+  return {};
+}
+
+Result<> Board::revoke(const JobRow& job) {
+  ASPEN_TRY(WorkerRow * worker, find_worker(job.worker));
+  if (worker == nullptr) return {};
+  worker->revoked.insert(job.token);
+  object_.signal(claim_key(job.worker, object_.name()));
+  return {};
+}
+
+Result<> Board::end_attempt(JobRow& job) {
+  ASPEN_TRY(WorkerRow * worker, find_worker(job.worker));
+  if (worker != nullptr) worker->held.erase(job.id);
+  job.token = 0;
+  return set_timer(job, 0);
+}
+
+Result<Outcome> Board::run(const Report& report) {
+  ASPEN_TRY(std::optional<JobRow> job, find_running(report.receipt));
+  if (!job) return fenced(name(report.receipt.id));
+  if (report.progress) job->progress = *report.progress;
+  const auto line_key = [&](uint64_t number) {
+    return key(Table::log, sortable(job->id) + sortable(number));
+  };
+  const uint64_t before = job->log_lines;
+  job->log_lines += report.dropped + report.lines.size();
+  for (uint64_t old = before < kLogLinesMax ? 1 : before - kLogLinesMax + 1;
+       old <= before && old + kLogLinesMax <= job->log_lines; ++old) {
+    ASPEN_TRY(const auto row, object_.get(line_key(old)));
+    if (row) job->extra_bytes -= kExtraRowBytes + row->size();
+    ASPEN_CHECK(object_.erase(line_key(old)));
+  }
+  uint64_t number = before + report.dropped;
+  for (const std::string& text : report.lines) {
+    const Bytes row = codec::encode(LogRow{object_.now(), job->attempt, text});
+    job->extra_bytes += kExtraRowBytes + row.size();
+    ASPEN_CHECK(object_.put(line_key(++number), row));
+  }
+  ASPEN_CHECK(store(*job));
+  return Outcome();
+}
+
+// False if the workflow is too large.
+Result<bool> Board::add_step(JobRow& job, const Record& record) {
+  const Bytes row = key(Table::step, sortable(job.id) + record.key);
+  ASPEN_TRY(const auto known, object_.get(row));
+  if (known) return true;
+  // Compensations are not limited by the others: there is at most one per step.
+  const bool compensates =
+      record.role == StepRole::compensation && job.uncompensated > 0 && record.value.data.empty();
+  if (!compensates && (job.steps >= kStepsMax || job.extra_bytes + record.value.data.size() > kJobBytesMax))
+    return false;
+  ++job.steps;
+  job.extra_bytes += kExtraRowBytes + record.key.size() + record.value.data.size();
+  job.failures = 0;
+  if (record.role == StepRole::compensable) ++job.uncompensated;
+  if (compensates) --job.uncompensated;
+  if (!ASPEN_MUTANT("job-forgets-steps")) ASPEN_CHECK(object_.put(row, codec::encode(StepRow{record.value})));
+  return true;
+}
+
+Result<Outcome> Board::run(const Record& record) {
+  ASPEN_TRY(std::optional<JobRow> job, find_running(record.receipt));
+  if (!job) return fenced(name(record.receipt.id));
+  ASPEN_TRY(const bool added, add_step(*job, record));
+  if (!added) return Outcome{too_many_steps()};
+  ASPEN_CHECK(store(*job));
+  return Outcome();
+}
+
+Result<Outcome> Board::run(const Finish& finish) {
+  if (finish.result.data.size() > kInlineResultBytesMax)
+    return Outcome{Error(Code::LIMIT_EXCEEDED, "a result of this size must be a blob")};
+  ASPEN_TRY(WorkerRow * worker, find_worker(finish.worker));
+  if (worker != nullptr) worker->revoked.erase(finish.receipt.token);
+  ASPEN_TRY(std::optional<JobRow> running, find_running(finish.receipt));
+  if (!running) return fenced(name(finish.receipt.id));
+  JobRow& job = *running;
+  ASPEN_CHECK(end_attempt(job));
+  if (finish.ending == Ending::release) --job.attempt;
+
+  Result<> done;
+  if (job.cancelling && !job.compensating) {
+    done = give_up(job);
+  } else if (finish.ending == Ending::release) {
+    done = enqueue(job, 0);
+  } else if (finish.ending == Ending::sleep) {
+    ASPEN_TRY(const bool added, add_step(job, {.key = finish.text}));
+    done = added ? enqueue(job, object_.now() + finish.delay)
+                 : fail_attempt(job, too_many_steps().message, false, false);
+  } else if (finish.ending != Ending::success) {
+    done = fail_attempt(job, finish.text, finish.ending == Ending::failure, true);
+  } else if (job.compensating && job.uncompensated > 0) {
+    done = fail_attempt(
+        job, fmt::format("the replay did not reach {} of the recorded steps", job.uncompensated), true, true);
+  } else if (job.compensating) {
+    done = give_up(job);
+  } else {
+    job.result = finish.result;
+    job.blob = finish.text;
+    job.error.clear();
+    done = end(job, Status::succeeded);
+  }
+  ASPEN_CHECK(std::move(done));
+  ASPEN_CHECK(store(job));
+  return Outcome();
+}
+
+}  // namespace aspen::coord::board

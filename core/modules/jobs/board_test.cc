@@ -1,0 +1,239 @@
+#include <gmock/gmock.h>
+
+#include "core/modules/jobs/board/rows.h"
+#include "core/node/test_machine.h"
+
+namespace aspen::coord::board {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+class BoardTest : public testing::Test {
+ protected:
+  Outcome run(Operation operation, const char* kind = "k") {
+    const auto reply = cluster_.run(make_step(kind, Batch{{std::move(operation)}}));
+    EXPECT_TRUE(reply) << reply.error().to_string();
+    return codec::decode<Reply>(reply.value().data, "reply")->outcomes.at(0);
+  }
+  uint64_t submit(Policy policy = {}, std::set<JobRef> after = {}, const char* kind = "k") {
+    return run(Submit{.payloads = {"p"}, .policy = std::move(policy), .after = std::move(after)}, kind)
+        .first_id;
+  }
+  ClaimId open(Tags tags = {}, bool workflow = false) {
+    Step step = make_step("k", Open{{}, std::move(tags), workflow});
+    step.claim = {cluster_.grant(), 1};
+    EXPECT_TRUE(cluster_.run(step));
+    return step.claim;
+  }
+  Delivery take(ClaimId worker) { return run(Take{worker, 1}).deliveries.at(0); }
+  std::vector<uint64_t> take_ids(ClaimId worker) {
+    std::vector<uint64_t> ids;
+    for (const Delivery& one : run(Take{worker, kBatchJobsMax}).deliveries) ids.push_back(one.receipt.id);
+    return ids;
+  }
+  JobRow job(uint64_t id, const char* kind = "k") {
+    const auto got = cluster_.machine->get({row_key(kind, Table::job, sortable(id))}, kv::Keyspace::system);
+    return codec::decode<JobRow>(got->record.value().value, "job").value();
+  }
+  size_t job_rows() {
+    return std::ranges::count_if(cluster_.rows(),
+                                 [](const auto& row) { return row.key[0] == row_key("", Table::job)[0]; });
+  }
+  // The ticks of the jobs that a schedule of one second submits in an outage of 3.5 s and the second after
+  // it.
+  std::vector<int64_t> ticks_after_outage(Missed missed) {
+    const WallNs start = cluster_.now;
+    run(SetSchedule{.name = "s", .every = kSecond, .missed = missed});
+    cluster_.advance(3500 * kMillisecond);
+    cluster_.advance(500 * kMillisecond);
+    std::vector<int64_t> ticks;
+    for (const uint64_t id : take_ids(open())) ticks.push_back((job(id).tick - start) / kSecond);
+    return ticks;
+  }
+
+  TestMachine cluster_;
+};
+
+TEST_F(BoardTest, DeliversByPriorityToWorkersWithTheTags) {
+  for (const Policy& policy : {Policy{}, Policy{.rank = 200, .tags = {"gpu"}}, Policy{.rank = 101}, Policy{}})
+    submit(policy);
+  EXPECT_THAT(take_ids(open({"ssd"})), ElementsAre(3, 1, 4));
+  EXPECT_THAT(take_ids(open({"gpu", "ssd"})), ElementsAre(2));
+}
+
+TEST_F(BoardTest, OnlyAnIdleWorkersSuccessMayWaitForTheNextCommit) {
+  const ClaimId worker = open();
+  const auto can_linger = [&](Operation operation) {
+    const Step step = make_step("k", Batch{{std::move(operation), Take{worker, 1, 2}}});
+    return cluster_.machine->extension()->can_linger(*cluster_.machine, to_op(step));
+  };
+  const uint64_t first = submit();
+  const Receipt receipt = take(worker).receipt;
+  EXPECT_TRUE(can_linger(Finish{worker, receipt}));
+  EXPECT_FALSE(can_linger(Finish{worker, receipt, Ending::failure}));
+  EXPECT_FALSE(can_linger(Submit{.payloads = {"p"}}));
+  submit();
+  EXPECT_FALSE(can_linger(Finish{worker, receipt})) << "a job is ready";
+  take(worker);
+  submit({}, {{"k", first}});
+  EXPECT_FALSE(can_linger(Finish{worker, receipt})) << "a job is blocked";
+}
+
+TEST_F(BoardTest, HandsAJobToTheFirstMatchingWaiterAndRecallsItWithoutAnAttempt) {
+  std::vector<ClaimId> workers;
+  for (int i = 0; i < 8; ++i)
+    EXPECT_NE(run(Take{workers.emplace_back(open(i >= 6 ? Tags{"gpu"} : Tags{})), 1, 2}).position, 0U);
+  submit({.tags = {"gpu"}});
+  EXPECT_EQ(job(1).worker, workers[6]);
+  ASSERT_TRUE(
+      cluster_.run({.name = object_name("k"), .claim = {workers[6].lease, 2}, .action = Step::Action::drop}));
+  EXPECT_EQ(job(1).worker, workers[7]);
+  EXPECT_EQ(job(1).attempt, 1U);
+}
+
+TEST_F(BoardTest, BacksOffAndFailsAfterTheLastAttempt) {
+  const ClaimId worker = open();
+  submit();
+  for (const DurationNs backoff : {kSecond, 2 * kSecond}) {
+    run(Finish{worker, take(worker).receipt, Ending::failure, {}, "boom"});
+    cluster_.advance(backoff - 1);
+    EXPECT_EQ(job(1).status, Status::delayed);
+    cluster_.advance(1);
+  }
+  run(Finish{worker, take(worker).receipt, Ending::failure, {}, "boom"});
+  EXPECT_EQ(job(1).status, Status::failed);
+  EXPECT_EQ(job(1).error, "boom");
+}
+
+TEST_F(BoardTest, AJobThatKillsItsWorkersFails) {
+  submit();
+  for (uint32_t attempt = 1; attempt <= kAttemptsDefault; ++attempt) {
+    const ClaimId worker = open();
+    EXPECT_EQ(take(worker).attempt, attempt);
+    cluster_.expire(worker.lease);
+    cluster_.advance();
+  }
+  EXPECT_EQ(job(1).status, Status::failed);
+}
+
+TEST_F(BoardTest, OnlyTheCurrentAttemptRecordsAResult) {
+  const ClaimId worker = open();
+  submit({.backoff = 0, .timeout = kSecond});
+  const Receipt late = take(worker).receipt;
+  cluster_.advance(kSecond);
+  EXPECT_THAT(codec::decode<WorkerRow>(cluster_.claim(worker, object_name("k"))->data, "worker")->revoked,
+              ElementsAre(late.token));
+  const Receipt current = take(worker).receipt;
+  EXPECT_EQ(run(Finish{worker, late, Ending::success, {"late"}}).refusal.value().code, code::FENCED);
+  EXPECT_FALSE(run(Finish{worker, current, Ending::success, {"first"}}).refusal);
+  EXPECT_TRUE(run(Finish{worker, current, Ending::success, {"second"}}).refusal);
+  EXPECT_FALSE(run(Cancel{1}).changed);
+  EXPECT_EQ(job(1).result.data, "first");
+}
+
+TEST_F(BoardTest, DependenciesReleaseOrFailJobsOfOtherKinds) {
+  const ClaimId worker = open();
+  submit(), submit();
+  submit({}, {{"k", 1}}, "other"), submit({}, {{"k", 1}, {"k", 2}}, "other");
+  submit({}, {{"other", 2}});
+  EXPECT_EQ(run(Submit{.payloads = {""}, .after = {{"k", 9}}}).refusal.value().code, Code::NOT_FOUND);
+  run(Finish{worker, take(worker).receipt});
+  EXPECT_EQ(job(1, "other").status, Status::ready);
+  EXPECT_EQ(job(2, "other").status, Status::blocked);
+  EXPECT_TRUE(run(Cancel{2}).changed);
+  cluster_.advance();
+  EXPECT_EQ(job(2, "other").error, "its dependency k/2 was cancelled");
+  EXPECT_EQ(job(3).error, "its dependency other/2 failed");
+}
+
+TEST_F(BoardTest, NotifiesMoreDependentsThanOneEntryCanChange) {
+  submit();
+  for (int batch = 0; batch < 4; ++batch)
+    run(Submit{.payloads = std::vector<Bytes>(500), .after = {{"k", 1}}});
+  run(Cancel{1});
+  EXPECT_EQ(job(2001).status, Status::blocked);
+  cluster_.advance();
+  EXPECT_EQ(job(2001).status, Status::failed);
+}
+
+TEST_F(BoardTest, RetentionDeletesEveryRowOfAJob) {
+  const ClaimId worker = open({}, true);
+  const Submit once{.payloads = {"p"}, .policy = {.retention = kSecond}, .dedup_id = "x"};
+  EXPECT_EQ(run(once).first_id, run(once).first_id);
+  const Receipt receipt = take(worker).receipt;
+  for (int i = 0; i < 3; ++i) run(Report{receipt, {}, std::vector<std::string>(600, "line")});
+  run(Record{receipt, "1 step"});
+  EXPECT_EQ(job_rows(), 4 + kLogLinesMax);
+  run(Finish{worker, receipt});
+  cluster_.advance(2 * kSecond);
+  EXPECT_EQ(job_rows(), 0U);
+  EXPECT_EQ(run(once).first_id, 2U);
+}
+
+TEST_F(BoardTest, ACancelledWorkflowRecordsItsStepInProgressAndCompensatesIt) {
+  const ClaimId worker = open({}, true);
+  submit({.backoff = 0});
+  const Receipt first = take(worker).receipt;
+  run(Cancel{1});
+  EXPECT_FALSE(run(Record{first, "1 pay", StepRole::compensable}).refusal);
+  run(Finish{worker, first});
+  const Delivery careless = take(worker);
+  EXPECT_TRUE(careless.compensating);
+  run(Finish{worker, careless.receipt});  // without the compensation
+  const Receipt last = take(worker).receipt;
+  run(Record{last, "undo 1 pay", StepRole::compensation});
+  run(Finish{worker, last});
+  EXPECT_EQ(job(1).status, Status::cancelled);
+}
+
+TEST_F(BoardTest, MissedTicksFireOnce) {
+  EXPECT_THAT(ticks_after_outage(Missed::once), ElementsAre(1, 4));
+}
+TEST_F(BoardTest, MissedTicksAreSkipped) {
+  EXPECT_THAT(ticks_after_outage(Missed::skip), ElementsAre(4));
+}
+TEST_F(BoardTest, MissedTicksAllFire) {
+  EXPECT_THAT(ticks_after_outage(Missed::all), ElementsAre(1, 2, 3, 4));
+}
+
+TEST_F(BoardTest, SettingAScheduleAgainKeepsItsTick) {
+  for (int i = 0; i < 2; ++i) {
+    run(SetSchedule{.name = "s", .every = kSecond});
+    cluster_.advance(500 * kMillisecond);
+  }
+  EXPECT_THAT(take_ids(open()), ElementsAre(1));
+}
+
+TEST_F(BoardTest, OtherKindsOfObjectsCannotUseItsNames) {
+  EXPECT_FALSE(to_step(to_op({.kind = Kind::queue, .name = object_name("k")})));
+  EXPECT_FALSE(to_step(to_op({.kind = Kind::job_board, .name = "k"})));
+}
+
+TEST(Cron, NamesTheFieldThatIsWrong) {
+  for (const auto& [text, named] : {std::pair{"60 * * * *", "minute"},
+                                    {"* 5-2 * * *", "hour"},
+                                    {"* * */0 * *", "day of the month"},
+                                    {"* * * jam *", "the month"},
+                                    {"* * * * 1,", "day of the week"},
+                                    {"* * * *", "five fields"},
+                                    {"0 0 30 2 *", "no date"}})
+    EXPECT_THAT(Cron::parse(text).error().message, HasSubstr(named));
+}
+
+TEST(Cron, FixedHoursFireOnceWhenTheClockShifts) {
+  const auto hours_from = [](const char* text, int64_t start, size_t count) {
+    Cron cron = Cron::parse(text).value();
+    // On the second day 02:00 becomes 03:00, and on the third 03:00 becomes 02:00.
+    cron.zone = {{26 * 3600, kDaySeconds + 3600}, {50 * 3600, kDaySeconds}};
+    std::vector<double> hours;
+    for (WallNs time = start * 3600 * kSecond; hours.size() < count;)
+      hours.push_back(in_seconds(time = cron.next_after(time)) / 3600);
+    return hours;
+  };
+  EXPECT_THAT(hours_from("30 2 * * *", 0, 4), ElementsAre(2.5, 26, 49.5, 74.5));
+  EXPECT_THAT(hours_from("30 * * * *", 49, 3), ElementsAre(49.5, 50.5, 51.5));
+}
+
+}  // namespace
+}  // namespace aspen::coord::board

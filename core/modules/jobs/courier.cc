@@ -1,0 +1,126 @@
+#include "core/modules/jobs/courier.h"
+
+#include "core/modules/jobs/limits.h"
+
+namespace aspen::jobs {
+namespace {
+
+constexpr DurationNs kCourierIdleTime = 10 * kSecond;
+constexpr long kIdleOwners = 2;  // the module's table and the task
+
+bool may_repeat(const board::Operation& operation, const Error& error) {
+  return error.applied == Applied::NO || std::holds_alternative<board::Finish>(operation) ||
+         std::holds_alternative<board::Record>(operation) ||
+         std::holds_alternative<board::Withdraw>(operation);
+}
+
+}  // namespace
+
+rt::Task<Result<board::Outcome>> Call::wait(rt::Cx& cx) {
+  while (!outcome) {
+    Result<> waited = co_await answered.wait(cx);
+    if (waited || outcome) continue;
+    waited.error().applied = sent ? Applied::MAYBE : Applied::NO;
+    if (waited.error().code == Code::DEADLINE_EXCEEDED)
+      waited.error().message =
+          "the cluster did not answer before the deadline; check its quorum with `aspen status`";
+    abandon();
+    co_return forward_error(std::move(waited));
+  }
+  if (outcome->refusal) co_return std::unexpected(*outcome->refusal);
+  co_return std::move(*outcome);
+}
+
+void Call::abandon() {
+  abandoned = true;
+  if (!sent) operation = board::Submit{};
+}
+
+CallPtr Courier::send(board::Operation operation) {
+  CallPtr call = unsent_.emplace_back(std::make_shared<Call>());
+  call->operation = std::move(operation);
+  pacer_.on_call();
+  work_.notify_all();
+  return call;
+}
+
+module::Ordered<board::Outcome> Courier::submit(board::Operation operation) {
+  if (unsent_.size() >= kUnsentMax)
+    std::erase_if(unsent_, [](const CallPtr& call) { return call->abandoned; });
+  if (unsent_.size() >= kUnsentMax) {
+    return module::ready<board::Outcome>(
+        fail(Code::OVERLOADED, "{} operations on job kind {} wait for the cluster", kUnsentMax, kind_));
+  }
+  const CallPtr call = send(std::move(operation));
+  const auto give_up = [call](Call* /*call*/) { call->abandon(); };
+  return [place = std::unique_ptr<Call, decltype(give_up)>(call.get(), give_up)](rt::Cx& cx) {
+    return place->wait(cx);
+  };
+}
+
+rt::Task<Result<board::Reply>> Courier::exchange(rt::Cx& cx, board::Batch batch) {
+  const size_t count = batch.operations.size();
+  if (count == 0) co_return board::Reply();
+  ASPEN_CO_TRY(const Bytes bytes, co_await client_.run(cx, board::make_step(kind_, std::move(batch))));
+  ASPEN_CO_TRY(board::Reply reply, codec::decode<board::Reply>(bytes, "job reply"));
+  if (reply.outcomes.size() != count)
+    co_return fail(Code::PROTOCOL, "the job reply does not match the request");
+  co_return reply;
+}
+
+rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await pacer_.wait(cx));
+  std::vector<CallPtr> calls;
+  board::Batch batch;
+  for (board::Weight weight; !unsent_.empty(); unsent_.pop_front()) {
+    Call& call = *unsent_.front();
+    if (call.abandoned) continue;
+    if (!calls.empty() && calls.size() == separate_) break;
+    if (!weight.add(call.operation) && !calls.empty()) break;
+    call.sent = true;
+    batch.operations.push_back(call.operation);
+    calls.push_back(unsent_.front());
+  }
+  const bool produces = std::ranges::any_of(batch.operations, board::is_producer);
+  Result<board::Reply> reply = co_await exchange(cx, std::move(batch));
+  pacer_.on_reply(cx.now(), reply ? calls.size() : 0);
+  std::vector<CallPtr> again;
+  for (size_t i = 0; i < calls.size(); ++i) {
+    Call& call = *calls[i];
+    // A full cluster refuses a batch with new jobs, which must not stop the workers that drain it.
+    if (!reply && (produces || reply.error().retryable()) && !board::is_producer(call.operation) &&
+        may_repeat(call.operation, reply.error())) {
+      again.push_back(calls[i]);
+      continue;
+    }
+    call.outcome = reply ? std::move(reply->outcomes[i]) : board::Outcome{reply.error()};
+    call.answered.notify_all();
+    if (call.then) std::exchange(call.then, nullptr)(*call.outcome);
+  }
+  unsent_.insert(unsent_.begin(), again.begin(), again.end());
+  separate_ = again.size();
+  if (again.empty() || produces) co_return cx.checkpoint();
+  co_return co_await cx.sleep(kRetryPause);
+}
+
+rt::Task<Result<>> Courier::run(rt::Cx& cx, const std::shared_ptr<Courier>& self) {
+  rt::Timer idle(cx.executor(), [&self] { self->work_.notify_all(); });
+  for (;;) {
+    self->sending_ = !self->unsent_.empty();
+    if (self->sending_) {
+      ASPEN_CO_CHECK(co_await self->send_batch(cx));
+      continue;
+    }
+    self->drained_.notify_all();
+    idle.arm(cx.after(kCourierIdleTime));
+    ASPEN_CO_CHECK(co_await self->work_.wait(cx));
+    if (!idle.armed() && self->unsent_.empty() && self.use_count() <= kIdleOwners) co_return Result<>();
+  }
+}
+
+rt::Task<Result<>> Courier::drain(rt::Cx& cx) {
+  while (sending_ || !unsent_.empty()) ASPEN_CO_CHECK(co_await drained_.wait(cx));
+  co_return Result<>();
+}
+
+}  // namespace aspen::jobs

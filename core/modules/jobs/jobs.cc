@@ -1,0 +1,291 @@
+#include "core/modules/jobs/jobs.h"
+
+#include "core/crypto/tag_rules.h"
+#include "core/module/access.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/coord/limits.h"
+#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/limits.h"
+#include "core/modules/jobs/policy.h"
+#include "core/modules/jobs/worker.h"
+#include "core/rt/semaphore.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::jobs {
+namespace {
+
+constexpr DurationNs kJobsDrainTime = 2 * kSecond;  // for unsent results, when the node closes
+
+Error failure_of(const board::JobRef& reference, const board::JobRow& job) {
+  const std::string id = reference.to_string();
+  if (job.status == board::Status::cancelled)
+    return {Code::CANCELLED, fmt::format("job {} was cancelled", id)};
+  const std::string attempts = job.attempt > 1 ? fmt::format(" after {} attempts", job.attempt) : "";
+  return {code::REMOTE_ERROR, fmt::format("job {} failed{}: {}", id, attempts, job.error)};
+}
+
+}  // namespace
+
+struct Jobs::State {
+  template <typename T>
+  struct Running {
+    std::shared_ptr<T> part;
+    rt::Join<> task;
+    bool closed = false;
+  };
+
+  explicit State(rt::Region& region) : result_waits(region, kResultWaitsMax, "waits for job results") {}
+
+  std::map<std::string, Running<Courier>> couriers;
+  std::map<uint64_t, Running<Worker>> workers;
+  uint64_t last_worker = 0;
+  WorkerCounters counters;
+  rt::Semaphore result_waits;
+  std::optional<rt::Join<>> sampler;
+  bool stopped = false;
+};
+
+Jobs::Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options)
+    : context_(context),
+      client_(client),
+      blobs_(blobs),
+      options_(std::move(options)),
+      state_(std::make_unique<State>(context.background)) {}
+
+Jobs::~Jobs() = default;
+
+rt::Task<Result<>> Jobs::start(rt::Cx& /*cx*/) {
+  if (options_.has_replica)
+    state_->sampler = context_.background.spawn("job metrics", [this](rt::Cx& task) { return sample(task); });
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Jobs::stop(rt::Cx& cx) {
+  state_->stopped = true;
+  const rt::CancelReason reason{rt::CancelKind::shutdown, "the node is closing"};
+  if (state_->sampler) state_->sampler->cancel(reason);
+  auto workers = std::exchange(state_->workers, {});
+  auto couriers = state_->couriers;
+  for (auto& [id, worker] : workers) worker.part->close();
+  std::ignore = co_await rt::timeout(cx, kJobsDrainTime, [&couriers](rt::Cx& task) -> rt::Task<Result<>> {
+    for (const auto& [kind, courier] : couriers) ASPEN_CO_CHECK(co_await courier.part->drain(task));
+    co_return Result<>();
+  });
+  for (auto& [id, worker] : workers) worker.task.cancel(reason);
+  for (auto& [kind, courier] : couriers) courier.task.cancel(reason);
+  co_return Result<>();
+}
+
+module::Counters Jobs::status() const {
+  module::Counters counters = sampled_;
+  counters["workers"] = state_->workers.size();
+  counters["handlers_running"] = 0;
+  for (const auto& [id, worker] : state_->workers) counters["handlers_running"] += worker.part->running();
+  counters["attempts_total"] = state_->counters.attempts;
+  counters["attempt_failures_total"] = state_->counters.failures;
+  counters["worker_restarts_total"] = state_->counters.restarts;
+  return counters;
+}
+
+Result<> Jobs::check_kind(std::string_view kind) const {
+  return client_.check(coord::Kind::job_board, board::object_name(kind));
+}
+
+Result<board::JobRef> Jobs::check_id(std::string_view id) const {
+  ASPEN_TRY(board::JobRef job, board::JobRef::parse(id));
+  ASPEN_CHECK(check_kind(job.kind));
+  return job;
+}
+
+Result<std::shared_ptr<Courier>> Jobs::courier(const std::string& kind) {
+  if (state_->stopped) return std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing"));
+  auto& couriers = state_->couriers;
+  if (const auto found = couriers.find(kind); found != couriers.end()) return found->second.part;
+  ASPEN_CHECK(check_kind(kind));
+  if (couriers.size() >= kKindsInUseMax)
+    return aspen::fail(Code::OVERLOADED, "this node uses {} job kinds at once; try again later",
+                       kKindsInUseMax);
+  auto made = std::make_shared<Courier>(client_, kind);
+  auto task = context_.background.spawn("job courier", [this, kind, made](rt::Cx& cx) -> rt::Task<Result<>> {
+    const Result<> ended = co_await Courier::run(cx, made);
+    state_->couriers.erase(kind);
+    co_return ended;
+  });
+  couriers[kind] = {made, std::move(task)};
+  return made;
+}
+
+rt::Task<Result<board::Outcome>> Jobs::run(rt::Cx& cx, std::string kind, board::Operation operation) {
+  ASPEN_CO_TRY(const auto line, courier(kind));
+  auto sent = line->submit(std::move(operation));
+  co_return co_await sent(cx);
+}
+
+module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, std::vector<Bytes> payloads,
+                                                     bool json, const SubmitOptions& options) {
+  const size_t count = payloads.size();
+  const auto send = [&]() -> Result<module::Ordered<board::Outcome>> {
+    board::Submit submit{std::move(payloads), json, {}, options.delay, options.dedup_id};
+    ASPEN_TRY(submit.policy, policy_of(options));
+    ASPEN_CHECK(check_duration("delay", options.delay));
+    if (!options.dedup_id.empty()) ASPEN_CHECK(module::check_name("deduplication id", options.dedup_id));
+    for (const std::string& id : options.after) {
+      ASPEN_TRY(board::JobRef dependency, check_id(id));
+      submit.after.insert(std::move(dependency));
+    }
+    const size_t dependencies = submit.after.size();
+    board::Operation operation = std::move(submit);
+    board::Weight weight;
+    const bool fits = weight.add(operation);
+    ASPEN_CHECK(check_payload(weight.bytes));
+    if (!fits || count > board::kBatchJobsMax || dependencies > board::kDependenciesMax) {
+      return aspen::fail(
+          Code::LIMIT_EXCEEDED,
+          "cannot submit {} jobs with {} dependencies each; one call takes at most {} jobs, or {} "
+          "dependencies in all",
+          count, dependencies, board::kBatchJobsMax, board::kDependenciesMax);
+    }
+    ASPEN_TRY(const auto line, courier(kind));
+    return line->submit(std::move(operation));
+  };
+  auto sent = send();
+  if (!sent) return module::ready<std::vector<Submitted>>(forward_error(std::move(sent)));
+  return
+      [kind, count, sent = *std::move(sent)](rt::Cx& cx) mutable -> rt::Task<Result<std::vector<Submitted>>> {
+        ASPEN_CO_TRY(const board::Outcome outcome, co_await sent(cx));
+        std::vector<Submitted> jobs;
+        for (size_t i = 0; i < count; ++i)
+          jobs.push_back({board::JobRef{kind, outcome.first_id + i}.to_string()});
+        co_return jobs;
+      };
+}
+
+rt::Task<Result<Value>> Jobs::result(rt::Cx& cx, std::string id) {
+  ASPEN_CO_TRY(const board::JobRef reference, check_id(id));
+  const Bytes key = board::row_key(reference.kind, board::Table::job, coord::sortable(reference.id));
+  ASPEN_CO_TRY(kv::GetReply got, co_await context_.store->get(cx, {key}));
+  for (;;) {
+    if (!got.record) co_return std::unexpected(board::no_such_job(reference));
+    ASPEN_CO_TRY(board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
+    if (job.status == board::Status::succeeded) {
+      if (job.blob.empty()) co_return std::move(job.result);
+      ASPEN_CO_TRY(job.result.data, co_await blobs_.get(cx, job.blob, 0, 0));
+      co_return std::move(job.result);
+    }
+    if (job.ended()) co_return std::unexpected(failure_of(reference, job));
+    const auto turn = co_await state_->result_waits.acquire(cx);
+    Result<kv::GetReply> changed = turn ? Result<kv::GetReply>() : std::unexpected(turn.error());
+    if (turn) changed = co_await context_.store->wait(cx, key, got.revision);
+    if (!changed && changed.error().code == Code::DEADLINE_EXCEEDED) {
+      co_return aspen::fail(
+          Code::DEADLINE_EXCEEDED, "job {} did not finish before the deadline; it was {} when last seen{}",
+          id, board::kStatusNames[static_cast<size_t>(job.status)],
+          job.status == board::Status::ready ? "; check that a worker has its kind and tags" : "");
+    }
+    ASPEN_CO_TRY(got, std::move(changed));
+  }
+}
+
+rt::Task<Result<Cancelled>> Jobs::cancel(rt::Cx& cx, std::string id) {
+  ASPEN_CO_TRY(const board::JobRef job, check_id(id));
+  ASPEN_CO_TRY(const board::Outcome outcome, co_await run(cx, job.kind, board::Cancel{job.id}));
+  co_return Cancelled{outcome.changed};
+}
+
+rt::Task<Result<uint64_t>> Jobs::work(rt::Cx& cx, std::string kind, WorkerOptions options) {
+  if (options.concurrency == 0) options.concurrency = 1;
+  if (options.lease == 0) options.lease = coord::kTtlDefault;
+  if (options.concurrency > board::kBatchJobsMax)
+    co_return aspen::fail(Code::LIMIT_EXCEEDED, "the concurrency is {}; at most {}", options.concurrency,
+                          board::kBatchJobsMax);
+  if (options.lease < limits::kLeaseTtlMin || options.lease > limits::kLeaseTtlMax) {
+    co_return aspen::fail(Code::INVALID_ARGUMENT,
+                          "the worker's lease is {} ms; it must be 100 ms to 365 days",
+                          options.lease / kMillisecond);
+  }
+  options.tags.insert(options.tags.end(), options_.tags.begin(), options_.tags.end());
+  const crypto::TagRules& rules = context_.identity.membership.tags;
+  for (const std::string& tag : crypto::required_tags(rules)) {
+    if (std::ranges::count(options.tags, tag) == 0) options.tags.push_back(tag);
+  }
+  ASPEN_CO_CHECK(check_tags(options.tags, board::kWorkerTagsMax));
+  ASPEN_CO_CHECK(crypto::check_claim(rules, std::set<std::string>(options.tags.begin(), options.tags.end())));
+  if (state_->workers.size() >= kWorkersMax)
+    co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} job workers; close some", kWorkersMax);
+  ASPEN_CO_TRY(auto line, courier(kind));
+  auto worker = std::make_shared<Worker>(Worker::Services{context_, client_, blobs_, state_->counters},
+                                         std::move(line), std::move(kind), std::move(options));
+  ASPEN_CO_CHECK(co_await worker->open(cx));
+  const uint64_t id = ++state_->last_worker;
+  auto task = context_.background.spawn("job worker", [this, id, worker](rt::Cx& own) -> rt::Task<Result<>> {
+    const Result<> ended = co_await worker->run(own);
+    // One that failed stays until it is closed, to report why.
+    if (const auto found = state_->workers.find(id); found != state_->workers.end() && found->second.closed)
+      state_->workers.erase(found);
+    co_return ended;
+  });
+  state_->workers[id] = {std::move(worker), std::move(task)};
+  co_return id;
+}
+
+Worker* Jobs::find_worker(uint64_t worker) const {
+  const auto found = state_->workers.find(worker);
+  return found != state_->workers.end() ? found->second.part.get() : nullptr;
+}
+
+rt::Task<Result<std::vector<Request>>> Jobs::next_requests(rt::Cx& cx, uint64_t worker) {
+  if (find_worker(worker) == nullptr) co_return std::vector<Request>();
+  const std::shared_ptr<Worker> kept = find_worker(worker)->shared_from_this();
+  co_return co_await kept->next(cx);
+}
+
+void Jobs::succeed(uint64_t worker, uint64_t token, Bytes result, bool json) {
+  if (Worker* found = find_worker(worker)) found->succeed(token, {std::move(result), json});
+}
+
+void Jobs::fail(uint64_t worker, uint64_t token, std::string error, bool permanent) {
+  if (Worker* found = find_worker(worker)) found->fail(token, std::move(error), permanent);
+}
+
+void Jobs::progress(uint64_t worker, uint64_t token, uint32_t percent, std::string note) {
+  if (Worker* found = find_worker(worker)) found->progress(token, percent, std::move(note));
+}
+
+void Jobs::log(uint64_t worker, uint64_t token, const std::string& text) {
+  if (Worker* found = find_worker(worker)) found->log(token, text);
+}
+
+module::Ordered<StepState> Jobs::begin_step(uint64_t worker, uint64_t token, const std::string& name,
+                                            bool compensable) {
+  Worker* found = find_worker(worker);
+  if (found == nullptr) return module::ready<StepState>(StepState{.stop = true});
+  return found->begin_step(token, name, compensable ? board::StepRole::compensable : board::StepRole::plain);
+}
+
+module::Ordered<StepState> Jobs::begin_compensation(uint64_t worker, uint64_t token, const std::string& key) {
+  Worker* found = find_worker(worker);
+  if (found == nullptr) return module::ready<StepState>(StepState{.stop = true});
+  return found->begin_step(token, key, board::StepRole::compensation);
+}
+
+module::Ordered<> Jobs::record_step(uint64_t worker, uint64_t token, const std::string& key, Bytes value,
+                                    bool json) {
+  Worker* found = find_worker(worker);
+  if (found == nullptr) return module::ready<void>(aspen::fail(code::FENCED, "the worker has ended"));
+  return found->record_step(token, key, {std::move(value), json});
+}
+
+module::Ordered<StepState> Jobs::sleep(uint64_t worker, uint64_t token, DurationNs duration) {
+  Worker* found = find_worker(worker);
+  return found != nullptr ? found->sleep(token, duration) : module::ready<StepState>(StepState{.stop = true});
+}
+
+void Jobs::close_worker(uint64_t worker) {
+  const auto found = state_->workers.find(worker);
+  if (found == state_->workers.end()) return;
+  found->second.closed = true;
+  found->second.part->close();
+  if (found->second.task.done()) state_->workers.erase(found);
+}
+
+}  // namespace aspen::jobs

@@ -1,0 +1,94 @@
+// A node's access to jobs. capi/api/jobs.toml documents the operations; core/modules/jobs/board has the rules that
+// the members apply, and engine_worker.h runs a handler inside the engine.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/coord/client.h"
+#include "core/modules/jobs/types.h"
+
+namespace aspen::blob {
+class Blobs;
+}
+
+namespace aspen::jobs {
+
+class Courier;
+class Worker;
+
+class Jobs final : public module::Module {
+ public:
+  struct Options {
+    std::vector<std::string> tags;  // of the node, which all its workers have
+    bool has_replica = false;       // then status() has the counts of all kinds
+  };
+
+  Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);
+  ~Jobs() override;
+
+  const char* name() const override { return "jobs"; }
+  std::vector<net::Subprotocol> subprotocols() override { return {}; }
+  rt::Task<Result<>> start(rt::Cx& cx) override;
+  rt::Task<Result<>> stop(rt::Cx& cx) override;
+  module::Counters status() const override;
+
+  module::Ordered<std::vector<Submitted>> submit(const std::string& kind, std::vector<Bytes> payloads,
+                                                 bool json, const SubmitOptions& options);
+  rt::Task<Result<Value>> result(rt::Cx& cx, std::string id);
+  rt::Task<Result<Cancelled>> cancel(rt::Cx& cx, std::string id);
+
+  rt::Task<Result<uint64_t>> work(rt::Cx& cx, std::string kind, WorkerOptions options);
+  rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t worker);
+  void succeed(uint64_t worker, uint64_t token, Bytes result, bool json);
+  void fail(uint64_t worker, uint64_t token, std::string error, bool permanent = false);
+  void progress(uint64_t worker, uint64_t token, uint32_t percent, std::string note);
+  void log(uint64_t worker, uint64_t token, const std::string& text);
+  module::Ordered<StepState> begin_step(uint64_t worker, uint64_t token, const std::string& name,
+                                        bool compensable);
+  module::Ordered<StepState> begin_compensation(uint64_t worker, uint64_t token, const std::string& key);
+  module::Ordered<> record_step(uint64_t worker, uint64_t token, const std::string& key, Bytes value,
+                                bool json);
+  module::Ordered<StepState> sleep(uint64_t worker, uint64_t token, DurationNs duration);
+  void close_worker(uint64_t worker);
+
+  // In inspection.cc.
+  rt::Task<Result<Info>> info(rt::Cx& cx, std::string id);
+  rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string kind, std::string state,
+                                           std::string after);
+  rt::Task<Result<std::vector<LogLine>>> logs(rt::Cx& cx, std::string id, uint64_t after);
+  rt::Task<Result<std::vector<KindInfo>>> kinds(rt::Cx& cx, std::string after);
+
+  // In triggers.cc.
+  rt::Task<Result<>> set_schedule(rt::Cx& cx, std::string kind, std::string name, Bytes payload, bool json,
+                                  ScheduleOptions options);
+  rt::Task<Result<>> remove_schedule(rt::Cx& cx, std::string kind, std::string name);
+  rt::Task<Result<std::vector<ScheduleInfo>>> schedules(rt::Cx& cx, std::string after_kind,
+                                                        std::string after_name);
+  rt::Task<Result<std::vector<Tick>>> preview(rt::Cx& cx, std::string cron, std::string time_zone,
+                                              int64_t after_ms, uint32_t count);
+  rt::Task<Result<>> set_hook(rt::Cx& cx, std::string kind, std::string name, Bytes prefix, bool members,
+                              HookOptions options);
+  rt::Task<Result<>> remove_hook(rt::Cx& cx, std::string kind, std::string name);
+  rt::Task<Result<std::vector<HookInfo>>> hooks(rt::Cx& cx);
+
+ private:
+  struct State;
+
+  Result<> check_kind(std::string_view kind) const;
+  Result<board::JobRef> check_id(std::string_view id) const;
+  Result<std::shared_ptr<Courier>> courier(const std::string& kind);
+  rt::Task<Result<board::Outcome>> run(rt::Cx& cx, std::string kind, board::Operation operation);
+  Worker* find_worker(uint64_t worker) const;
+  // The first rows of `area` from `area + start` on that this node may read. Empty at the end.
+  rt::Task<Result<std::vector<kv::KeyRecord>>> page(rt::Cx& cx, Bytes area, Bytes start);
+  rt::Task<Result<>> sample(rt::Cx& cx);
+
+  const module::Context context_;
+  coord::Client& client_;
+  blob::Blobs& blobs_;
+  const Options options_;
+  const std::unique_ptr<State> state_;
+  module::Counters sampled_;
+};
+
+}  // namespace aspen::jobs

@@ -1,0 +1,19 @@
+// The limits of one node's use of jobs. core/modules/jobs/board/limits.h has those of the cluster.
+#pragma once
+
+#include <cstddef>
+
+#include "core/base/time.h"
+
+namespace aspen::jobs {
+
+inline constexpr size_t kWorkersMax = 1024;      // beyond it, LIMIT_EXCEEDED
+inline constexpr size_t kKindsInUseMax = 8192;   // beyond it, OVERLOADED
+inline constexpr size_t kUnsentMax = 100'000;    // operations per kind; beyond it, OVERLOADED
+inline constexpr size_t kResultWaitsMax = 2048;  // at the leader; further ones take turns
+inline constexpr size_t kHooksMax = 256;         // of the cluster
+inline constexpr uint32_t kPageRows = 200;       // of a list
+inline constexpr uint32_t kPreviewTicksMax = 1000;
+inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
+
+}  // namespace aspen::jobs

@@ -1,0 +1,43 @@
+#include "core/modules/jobs/policy.h"
+
+#include "core/module/access.h"
+
+namespace aspen::jobs {
+
+Result<> check_duration(const char* what, DurationNs duration) {
+  if (duration >= 0 && duration <= board::kDurationMax) return {};
+  return fail(Code::INVALID_ARGUMENT, "the {} is {} s; it must be 0 to 3650 days", what, duration / kSecond);
+}
+
+Result<> check_tags(const std::vector<std::string>& tags, size_t count_max) {
+  if (tags.size() > count_max)
+    return fail(Code::LIMIT_EXCEEDED, "there are {} tags; at most {}", tags.size(), count_max);
+  for (const std::string& tag : tags) ASPEN_CHECK(module::check_name("tag", tag));
+  return {};
+}
+
+Result<> check_payload(size_t bytes) {
+  if (bytes <= board::kPayloadBytesMax) return {};
+  return fail(Code::LIMIT_EXCEEDED,
+              "the payload is {} bytes; at most {} in one call; submit a blob's digest instead", bytes,
+              board::kPayloadBytesMax);
+}
+
+Result<board::Policy> check_policy(const HookOptions& options) {
+  if (options.priority < -board::kPriorityMax || options.priority > board::kPriorityMax) {
+    return fail(Code::INVALID_ARGUMENT, "the priority is {}; it must be -{} to {}", options.priority,
+                board::kPriorityMax, board::kPriorityMax);
+  }
+  ASPEN_CHECK(check_tags(options.tags, board::kTagsMax));
+  ASPEN_CHECK(check_duration("back-off", options.backoff));
+  ASPEN_CHECK(check_duration("attempt's timeout", options.attempt_timeout));
+  ASPEN_CHECK(check_duration("retention", options.retention));
+  return board::Policy{static_cast<uint32_t>(options.priority + board::kPriorityMax),
+                       {options.tags.begin(), options.tags.end()},
+                       options.attempts_max != 0 ? options.attempts_max : board::kAttemptsDefault,
+                       options.backoff != 0 ? options.backoff : board::kBackoffDefault,
+                       options.attempt_timeout,
+                       options.retention != 0 ? options.retention : board::kRetentionDefault};
+}
+
+}  // namespace aspen::jobs

@@ -1,0 +1,19 @@
+// Checks the options that jobs, schedules and hooks share.
+#pragma once
+
+#include "core/modules/jobs/types.h"
+
+namespace aspen::jobs {
+
+// Fills in the defaults. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+Result<board::Policy> check_policy(const HookOptions& options);
+Result<> check_duration(const char* what, DurationNs duration);
+Result<> check_tags(const std::vector<std::string>& tags, size_t count_max);
+Result<> check_payload(size_t bytes);
+
+Result<board::Policy> policy_of(const auto& options) {
+  return check_policy({options.priority, options.tags, options.attempts_max, options.backoff,
+                       options.attempt_timeout, options.retention});
+}
+
+}  // namespace aspen::jobs

@@ -1,0 +1,125 @@
+// The values that programs exchange with jobs. capi/api/jobs.toml documents each field.
+#pragma once
+
+#include "core/modules/jobs/board/protocol.h"
+
+namespace aspen::jobs {
+
+namespace board = coord::board;
+using board::Value;
+
+struct SubmitOptions {
+  int64_t priority = 0;
+  std::vector<std::string> tags = {};
+  uint32_t attempts_max = 0;
+  DurationNs backoff = 0;
+  DurationNs attempt_timeout = 0;
+  DurationNs retention = 0;
+  DurationNs delay = 0;
+  std::string dedup_id = {};
+  std::vector<std::string> after = {};
+};
+
+struct ScheduleOptions {
+  int64_t priority = 0;
+  std::vector<std::string> tags = {};
+  uint32_t attempts_max = 0;
+  DurationNs backoff = 0;
+  DurationNs attempt_timeout = 0;
+  DurationNs retention = 0;
+  DurationNs every = 0;
+  std::string cron = {};
+  std::string time_zone = {};
+  std::string missed = {};
+};
+
+struct HookOptions {
+  int64_t priority = 0;
+  std::vector<std::string> tags = {};
+  uint32_t attempts_max = 0;
+  DurationNs backoff = 0;
+  DurationNs attempt_timeout = 0;
+  DurationNs retention = 0;
+};
+
+struct WorkerOptions {
+  uint32_t concurrency = 0;
+  DurationNs lease = 0;
+  std::vector<std::string> tags = {};
+  bool workflow = false;
+};
+
+struct Submitted {
+  std::string id;
+};
+
+struct Cancelled {
+  bool changed = false;
+};
+
+struct Info {
+  std::string id, kind, state;
+  int64_t priority = 0;
+  std::vector<std::string> tags = {};
+  uint32_t attempt = 0, attempts_max = 0, steps = 0, percent = 0;
+  std::string note = {}, error = {};
+  std::optional<NodeId> worker = {};
+  int64_t submitted_ms = 0, started_ms = 0, finished_ms = 0, tick_ms = 0;
+  Bytes payload = {};
+  bool json = false;
+  std::string result_blob = {};
+};
+
+struct LogLine {
+  uint64_t number = 0;
+  int64_t time_ms = 0;
+  uint32_t attempt = 0;
+  std::string text = {};
+};
+
+struct KindInfo {
+  std::string name;
+  uint64_t blocked, delayed, ready, running, succeeded, failed, cancelled, workers, schedules;
+};
+
+struct ScheduleInfo {
+  std::string kind, name;
+  DurationNs every = 0;
+  std::string cron, time_zone, missed;
+  int64_t next_ms = 0;
+  std::string last_job;
+  uint64_t refused = 0;
+};
+
+struct Tick {
+  int64_t time_ms = 0;
+};
+
+struct HookInfo {
+  std::string kind, name;
+  bool members = false;
+  Bytes prefix;
+};
+
+// Starts an attempt, or asks it to stop.
+struct Request {
+  uint64_t token = 0;
+  bool cancel = false;
+  std::string id = {};
+  Bytes payload = {};
+  bool json = false;
+  uint32_t attempt = 0;
+  bool compensating = false;
+  int64_t tick_ms = 0;
+};
+
+// What a workflow does at a step: end the attempt, use the recorded value, or else run and record it.
+struct StepState {
+  std::string key = {};
+  bool stop = false;
+  bool recorded = false;
+  Bytes data = {};
+  bool json = false;
+};
+
+}  // namespace aspen::jobs

@@ -1,0 +1,286 @@
+#include "core/modules/jobs/worker.h"
+
+#include "core/base/log.h"
+#include "core/base/utf8.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/limits.h"
+#include "core/rt/race.h"
+
+namespace aspen::jobs {
+namespace {
+
+constexpr DurationNs kBlobMargin = 3600 * kSecond;  // by which a result's pin outlasts its job
+constexpr uint32_t kUploadAttempts = 25;
+
+bool is_curable(const Error& error) {
+  return error.retryable() || error.code == code::FENCED || error.code == Code::LIMIT_EXCEEDED ||
+         error.applied == Applied::MAYBE;
+}
+
+// The size of the first line, or of as many of its characters as fit in a log line.
+size_t first_line_size(std::string_view text) {
+  size_t size = 0;
+  while (size < text.size() && text[size] != '\n') {
+    const size_t character = std::max<size_t>(utf8_character_size(text, size), 1);
+    if (size + character > board::kTextBytesMax) break;
+    size += character;
+  }
+  return size;
+}
+
+}  // namespace
+
+rt::Task<Result<>> Worker::open(rt::Cx& cx) {
+  ASPEN_CO_TRY(std::unique_ptr<coord::Hold> hold, co_await services_.client.hold(cx, options_.lease));
+  const board::Open offer{
+      services_.context.identity.id(), {options_.tags.begin(), options_.tags.end()}, options_.workflow};
+  ASPEN_CO_CHECK(co_await hold->acquire(cx, {board::make_step(kind_, offer)}));
+  hold_ = std::move(hold);
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Worker::run(rt::Cx& cx) {
+  Result<> result;
+  while (!drained()) {
+    if (hold_ != nullptr) {
+      result = co_await run_session(cx);
+      if (result) break;
+      aspen::log(cx.cancelled() ? LogLevel::debug : LogLevel::warn, "a worker of job kind {} restarts: {}",
+                 kind_, result.error().message);
+      ++services_.counters.restarts;
+    } else if (closed_) {
+      result = co_await changed_.wait(cx);
+    } else {
+      result = co_await cx.sleep(kRetryPause);
+      if (result) result = co_await open(cx);
+    }
+    if (cx.cancelled() || (!result && !is_curable(result.error()))) break;
+    result = {};
+  }
+  if (result && hold_ != nullptr) std::ignore = co_await hold_->release(cx);
+  hold_.reset();
+  closed_ = true;
+  ended_ = result;
+  requested_.notify_all();
+  co_return result;
+}
+
+rt::Task<Result<>> Worker::run_session(rt::Cx& cx) {
+  const auto keep_lease = [this](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await hold_->wait_lost(task));
+    co_return aspen::fail(code::FENCED, "its lease could not be renewed in time");
+  };
+  const Result<> ended = co_await rt::race(
+      cx, rt::attempts([this](rt::Cx& task) { return take_jobs(task); },
+                       [this](rt::Cx& task) { return follow_revocations(task); }, keep_lease));
+  if (ended) co_return ended;
+
+  hold_.reset();
+  take_ = nullptr;
+  doubt_.reset();
+  revoked_.clear();
+  std::vector<uint64_t> tokens;
+  for (const auto& [token, attempt] : attempts_) tokens.push_back(token);
+  for (const uint64_t token : tokens) revoke(token);
+  co_return ended;
+}
+
+// Called as soon as a slot is free, so that the Take shares a step with the Finish.
+void Worker::refill() {
+  changed_.notify_all();
+  if (closed_ || hold_ == nullptr || running() >= options_.concurrency) return;
+  const auto free = static_cast<uint32_t>(options_.concurrency - running());
+  if (take_ == nullptr) {
+    take_ = courier_->send(board::Take{hold_->id(), free, services_.client.new_claim_number()});
+  } else if (auto* take = std::get_if<board::Take>(&take_->operation); take != nullptr && !take_->sent) {
+    take->count = free;
+  }
+}
+
+void Worker::withdraw() {
+  const auto* take = take_ != nullptr ? std::get_if<board::Take>(&take_->operation) : nullptr;
+  if (take != nullptr) courier_->send(board::Withdraw{take->worker, take->waiter});
+}
+
+// Empty if it has to take again.
+rt::Task<Result<std::vector<board::Delivery>>> Worker::await_take(rt::Cx& cx) {
+  const CallPtr call = take_;
+  const uint64_t waiter = std::get<board::Take>(call->operation).waiter;
+  ASPEN_CO_TRY(board::Outcome outcome, co_await call->wait(cx));
+  if (outcome.position == 0) co_return std::move(outcome.deliveries);
+  const auto grant = co_await services_.client.outcome(cx, board::object_name(kind_),
+                                                       {hold_->id().lease, waiter}, outcome.position);
+  if (!grant) {
+    withdraw();
+    ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+  }
+  if (!grant || !*grant) co_return std::vector<board::Delivery>();
+  ASPEN_CO_TRY(board::Grant handed, codec::decode<board::Grant>(**grant, "job grant"));
+  co_return std::move(handed.deliveries);
+}
+
+rt::Task<Result<>> Worker::take_jobs(rt::Cx& cx) {
+  while (!drained()) {
+    if (doubt_) co_return std::unexpected(*doubt_);
+    refill();
+    if (take_ == nullptr) {
+      ASPEN_CO_CHECK(co_await changed_.wait(cx));
+      continue;
+    }
+    ASPEN_CO_TRY(std::vector<board::Delivery> deliveries, co_await await_take(cx));
+    for (board::Delivery& delivery : deliveries) accept(std::move(delivery));
+    take_ = nullptr;
+  }
+  co_return Result<>();
+}
+
+void Worker::accept(board::Delivery delivery) {
+  const uint64_t token = delivery.receipt.token;
+  requests_.push_back({token, false, board::JobRef{kind_, delivery.receipt.id}.to_string(),
+                       std::exchange(delivery.payload.data, {}), delivery.payload.json, delivery.attempt,
+                       delivery.compensating, delivery.tick / kMillisecond});
+  attempts_.try_emplace(token, Attempt{hold_->id(), std::move(delivery)});
+  ++services_.counters.attempts;
+  if (closed_ || revoked_.contains(token) || hold_->lost()) revoke(token);
+  requested_.notify_all();
+}
+
+rt::Task<Result<>> Worker::follow_revocations(rt::Cx& cx) {
+  const Bytes key = coord::claim_key(hold_->id(), board::object_name(kind_));
+  for (uint64_t revision = 0;;) {
+    const Result<kv::GetReply> got = co_await services_.context.store->wait(cx, key, revision);
+    if (!got) {
+      ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+      continue;
+    }
+    if (!got->record) co_return aspen::fail(code::FENCED, "its lease has ended");
+    revision = got->revision;
+    ASPEN_CO_TRY(const coord::Claim claim, codec::decode<coord::Claim>(got->record->value, "claim"));
+    ASPEN_CO_TRY(board::WorkerRow row, codec::decode<board::WorkerRow>(claim.data, "worker"));
+    revoked_ = std::move(row.revoked);
+    for (const uint64_t token : revoked_) revoke(token);
+  }
+}
+
+void Worker::revoke(uint64_t token) {
+  Attempt* attempt = find(token);
+  if (attempt == nullptr || std::exchange(attempt->revoked, true)) return;
+  if (std::erase_if(requests_, [token](const Request& unseen) { return unseen.token == token; }) > 0)
+    return finish(token, {.ending = board::Ending::release});
+  requests_.push_back({.token = token, .cancel = true});
+  requested_.notify_all();
+}
+
+rt::Task<Result<std::vector<Request>>> Worker::next(rt::Cx& cx) {
+  while (requests_.empty() && !ended_) ASPEN_CO_CHECK(co_await requested_.wait(cx));
+  if (requests_.empty() && !*ended_) co_return std::unexpected(ended_->error());
+  co_return std::exchange(requests_, {});
+}
+
+void Worker::close() {
+  if (std::exchange(closed_, true)) return;
+  withdraw();
+  std::vector<uint64_t> unseen;
+  for (const Request& request : requests_) {
+    if (!request.cancel) unseen.push_back(request.token);
+  }
+  for (const uint64_t token : unseen) revoke(token);
+  changed_.notify_all();
+}
+
+Worker::Attempt* Worker::find(uint64_t token) {
+  const auto found = attempts_.find(token);
+  return found != attempts_.end() && !found->second.uploading ? &found->second : nullptr;
+}
+
+void Worker::finish(uint64_t token, board::Finish how) {
+  const auto attempt = attempts_.extract(token);
+  if (!attempt) return;
+  how.worker = attempt.mapped().worker;
+  how.receipt = attempt.mapped().delivery.receipt;
+  ++unrecorded_;
+  courier_->send(std::move(how))->then = [weak = weak_from_this()](const board::Outcome& outcome) {
+    const std::shared_ptr<Worker> self = weak.lock();
+    if (self == nullptr) return;
+    --self->unrecorded_;
+    self->changed_.notify_all();
+    if (!outcome.refusal || outcome.refusal->code == code::FENCED || self->hold_ == nullptr) return;
+    self->doubt_ = outcome.refusal;
+    self->withdraw();
+  };
+  refill();
+}
+
+void Worker::fail(uint64_t token, std::string error, bool permanent) {
+  const Attempt* attempt = find(token);
+  if (attempt == nullptr) return;
+  ++services_.counters.failures;
+  // The cluster may not know yet that the lease is lost, and must not record what an interrupted handler
+  // says.
+  if (attempt->revoked)
+    return finish(token, {.ending = board::Ending::failure, .text = "its worker lost its lease"});
+  finish(token,
+         {.ending = permanent ? board::Ending::rejection : board::Ending::failure, .text = std::move(error)});
+}
+
+void Worker::succeed(uint64_t token, Value result) {
+  Attempt* attempt = find(token);
+  if (attempt == nullptr || attempt->revoked) return fail(token, {}, false);
+  if (result.data.size() <= board::kInlineResultBytesMax) return finish(token, {.result = std::move(result)});
+  attempt->uploading = true;
+  services_.context.background.spawn(
+      "job result",
+      [self = shared_from_this(), token, result = std::move(result),
+       retention = attempt->delivery.retention](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+        const Result<std::string> digest = co_await self->upload(cx, std::move(result.data), retention);
+        ASPEN_CO_CHECK(cx.checkpoint());
+        if (digest) {
+          self->finish(token, {.result = {.json = result.json}, .text = *digest});
+        } else {
+          self->finish(
+              token,
+              {.ending = digest.error().retryable() ? board::Ending::failure : board::Ending::rejection,
+               .text = "its result could not be stored as a blob: " + digest.error().message});
+        }
+        co_return Result<>();
+      });
+}
+
+rt::Task<Result<std::string>> Worker::upload(rt::Cx& cx, Bytes data, DurationNs retention) {
+  for (uint32_t left = kUploadAttempts;; --left) {
+    Result<blob::Info> stored =
+        co_await services_.blobs.put(cx, data, {.pin = kind_, .ttl = retention + kBlobMargin});
+    if (stored) co_return std::move(stored->digest);
+    if (left == 1 || !stored.error().retryable()) co_return forward_error(std::move(stored));
+    ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+  }
+}
+
+board::Report* Worker::pending_report(uint64_t token) {
+  Attempt* attempt = find(token);
+  if (attempt == nullptr) return nullptr;
+  if (attempt->report == nullptr || attempt->report->sent)
+    attempt->report = courier_->send(board::Report{attempt->delivery.receipt});
+  return &std::get<board::Report>(attempt->report->operation);
+}
+
+void Worker::progress(uint64_t token, uint32_t percent, std::string note) {
+  if (board::Report* report = pending_report(token))
+    report->progress = {std::min(percent, 100U), std::move(note)};
+}
+
+void Worker::log(uint64_t token, std::string_view text) {
+  board::Report* report = pending_report(token);
+  if (report == nullptr) return;
+  do {
+    const size_t size = first_line_size(text);
+    report->lines.emplace_back(text.substr(0, size));
+    text.remove_prefix(size + (text.substr(size).starts_with('\n') ? 1 : 0));
+  } while (!text.empty());
+  const size_t excess = report->lines.size() - std::min(report->lines.size(), board::kLogLinesMax);
+  report->lines.erase(report->lines.begin(), report->lines.begin() + static_cast<ptrdiff_t>(excess));
+  report->dropped += static_cast<uint32_t>(excess);
+}
+
+}  // namespace aspen::jobs

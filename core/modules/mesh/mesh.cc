@@ -1,0 +1,407 @@
+// Runs Gossip on the node's clock and connections.
+#include "core/modules/mesh/mesh.h"
+
+#include "core/crypto/tag_rules.h"
+#include "core/modules/mesh/capabilities.h"
+#include "core/modules/mesh/finder.h"
+#include "core/modules/mesh/gossip.h"
+#include "core/modules/mesh/links.h"
+#include "core/modules/mesh/record.h"
+#include "core/modules/mesh/unused_connections.h"
+#include "core/modules/mesh/watches.h"
+
+namespace aspen::mesh {
+namespace {
+
+class MeshDriver final : public Mesh {
+ public:
+  MeshDriver(const module::Context& context, Peer self, bool enter_at_start, bool is_member)
+      : context_(context),
+        enter_at_start_(enter_at_start),
+        is_member_(is_member),
+        catalog_(context.identity.key, context.identity.network, std::move(self),
+                 {[this](const Change& change, bool visible) { changed(change, visible); },
+                  [this](const NodeId& node) {
+                    context_.peers.set_addresses(node, {});
+                    undialable_.erase(node);
+                  }}),
+        links_(context.peers,
+               [this](const NodeId& node, bool was_connected) {
+                 gossip_.lost(node, was_connected);
+                 progress_.notify_all();
+               }),
+        tick_(context.executor, [this] { tick(); }),
+        spread_(context.executor, [this] {
+          gossip().spread();
+          flush();
+        }) {}
+
+  const char* name() const override { return "mesh"; }
+  std::vector<net::Subprotocol> subprotocols() override {
+    return {{.id = module::kMesh,
+             .version_max = kVersion,
+             .required_roles = crypto::kRoleClient,
+             .on_stream = [this](net::Stream& stream) { accept(stream); }}};
+  }
+  rt::Task<Result<>> start(rt::Cx& cx) override;
+  rt::Task<Result<>> stop(rt::Cx& cx) override;
+  module::Counters status() const override;
+  void on_connected(net::Connection& connection) override {
+    undialable_.erase(connection.peer());
+    links_.dial_ended(connection.peer());
+  }
+  void on_disconnected(net::Connection& connection, const Error& /*why*/) override {
+    links_.dial_ended(connection.peer());
+  }
+
+  rt::Task<Result<std::vector<PeerInfo>>> peers(rt::Cx& cx) override {
+    whole_wanted_ = true;
+    return finder_.peers(cx);
+  }
+  rt::Task<Result<std::vector<PeerInfo>>> select(rt::Cx& cx, std::vector<std::string> tags,
+                                                 FindOptions options) override {
+    return finder_.select(cx, std::move(tags), std::move(options));
+  }
+  rt::Task<Result<std::vector<Verdict>>> explain(rt::Cx& cx, std::vector<std::string> tags,
+                                                 FindOptions options) override {
+    whole_wanted_ |= !options.cached;
+    return finder_.explain(cx, std::move(tags), std::move(options));
+  }
+  module::Ordered<> set_capabilities(std::string json) override;
+  rt::Task<Result<uint64_t>> watch(rt::Cx& cx) override {
+    ASPEN_CO_CHECK(co_await sync(cx));
+    co_return watches_.open();
+  }
+  rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t watch) override {
+    return watches_.next(cx, watch);
+  }
+  void close(uint64_t watch) override { watches_.close(watch); }
+
+  Result<> offer(Offer offer) override {
+    ASPEN_CHECK(catalog_.offer(offer));
+    if (phase_ == Phase::outside) request_round();
+    flush();
+    return {};
+  }
+  void withdraw(const Offer& offer) override {
+    catalog_.withdraw(offer);
+    flush();
+  }
+  void set_reach(Reach reach) override {
+    if (catalog_.set_reach(std::move(reach))) flush();
+  }
+  void set_extra_addresses(const std::string& source, std::vector<std::string> addresses) override {
+    if (catalog_.set_addresses(std::move(addresses), source)) flush();
+  }
+  rt::Task<Result<>> sync(rt::Cx& cx) override;
+  rt::Task<Result<>> enter(rt::Cx& cx) override {
+    if (rounds_finished_ > 0 && supported_) co_return Result<>();
+    co_return co_await sync(cx);
+  }
+  rt::Task<Result<>> push(rt::Cx& cx, std::vector<NodeId> nodes) override {
+    return push_within(cx, std::move(nodes), kExchangeTime);
+  }
+  void request_dial(const NodeId& node) override {
+    gossip().request_dial(node);
+    flush();
+  }
+
+  const Peer* peer(const NodeId& node) const override { return catalog_.find(node); }
+  std::vector<const Peer*> catalog() const override { return catalog_.all(); }
+  std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const override {
+    return catalog_.providers(kind, name);
+  }
+  void listen(std::function<void(const Change&)> listener) override {
+    listeners_.push_back(std::move(listener));
+  }
+
+ private:
+  enum class Phase : uint8_t { outside, inside, leaving, stopped };
+
+  Gossip& gossip() {
+    gossip_.set_time(context_.executor.now(), context_.executor.env().wall_now());
+    return gossip_;
+  }
+  bool running() const { return phase_ == Phase::inside || phase_ == Phase::leaving; }
+  void accept(net::Stream& stream);
+  void changed(const Change& change, bool visible);
+  void apply_capabilities();
+  void tick();
+  void flush();
+  std::vector<NodeId> refresh_members();
+  void request_round();
+  rt::Task<Result<>> run_rounds(rt::Cx& cx);
+  rt::Task<Result<bool>> exchange(rt::Cx& cx, std::vector<NodeId> nodes, bool whole);
+  rt::Task<Result<>> push_within(rt::Cx& cx, std::vector<NodeId> nodes, DurationNs time);
+
+  const module::Context context_;
+  const bool enter_at_start_;
+  const bool is_member_;
+  Phase phase_ = Phase::outside;
+  Catalog catalog_;
+  Gossip gossip_{catalog_, is_member_, [this](const NodeId& node) {
+                   const net::Connection* connection = context_.peers.find(node);
+                   return connection != nullptr ? connection->version(module::kMesh).value_or(0) : 0;
+                 }};
+  Links links_;
+  UnusedConnections unused_{context_.peers};
+  Watches watches_;
+  Finder finder_{*this, context_.peers};
+  std::optional<Capabilities> wanted_;  // while they wait for the rate limit
+  TimeNs capabilities_paid_at_ = 0;
+  uint64_t capabilities_applied_ = 0;
+  rt::Timer capability_timer_{context_.executor, [this] { apply_capabilities(); }};
+  uint64_t messages_refused_ = 0;
+  std::vector<std::function<void(const Change&)>> listeners_;
+  rt::Timer tick_;
+  rt::Timer spread_;
+  rt::Notify progress_;  // after every input of gossip_
+  rt::Notify round_finished_;
+  uint64_t rounds_wanted_ = 0;
+  uint64_t rounds_started_ = 0;
+  uint64_t rounds_finished_ = 0;
+  bool answered_once_ = false;
+  bool whole_wanted_ = is_member_;  // in the next round; a member is asked for the whole catalog by others
+  std::set<NodeId> undialable_;     // nodes that had their kDialGrace, and have not been connected since
+  Result<> supported_;              // whether the last round met a member that runs the mesh
+};
+
+rt::Task<Result<>> MeshDriver::start(rt::Cx& cx) {
+  if (const std::string& address = context_.peers.own_address(); !address.empty()) gossip_.advertise(address);
+  // A member opens without waiting for others.
+  if (is_member_) {
+    request_round();
+  } else if (enter_at_start_) {
+    co_return co_await sync(cx);
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> MeshDriver::stop(rt::Cx& cx) {
+  Result<> departed;
+  if (std::exchange(phase_, Phase::leaving) == Phase::inside) {
+    catalog_.leave();
+    std::vector<NodeId> connected;
+    for (const Peer* other : catalog_.all()) {
+      if (context_.peers.find(other->id()) != nullptr) connected.push_back(other->id());
+    }
+    departed = co_await push_within(cx, std::move(connected), kDepartureTime);
+  }
+  phase_ = Phase::stopped;
+  tick_.disarm();
+  spread_.disarm();
+  capability_timer_.disarm();
+  co_return departed;
+}
+
+module::Counters MeshDriver::status() const {
+  module::Counters counters{{"alive", 0},
+                            {"suspect", 0},
+                            {"failed", 0},
+                            {"left", 0},
+                            {"records_refused", gossip_.records_refused() + messages_refused_},
+                            {"records_replayed", catalog_.records_replayed()}};
+  for (const Peer* one : catalog_.all()) ++counters[to_string(one->state)];
+  return counters;
+}
+
+void MeshDriver::accept(net::Stream& stream) {
+  stream.on_frame([this, &stream](const Bytes& bytes) {
+    if (!running()) return;
+    const Result<Frame> frame = codec::decode<Frame>(bytes, "mesh message");
+    if (!frame) {
+      ++messages_refused_;  // such as one with an oversized record
+      return stream.reset(Code::PROTOCOL, frame.error().message);
+    }
+    gossip().receive(stream.connection().peer(), stream.connection().remote_address(), *frame);
+    flush();
+    progress_.notify_all();
+  });
+}
+
+void MeshDriver::changed(const Change& change, bool visible) {
+  if (visible) finder_.changed(change.peer);
+  if (phase_ >= Phase::leaving) return;  // the other modules have stopped
+  if (visible) {
+    log(LogLevel::debug, "mesh: node {} is {}", change.peer.id().short_string(),
+        to_string(change.peer.state));
+    context_.peers.set_addresses(change.peer.id(), change.peer.record.addresses);
+    watches_.changed(change.peer);
+  }
+  for (const auto& listener : listeners_) listener(change);
+}
+
+std::vector<NodeId> MeshDriver::refresh_members() {
+  std::vector<NodeId> members;
+  for (const crypto::TicketPeer& member : context_.peers.members()) members.push_back(member.node);
+  gossip_.set_members(members);
+  return members;
+}
+
+void MeshDriver::tick() {
+  tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
+  const std::vector<NodeId> members = refresh_members();
+  links_.expire(context_.executor.now());
+  if (!is_member_) unused_.close(context_.executor.now(), members);
+  gossip().tick();
+  flush();
+  progress_.notify_all();
+}
+
+void MeshDriver::flush() {
+  if (!running()) return;
+  for (Gossip::Send& send : gossip_.take_sends()) links_.send(send.to, std::move(send.frame));
+  if (catalog_.has_news() && !spread_.armed()) spread_.arm(context_.executor.now() + kGossipDelay);
+}
+
+void MeshDriver::request_round() {
+  if (phase_ == Phase::outside) {
+    phase_ = Phase::inside;
+    links_.expire(context_.executor.now());
+    tick_.arm(next_multiple(context_.executor.now(), kTickPeriod));
+  }
+  const bool idle = rounds_wanted_ == rounds_finished_;
+  rounds_wanted_ = rounds_started_ + 1;
+  if (idle) context_.background.spawn("mesh sync", [this](rt::Cx& cx) { return run_rounds(cx); });
+}
+
+rt::Task<Result<>> MeshDriver::sync(rt::Cx& cx) {
+  if (phase_ >= Phase::leaving) co_return fail(Code::SHUTDOWN, "the node is closing");
+  request_round();
+  for (const uint64_t round = rounds_wanted_; rounds_finished_ < round;) {
+    if (auto woken = co_await round_finished_.wait(cx); !woken) {
+      co_return std::unexpected(
+          Error(woken.error().code, Applied::NO,
+                woken.error().message + " while exchanging peer records with the members"));
+    }
+  }
+  co_return supported_;
+}
+
+rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
+  while (rounds_started_ < rounds_wanted_) {
+    ++rounds_started_;
+    const std::vector<NodeId> members = refresh_members();
+    const bool whole = std::exchange(whole_wanted_, false);
+    ASPEN_CO_TRY(bool answered, co_await exchange(cx, members, whole));
+    if (!answered && !is_member_) {
+      // Every node picks the same ones, so two nodes that sync still meet.
+      std::vector<NodeId> others;
+      for (const Peer* other : catalog_.all()) {
+        const bool usable = other->state == State::alive && other != &catalog_.self();
+        if (usable && others.size() < kFallbackPeers && std::ranges::count(members, other->id()) == 0) {
+          others.push_back(other->id());
+        }
+      }
+      ASPEN_CO_TRY(answered, co_await exchange(cx, std::move(others), whole));
+    }
+    whole_wanted_ |= whole && !answered;
+    supported_ = {};
+    for (const NodeId& member : members) {
+      const net::Connection* connection = context_.peers.find(member);
+      if (answered || is_member_ || connection == nullptr || connection->version(module::kMesh)) continue;
+      supported_ = fail(Code::UNSUPPORTED, "member {} runs a release without the mesh; upgrade it",
+                        member.short_string());
+    }
+    // Until its first answer a storeless node knows no subscriber, and would discard what it publishes.
+    answered_once_ |= answered;
+    if (!is_member_ && !answered_once_ && supported_) {
+      ASPEN_CO_CHECK(co_await cx.sleep(kTickPeriod));
+      rounds_wanted_ = rounds_started_ + 1;
+      continue;
+    }
+    rounds_finished_ = rounds_started_;
+    round_finished_.notify_all();
+  }
+  co_return Result<>();
+}
+
+// True when at least one of `nodes` answered.
+rt::Task<Result<bool>> MeshDriver::exchange(rt::Cx& cx, std::vector<NodeId> nodes, bool whole) {
+  const TimeNs started = cx.now();
+  for (const NodeId& node : nodes) gossip().sync(node, whole);
+  flush();
+  for (;;) {
+    const bool answered = std::ranges::any_of(
+        nodes, [this](const NodeId& node) { return gossip_.exchange(node) == Gossip::Exchange::done; });
+    const bool waiting = std::ranges::any_of(nodes, [&](const NodeId& node) {
+      if (gossip_.exchange(node) != Gossip::Exchange::pending) return false;
+      const bool connected = context_.peers.find(node) != nullptr;
+      const DurationNs waited = cx.now() - started;
+      // A node that was given up on and is connected again has probably returned.
+      if (catalog_.status(node).state != State::alive) return connected && waited < kDialGrace;
+      if (connected || !(answered || is_member_)) return waited < kExchangeTime;
+      if (!answered) return waited < kDialGrace;
+      if (catalog_.find(node) == nullptr) return false;
+      if (waited >= kDialGrace) undialable_.insert(node);
+      return !undialable_.contains(node);
+    });
+    if (!waiting) co_return answered;
+    ASPEN_CO_CHECK(co_await progress_.wait(cx));
+  }
+}
+
+rt::Task<Result<>> MeshDriver::push_within(rt::Cx& cx, std::vector<NodeId> nodes, DurationNs time) {
+  const uint64_t version = catalog_.self().record.version;
+  for (const TimeNs end = cx.after(time); running() && cx.now() < end;) {
+    std::erase_if(
+        nodes, [&](const NodeId& node) { return gossip().push(node, version) || !catalog_.is_alive(node); });
+    flush();
+    if (nodes.empty()) break;
+    ASPEN_CO_CHECK(co_await progress_.wait(cx));
+  }
+  co_return Result<>();
+}
+
+module::Ordered<> MeshDriver::set_capabilities(std::string json) {
+  Result<Capabilities> merged =
+      merge_capabilities(wanted_.value_or(catalog_.self().record.capabilities), json);
+  if (!merged) return module::ready<void>(forward_error(std::move(merged)));
+  wanted_ = *std::move(merged);
+  const uint64_t before = capabilities_applied_;
+  apply_capabilities();
+  return [this, before](rt::Cx& cx) -> rt::Task<Result<>> {
+    Result<> done;
+    while (done && capabilities_applied_ == before) done = co_await progress_.wait(cx);
+    if (done) done = co_await sync(cx);
+    if (!done) done.error().applied = Applied::MAYBE;
+    co_return done;
+  };
+}
+
+// The generic cell rate algorithm. Changes that wait for it become one.
+void MeshDriver::apply_capabilities() {
+  const TimeNs now = context_.executor.now();
+  const TimeNs allowed_at =
+      capabilities_paid_at_ - static_cast<DurationNs>(kCapabilityBurst - 1) * kCapabilityPeriod;
+  if (now < allowed_at && wanted_ != catalog_.self().record.capabilities)
+    return capability_timer_.arm(allowed_at);
+  capability_timer_.disarm();
+  if (catalog_.set_capabilities(*std::exchange(wanted_, {})))
+    capabilities_paid_at_ = std::max(capabilities_paid_at_, now) + kCapabilityPeriod;
+  ++capabilities_applied_;
+  flush();
+  progress_.notify_all();
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Mesh>> Mesh::make(const module::Context& context, const Options& options) {
+  const module::Identity& identity = context.identity;
+  // Starting at the wall clock makes a restarted node's versions higher than those of its last run.
+  Record record{.node = identity.id(),
+                .version = static_cast<uint64_t>(std::max<WallNs>(context.executor.env().wall_now(), 1)),
+                .session = identity.session,
+                .chain = identity.chain,
+                .tags = {options.tags.begin(), options.tags.end()}};
+  record.tags.merge(crypto::required_tags(identity.membership.tags));
+  ASPEN_CHECK(check_tags(record.tags));
+  ASPEN_CHECK(crypto::check_claim(identity.membership.tags, record.tags));
+  for (const std::string& change : options.capabilities) {
+    ASPEN_TRY(record.capabilities, merge_capabilities(std::move(record.capabilities), change));
+  }
+  return std::make_unique<MeshDriver>(context, Peer{std::move(record), identity.membership},
+                                      options.enter_at_start, options.is_member);
+}
+
+}  // namespace aspen::mesh

@@ -1,0 +1,407 @@
+#include "core/modules/monitor/checks.h"
+
+#include <fmt/ranges.h>
+
+#include <numeric>
+
+#include "core/base/printable.h"
+#include "core/modules/revocation/expiry.h"
+#include "core/store/reserve.h"
+
+namespace aspen::monitor {
+namespace {
+
+std::string time_text(double ns) {
+  if (ns >= 2 * 86400e9) return fmt::format("{:.0f} days", ns / 86400e9);
+  if (ns >= 7200e9) return fmt::format("{:.0f} hours", ns / 3600e9);
+  if (ns >= 120e9) return fmt::format("{:.0f} minutes", ns / 60e9);
+  return ns >= 1e9 ? fmt::format("{:.1f} s", ns / 1e9) : fmt::format("{:.1f} ms", ns / 1e6);
+}
+
+std::string size_text(double bytes) {
+  return bytes >= 0x1p30 ? fmt::format("{:.1f} GiB", bytes / 0x1p30)
+                         : fmt::format("{:.0f} MiB", bytes / 0x1p20);
+}
+
+std::string name_of(const MemberView& member) {
+  return member.node.short_string() + (member.address.empty() ? "" : " at " + member.address);
+}
+
+bool predates_monitoring(const Answer& answer) {
+  return !answer.report && answer.report.error().code == Code::UNSUPPORTED;
+}
+
+class Checks {
+ public:
+  explicit Checks(const Survey& survey) : survey_(survey) {
+    for (const MemberView& member : survey.members) {
+      const Answer& answer = survey.answers.at(member.node);
+      if (answer.vitals() != nullptr) heard_.push_back({member, answer, *answer.vitals()});
+    }
+  }
+
+  // A check records its problems, and returns what to say if there were none.
+  void run(const char* name, std::string (Checks::*check)()) {
+    name_ = name;
+    const size_t before = findings.size();
+    const std::string summary = (this->*check)();
+    if (findings.size() == before && !heard_.empty()) add(Verdict::ok, nullptr, summary, "");
+  }
+
+  std::string quorum();
+  std::string reachability();
+  std::string replication();
+  std::string copies();
+  std::string daemons();
+  std::string paths();
+  std::string mtu();
+  std::string clocks();
+  std::string sync_latency();
+  std::string free_space();
+  std::string versions();
+  std::string tickets();
+
+  std::vector<Finding> findings;
+
+ private:
+  struct Heard {
+    const MemberView& member;
+    const Answer& answer;
+    const Vitals& vitals;
+  };
+
+  void add(Verdict verdict, const MemberView* member, std::string detail, const char* remedy) {
+    if (member != nullptr) detail = fmt::format("member {} {}", name_of(*member), detail);
+    findings.push_back({name_, verdict, member != nullptr ? std::optional(member->node) : std::nullopt,
+                        printable_message(detail), remedy});
+  }
+  bool confirmed() const {
+    return std::ranges::any_of(heard_, [](const Heard& one) { return one.vitals.confirmed; });
+  }
+  bool answered(const NodeId& node) const {
+    return std::ranges::any_of(heard_, [&](const Heard& one) { return one.member.node == node; });
+  }
+
+  const Survey& survey_;
+  std::vector<Heard> heard_;
+  const char* name_ = "";
+};
+
+std::string Checks::quorum() {
+  const auto voters = std::ranges::count(survey_.members, true, &MemberView::voter);
+  auto able = voters;
+  bool troubled = false, old = false;
+  for (const MemberView& member : survey_.members) {
+    const Answer& answer = survey_.answers.at(member.node);
+    const bool trouble = answer.vitals() != nullptr && !answer.vitals()->trouble.empty();
+    if (member.voter && (trouble || (!answer.report && !member.connected))) --able;
+    troubled |= member.voter && trouble;
+    old |= predates_monitoring(answer);
+  }
+  if (heard_.empty() && old) {
+    add(Verdict::failure, nullptr, "the members run a release without health checks",
+        "upgrade them; until then use `aspen status`");
+  } else if (!confirmed()) {
+    add(Verdict::failure, nullptr, describe_lost_quorum(survey_),
+        "start the missing members or repair the network between them; if they are lost, restore a backup");
+  } else if (troubled && able <= voters / 2) {
+    add(Verdict::failure, nullptr,
+        fmt::format("writes may fail: {} of {} voters can store data, {} needed", able, voters,
+                    voters / 2 + 1),
+        "free space on the members' disks, or replace the disks");
+  }
+  return fmt::format("confirmed; it needs {} of {} voters", voters / 2 + 1, voters);
+}
+
+std::string Checks::reachability() {
+  for (const MemberView& member : survey_.members) {
+    const Answer& answer = survey_.answers.at(member.node);
+    if (answer.report || predates_monitoring(answer)) continue;
+    add(Verdict::failure, &member, "is unreachable: " + answer.report.error().message,
+        "start it, open its UDP port and check its --advertise; if it is gone, run `aspen member remove`");
+  }
+  return fmt::format("{0} of {0} members answer", survey_.members.size());
+}
+
+std::string Checks::replication() {
+  uint64_t most = 0;
+  for (const auto& [member, answer, vitals] : heard_) {
+    most = std::max(most, member.lag);
+    if (vitals.stopped) {
+      add(Verdict::failure, &member, "has stopped: " + vitals.trouble,
+          "run `aspen verify` on its directory, then restart or replace it");
+    } else if (!vitals.trouble.empty()) {
+      add(Verdict::failure, &member, "cannot store data: " + vitals.trouble,
+          "free space on its disk, or replace the disk");
+    } else if (vitals.disk_bytes > 0 && vitals.free_bytes <= store::reserve_bytes(vitals.disk_bytes)) {
+      add(Verdict::warning, &member,
+          fmt::format("takes no logs or blobs: its disk is full, except for {} that the store keeps",
+                      size_text(vitals.free_bytes)),
+          "trim or delete logs, unpin and collect blobs, or enlarge the disk");
+    } else if (member.lag > kLagEntriesMax) {
+      add(Verdict::warning, &member, fmt::format("is {} entries behind", member.lag),
+          "let it catch up; if it does not, check its disk and network");
+    } else if (!vitals.confirmed && confirmed()) {
+      add(Verdict::warning, &member, "is not in step with the leader",
+          "let it catch up; if it does not, check its path to the leader");
+    } else if (!vitals.degraded_logs) {
+      add(Verdict::warning, &member, "is still starting", "wait before you stop another member");
+    } else if (*vitals.degraded_logs > 0) {
+      add(Verdict::warning, &member,
+          fmt::format("has event logs that lack a replica or a leader: {}", *vitals.degraded_logs),
+          "start any missing member, and stop no other until the logs are copied");
+    }
+  }
+  return confirmed() ? fmt::format("the largest lag is {} entries", most) : "not measured without a leader";
+}
+
+std::string Checks::copies() {
+  constexpr const char* kWait = "start any missing member, and stop no other until the copies are made";
+  if (!survey_.copies) return "not checked without a quorum";
+  const Result<module::Shortfalls>& all = *survey_.copies;
+  if (!all && all.error().code == Code::UNSUPPORTED) return "the members run a release that cannot tell";
+  const bool explained = heard_.size() < survey_.members.size();
+  if (!all && !explained)
+    add(Verdict::warning, nullptr, "the copies were not checked: " + all.error().message, kWait);
+  if (!all) return "not checked";
+  for (const module::Shortfall& one : *all) {
+    for (std::string& line : module::describe(one.kind, one.lost, "are lost"))
+      add(Verdict::failure, nullptr, std::move(line),
+          one.remedy.empty() ? "restore a backup" : one.remedy.c_str());
+  }
+  bool unchecked = false;
+  for (const module::Shortfall& one : *all) {
+    for (std::string& line : module::describe(one.kind, one.lacking, "lack copies"))
+      add(Verdict::warning, nullptr, std::move(line), kWait);
+    unchecked |= one.unchecked;
+  }
+  if (unchecked && !explained) add(Verdict::warning, nullptr, "the copies are still being checked", kWait);
+  return unchecked ? "not checked on every member" : "every log, pinned blob and group has its copies";
+}
+
+std::string Checks::daemons() {
+  struct Advice {
+    Verdict verdict;
+    const char* remedy;
+  };
+  // By DaemonProblems::Kind.
+  constexpr Advice kAdvice[] = {
+      {Verdict::failure, "deploy the earlier code again, or run `aspen daemon accept`"},
+      {Verdict::failure, "correct its code, or start a host on which it works"},
+      {Verdict::failure, "correct its code, then run `aspen daemon resume`"},
+      {Verdict::warning, "find out what it waits for, or run `aspen force restart`"},
+      {Verdict::warning, "start a program that registers its kind"},
+      {Verdict::warning, "it still serves; check its state and correct its code"}};
+  constexpr const char* kList = "run `aspen daemon list`";
+  if (!survey_.daemons_listed) return "not checked without a quorum";
+  const Result<>& listed = *survey_.daemons_listed;
+  if (!listed && listed.error().code == Code::PERMISSION_DENIED)
+    return "not checked: the ticket lacks the permission daemon";
+  if (!listed && listed.error().code == Code::UNSUPPORTED) return "the members run a release without daemons";
+  const auto& [checked, counts, named] = survey_.daemons;
+  for (const DaemonProblems::Daemon& daemon : named) {
+    const Advice& advice = kAdvice[std::to_underlying(daemon.kind)];
+    add(advice.verdict, nullptr, daemon.problem, advice.remedy);
+  }
+  if (const uint64_t all = std::reduce(counts.begin(), counts.end()); all > named.size())
+    add(Verdict::warning, nullptr, fmt::format("more daemons have problems: {} in all", all), kList);
+  if (!listed) {
+    add(Verdict::warning, nullptr,
+        fmt::format("only {} daemons were checked: {}", checked, listed.error().message), kList);
+  }
+  return fmt::format("{} checked, and none has a problem", checked);
+}
+
+std::string Checks::paths() {
+  DurationNs longest = 0;
+  for (const auto& [member, answer, vitals] : heard_) {
+    for (const MemberView& other : vitals.members) {
+      if (!answered(other.node)) continue;
+      longest = std::max(longest, other.round_trip);
+      if (!other.connected) {
+        add(Verdict::failure, &member, "cannot reach " + name_of(other),
+            "allow UDP between all members, in both directions");
+      } else if (other.round_trip > vitals.election / 10) {
+        add(Verdict::warning, &member,
+            fmt::format("has a round trip of {} to {}", time_text(other.round_trip), name_of(other)),
+            "raise --election to at least ten round trips on all members");
+      }
+    }
+  }
+  return heard_.size() < 2 ? "no path between members to measure"
+                           : "the longest round trip between members is " + time_text(longest);
+}
+
+std::string Checks::mtu() {
+  uint64_t least = UINT64_MAX;
+  for (const auto& [member, answer, vitals] : heard_) {
+    for (const MemberView& other : vitals.members) {
+      if (other.packet_bytes == 0 || !answered(other.node)) continue;
+      least = std::min(least, other.packet_bytes);
+      if (other.packet_bytes >= kPacketBytesMin) continue;
+      add(Verdict::warning, &member,
+          fmt::format("sends at most {} bytes per packet to {}", other.packet_bytes, name_of(other)),
+          "this works but costs throughput; raise the path's MTU to 1400 or more, and check for packet loss");
+    }
+  }
+  return least == UINT64_MAX ? "no path between members to measure"
+                             : fmt::format("paths between members carry UDP payloads of {} bytes", least);
+}
+
+// NTP's estimate (RFC 5905, section 8). Only a difference that network delay cannot explain counts.
+std::string Checks::clocks() {
+  struct Clock {
+    const MemberView* member;
+    double offset, error;
+  };
+  std::vector<Clock> all;
+  for (const auto& [member, answer, vitals] : heard_) {
+    const double high = answer.report->received_at - answer.asked_at;
+    const double low = answer.report->sent_at - answer.answered_at;
+    all.push_back({&member, (high + low) / 2, std::abs(high - low) / 2});
+  }
+  if (all.empty()) return "";
+  std::ranges::sort(all, {}, &Clock::offset);
+  const Clock median = all[all.size() / 2];
+  all.push_back({nullptr, 0, 0});
+  double most = 0;
+  for (const Clock& clock : all) {
+    const double skew = std::abs(clock.offset - median.offset), error = clock.error + median.error;
+    most = std::max(most, skew + error);
+    if (skew - error <= kClockSkewMax) continue;
+    add(Verdict::warning, clock.member,
+        fmt::format("{}is {} {} the members' median clock", clock.member != nullptr ? "" : "this machine ",
+                    time_text(skew), clock.offset > median.offset ? "ahead of" : "behind"),
+        "run an NTP client such as chrony; tickets expire by each node's own clock");
+  }
+  return "clocks are within " + time_text(most) + " of the median";
+}
+
+std::string Checks::sync_latency() {
+  DurationNs slowest = 0;
+  for (const auto& [member, answer, vitals] : heard_) {
+    slowest = std::max(slowest, vitals.sync_median);
+    if (vitals.sync_median <= kSyncMedianMax && vitals.sync_max <= vitals.election) continue;
+    add(Verdict::warning, &member,
+        fmt::format("took {} (median) and up to {} for its latest syncs", time_text(vitals.sync_median),
+                    time_text(vitals.sync_max)),
+        "put --dir on an SSD that other programs do not keep busy");
+  }
+  return slowest == 0 ? "no write to measure yet" : "the slowest member's median is " + time_text(slowest);
+}
+
+std::string Checks::free_space() {
+  uint64_t least = UINT64_MAX;
+  for (const auto& [member, answer, vitals] : heard_) {
+    if (vitals.disk_bytes == 0) continue;
+    least = std::min(least, vitals.free_bytes);
+    if (vitals.free_bytes >= vitals.disk_bytes / 8) continue;
+    add(Verdict::warning, &member,
+        fmt::format("has {} of {} free", size_text(vitals.free_bytes), size_text(vitals.disk_bytes)),
+        "keep an eighth free: enlarge the disk, delete data, or set a limit with `aspen quota set`");
+  }
+  return least == UINT64_MAX ? "the file system does not report it"
+                             : "at least " + size_text(least) + " on each member";
+}
+
+std::string Checks::versions() {
+  constexpr const char* kRemedy = "finish the rolling upgrade; new features stay off until then";
+  for (const MemberView& member : survey_.members) {
+    if (predates_monitoring(survey_.answers.at(member.node)))
+      add(Verdict::warning, &member, "runs an older release and was not checked", kRemedy);
+  }
+  if (heard_.empty()) return "";
+  std::map<std::string, std::vector<std::string>> releases;
+  for (const auto& [member, answer, vitals] : heard_) {
+    releases[fmt::format("{} (up to cluster version {})", answer.report->release, vitals.cluster_version_max)]
+        .push_back(member.node.short_string());
+  }
+  if (releases.size() > 1) {
+    std::string detail = "the members run different releases";
+    for (const auto& [release, nodes] : releases)
+      detail += fmt::format("; {}: {}", release, fmt::join(nodes, ", "));
+    add(Verdict::warning, nullptr, detail, kRemedy);
+  }
+  return fmt::format("release {}, cluster version {}", heard_[0].answer.report->release,
+                     heard_[0].vitals.cluster_version);
+}
+
+std::string Checks::tickets() {
+  DurationNs first = kNever;
+  const auto check = [&](const MemberView* member, WallNs expiry, const char* remedy) {
+    if (expiry == 0) return;
+    const DurationNs left = expiry - survey_.now;
+    first = std::min(first, left);
+    if (revocation::expiry_stage(expiry, survey_.now) == 0) return;
+    add(left > 0 ? Verdict::warning : Verdict::failure, member,
+        (member != nullptr ? "has a ticket that " : "the ticket in use ") +
+            (left > 0 ? "expires in " + time_text(left) : "has expired"),
+        remedy);
+  };
+  for (const Heard& one : heard_)
+    check(&one.member, one.answer.report->ticket_expiry,
+          "restart it with --join and a ticket that lasts longer");
+  check(nullptr, survey_.ticket_expiry, "make one that lasts longer with `aspen ticket create`");
+  return first == kNever ? "neither a member's ticket nor this one expires"
+                         : "the first ticket expires in " + time_text(first);
+}
+
+Checks check_availability(const Survey& survey) {
+  Checks checks(survey);
+  checks.run("quorum", &Checks::quorum);
+  checks.run("reachability", &Checks::reachability);
+  checks.run("replication", &Checks::replication);
+  checks.run("copies", &Checks::copies);
+  return checks;
+}
+
+}  // namespace
+
+std::string describe_lost_quorum(const Survey& survey) {
+  size_t voters = 0;
+  std::vector<std::string> missing;
+  for (const MemberView& member : survey.members) {
+    if (!member.voter) continue;
+    ++voters;
+    const Answer& answer = survey.answers.at(member.node);
+    if (answer.vitals() != nullptr ? answer.vitals()->stopped : !predates_monitoring(answer))
+      missing.push_back(name_of(member));
+  }
+  const size_t reachable = voters - missing.size();
+  if (reachable > voters / 2)
+    return fmt::format("no quorum: {} of {} voters reachable, but they have no working leader", reachable,
+                       voters);
+  return fmt::format("no quorum: {} of {} voters reachable, {} needed; missing: {}", reachable, voters,
+                     voters / 2 + 1, fmt::join(missing, ", "));
+}
+
+Health judge_health(const Survey& survey) {
+  Checks checks = check_availability(survey);
+  checks.run("ticket expiry", &Checks::tickets);
+  Health health;
+  ptrdiff_t fatal_problems = 0;
+  for (const Finding& finding : checks.findings) {
+    const bool of_all = finding.check == "quorum" || finding.check == "copies";
+    if (finding.verdict == Verdict::ok || (!of_all && !finding.node)) continue;  // the asker's own ticket
+    const bool fatal = of_all && finding.verdict == Verdict::failure;
+    health.state = std::max(health.state, fatal ? HealthState::unhealthy : HealthState::degraded);
+    health.problems.insert(fatal ? health.problems.begin() + fatal_problems++ : health.problems.end(),
+                           finding.detail);
+  }
+  return health;
+}
+
+std::vector<Finding> run_checks(const Survey& survey) {
+  Checks checks = check_availability(survey);
+  checks.run("daemons", &Checks::daemons);
+  checks.run("paths", &Checks::paths);
+  checks.run("MTU", &Checks::mtu);
+  checks.run("clock skew", &Checks::clocks);
+  checks.run("sync latency", &Checks::sync_latency);
+  checks.run("free space", &Checks::free_space);
+  checks.run("versions", &Checks::versions);
+  checks.run("ticket expiry", &Checks::tickets);
+  return std::move(checks.findings);
+}
+
+}  // namespace aspen::monitor

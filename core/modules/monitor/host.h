@@ -1,0 +1,33 @@
+// What monitoring needs from the node that it runs on.
+#pragma once
+
+#include "core/module/custodian.h"
+#include "core/modules/daemon/daemon_problems.h"
+#include "core/modules/monitor/protocol.h"
+
+namespace aspen::monitor {
+
+class Host {
+ public:
+  virtual ~Host() = default;
+
+  // By module, with those of the store.
+  virtual std::map<std::string, module::Counters> counters() const = 0;
+  virtual void learn_member(const NodeId& node, const std::string& address) = 0;
+  // Empty on a client. Leaves out `confirmed`, `degraded_logs` and the state of connections.
+  virtual std::optional<Vitals> vitals() const = 0;
+  // As copies::Copies says.
+  virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
+  virtual rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) = 0;
+  virtual bool hosts_daemons() const = 0;
+  // Adds each daemon that this node's ticket may see. After an error, `into` has the first ones.
+  virtual rt::Task<Result<>> check_daemons(rt::Cx& cx, DaemonProblems& into) = 0;
+
+  // The rest requires a replica. False on a member that has stopped.
+  virtual bool lacks_leader() const = 0;
+  virtual std::optional<uint64_t> degraded_logs() const = 0;
+  // One linearizable read at this member.
+  virtual rt::Task<Result<>> read(rt::Cx& cx) = 0;
+};
+
+}  // namespace aspen::monitor

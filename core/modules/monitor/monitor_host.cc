@@ -1,0 +1,158 @@
+#include "core/modules/monitor/monitor_host.h"
+
+#include "core/module/series.h"
+#include "core/modules/daemon/daemons.h"
+#include "core/modules/eventlog/event_logs.h"
+#include "core/node/engine.h"
+
+namespace aspen::node {
+
+class MonitorHost final : public monitor::Host {
+ public:
+  explicit MonitorHost(Engine& engine) : engine_(engine) {}
+
+  std::map<std::string, module::Counters> counters() const override;
+  void learn_member(const NodeId& node, const std::string& address) override {
+    engine_.router().learn(node, address);
+  }
+  std::optional<monitor::Vitals> vitals() const override;
+  rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) override {
+    return engine_.modules().get<copies::Copies>().check(cx, patience);
+  }
+  rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) override {
+    return engine_.modules().get<copies::Copies>().refresh(cx, patience);
+  }
+  bool hosts_daemons() const override {
+    return engine_.modules().get<daemon::Daemons>().status().at("kinds") > 0;
+  }
+  rt::Task<Result<>> check_daemons(rt::Cx& cx, monitor::DaemonProblems& into) override {
+    for (std::string after;;) {
+      ASPEN_CO_TRY(std::vector<daemon::Info> page,
+                   co_await engine_.modules().get<daemon::Daemons>().list(cx, after));
+      if (page.empty()) co_return Result<>();
+      after = page.back().name;
+      for (daemon::Info& info : page) into.add(std::move(info.name), info.phase, std::move(info.problem));
+    }
+  }
+  bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
+  std::optional<uint64_t> degraded_logs() const override {
+    const module::Counters logs = engine_.modules().get<eventlog::EventLogs>().status();
+    return logs.contains("degraded") ? std::optional(logs.at("degraded")) : std::nullopt;
+  }
+  rt::Task<Result<>> read(rt::Cx& cx) override {
+    const auto done = std::make_shared<rt::Oneshot<Result<>>>();
+    engine_.replica()->read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });
+    ASPEN_CO_TRY(Result<> ready, co_await done->recv(cx));
+    co_return ready;
+  }
+
+ private:
+  const raft::Driver& driver() const { return engine_.replica()->driver(); }
+  const char* role() const;
+  module::Counters raft_counters() const;
+  module::Counters disk_counters() const;
+  static uint64_t lag(const raft::Status& status, const raft::Member& member) {
+    const auto progress = status.progress.find(member.peer);
+    if (member.peer == status.self || progress == status.progress.end()) return 0;
+    return status.commit - std::min(progress->second.match, status.commit);
+  }
+
+  Engine& engine_;
+};
+
+const char* MonitorHost::role() const {
+  if (engine_.replica() == nullptr) return "client";
+  if (driver().failure()) return "stopped";
+  if (engine_.replica()->group().leads()) return "leader";
+  if (!engine_.replica()->group().is_voter()) return "learner";
+  return lacks_leader() ? "candidate" : "follower";
+}
+
+std::map<std::string, module::Counters> MonitorHost::counters() const {
+  std::map<std::string, module::Counters> all = engine_.modules().status();
+  all["node"][module::series("role", "role", role())] = 1;
+  if (engine_.replica() == nullptr) return all;
+  all["raft"] = raft_counters();
+  all["disk"] = disk_counters();
+  all["store"] = {{"requests_total", engine_.service_->requests()},
+                  {"watches", engine_.watch_service_.user->watchers()}};
+  if (!driver().replacing()) {
+    all["store"]["compacted_revision"] = engine_.replica()->machine().compacted();
+    all["store"]["cluster_version"] = engine_.replica()->machine().cluster_version();
+  }
+  return all;
+}
+
+module::Counters MonitorHost::raft_counters() const {
+  const raft::Status status = driver().status();
+  const bool leads = status.role == raft::Role::leader;
+  module::Counters counters{{"has_leader", status.leader != raft::kNobody},
+                            {"is_leader", leads},
+                            {"term", status.term},
+                            {"commit_index", status.commit},
+                            {"applied_index", status.applied},
+                            {"groups", engine_.groups()->all().size()},
+                            {"voters", 0},
+                            {"learners", 0}};
+  for (const raft::Member& member : status.config.members) {
+    ++counters[member.role == raft::MemberRole::voter ? "voters" : "learners"];
+    const auto progress = status.progress.find(member.peer);
+    if (!leads || member.peer == status.self || progress == status.progress.end()) continue;
+    counters[module::series("member_active", "member", member.node.short_string())] = progress->second.active;
+    counters[module::series("member_lag_entries", "member", member.node.short_string())] =
+        lag(status, member);
+  }
+  return counters;
+}
+
+module::Counters MonitorHost::disk_counters() const {
+  const raft::SyncTimes& syncs = engine_.logs_->writer().sync_times();
+  module::Counters counters{{"size_bytes", engine_.home_->disk_bytes()},
+                            {"free_bytes", engine_.home_->free_bytes()},
+                            {"trouble", !driver().trouble().empty()},
+                            {"sync_ns_sum", syncs.total},
+                            {"sync_ns_count", syncs.count}};
+  uint64_t so_far = 0;
+  for (size_t i = 0; i < syncs.buckets.size(); ++i) {
+    const std::string bound =
+        i + 1 < syncs.buckets.size() ? fmt::format("{}", raft::SyncTimes::bound(i) / 1e9) : "+Inf";
+    counters[module::series("sync_ns_bucket", "le", bound)] = so_far += syncs.buckets[i];
+  }
+  return counters;
+}
+
+std::optional<monitor::Vitals> MonitorHost::vitals() const {
+  if (engine_.replica() == nullptr) return std::nullopt;
+  const raft::Status status = driver().status();
+  const std::optional<Error>& failure = driver().failure();
+  monitor::Vitals vitals{
+      .leads = status.role == raft::Role::leader,
+      .stopped = failure.has_value(),
+      .trouble = (failure ? failure->to_string() : driver().trouble()).substr(0, monitor::kTroubleBytesMax),
+      .commit = status.commit,
+      .cluster_version = driver().replacing() ? 0 : engine_.replica()->machine().cluster_version(),
+      .cluster_version_max = kv::kClusterVersionMax,
+      .election = engine_.options_.election > 0 ? engine_.options_.election : raft::Options().election,
+      .disk_bytes = engine_.home_->disk_bytes(),
+      .free_bytes = engine_.home_->free_bytes()};
+  raft::SyncTimes syncs = engine_.logs_->writer().sync_times();
+  const std::span recent(syncs.recent.data(), std::min<size_t>(syncs.count, syncs.recent.size()));
+  if (!recent.empty()) {
+    std::ranges::sort(recent);
+    vitals.sync_median = recent[recent.size() / 2];
+    vitals.sync_max = recent.back();
+  }
+  for (const raft::Member& member : status.config.members) {
+    vitals.members.push_back({.node = member.node,
+                              .address = member.address,
+                              .voter = member.role == raft::MemberRole::voter,
+                              .lag = lag(status, member)});
+  }
+  return vitals;
+}
+
+std::unique_ptr<monitor::Host> make_monitor_host(Engine& engine) {
+  return std::make_unique<MonitorHost>(engine);
+}
+
+}  // namespace aspen::node

@@ -1,0 +1,85 @@
+#include "core/modules/monitor/reporter.h"
+
+#include "core/base/mutant.h"
+#include "core/base/release.h"
+#include "core/module/peer_table.h"
+#include "core/module/series.h"
+#include "core/modules/monitor/samples.h"
+#include "core/net/path_mtu.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::monitor {
+
+rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) {
+  Report made{.release = fmt::format("{}+{}", release_version(), release_commit()),
+              .received_at = context_.executor.env().wall_now(),
+              .ticket_expiry = context_.identity.membership.not_after};
+  if (host_.vitals()) {
+    const TimeNs until = cx.after(ask.wait);
+    if (ask.topic == Topic::metrics) (void)co_await host_.refresh_copies(cx, ask.wait / 2);
+    ASPEN_CO_TRY(made.vitals, co_await examine(cx, ask));
+    // The creation of a log, or an election, is no degradation.
+    while (made.vitals->confirmed && host_.degraded_logs() != 0u && cx.now() < until)
+      ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
+    made.vitals->degraded_logs = host_.degraded_logs();
+  }
+  if (ask.topic == Topic::metrics) {
+    co_await daemons_.refresh(cx, ask.wait / 2);
+    made.samples = measure(with_names);
+  }
+  made.sent_at = context_.executor.env().wall_now();
+  co_return made;
+}
+
+// Tries until it is cancelled, so that an election is not taken for an outage.
+rt::Task<Result<>> Reporter::confirm_quorum(rt::Cx& cx) {
+  if (ASPEN_MUTANT("monitor-trusts-known-leader") && !host_.lacks_leader()) co_return Result<>();
+  while (!co_await host_.read(cx)) ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
+  co_return Result<>();
+}
+
+rt::Task<Result<Vitals>> Reporter::examine(rt::Cx& cx, Ask ask) {
+  module::PeerTable& peers = context_.peers;
+  const TimeNs until = cx.after(ask.wait);
+  std::set<NodeId> dialed;
+  for (const crypto::TicketPeer& member : peers.members()) {
+    if (ask.topic == Topic::paths && peers.find(member.node) == nullptr && peers.dial(member.node))
+      dialed.insert(member.node);
+  }
+  bool confirmed = false;
+  if (ask.topic >= Topic::quorum) {
+    confirmed = (co_await rt::timeout(cx, ask.wait, [this](rt::Cx& task) {
+                  return confirm_quorum(task);
+                })).has_value();
+  }
+  for (const NodeId& node : dialed) {
+    while (peers.find(node) == nullptr && cx.now() < until)
+      ASPEN_CO_CHECK(co_await cx.sleep(20 * kMillisecond));
+  }
+  ASPEN_CO_CHECK(cx.checkpoint());
+  Vitals vitals = *host_.vitals();
+  vitals.confirmed = confirmed;
+  for (MemberView& member : vitals.members) {
+    const net::Connection* connection = peers.find(member.node);
+    member.connected = connection != nullptr;
+    // A new connection has not measured its path yet.
+    if (connection == nullptr || dialed.contains(member.node)) continue;
+    member.round_trip = connection->round_trip();
+    member.packet_bytes = net::packet_bytes(*connection, cx.now());
+  }
+  co_return vitals;
+}
+
+std::vector<Sample> Reporter::measure(bool with_names) const {
+  std::map<std::string, module::Counters> all = host_.counters();
+  module::Counters& node = all["node"];
+  node[module::series("build_info", "version", release_version())] = 1;
+  node["uptime_ns"] = context_.executor.now() - opened_;
+  if (const WallNs expiry = context_.identity.membership.not_after)
+    node["ticket_expiry_timestamp_ns"] = expiry;
+  all["daemon"].insert(daemons_.values().begin(), daemons_.values().end());
+  all["net"]["connections"] = context_.peers.connections().size();
+  return to_samples(all, with_names);
+}
+
+}  // namespace aspen::monitor

@@ -1,0 +1,235 @@
+#include "core/modules/queue/backlog.h"
+
+#include "core/base/mutant.h"
+
+namespace aspen::coord::queue {
+namespace {
+
+constexpr size_t kInlineBytesMax = 512;
+constexpr int kPlaceSearchMax = 32;         // ready items that an older one is compared with
+constexpr uint64_t kTokensPerEntry = 1024;  // ties tokens to the log, so they also rise across a delete
+constexpr DurationNs kNoDelay = 1;          // as the delay of a retry, where 0 means the back-off
+
+}  // namespace
+
+void Backlog::configure(const Settings& settings) {
+  if (!std::exchange(state_.exists, true)) {
+    state_.generation = std::max(state_.generation, object_.index());
+    rows_.put(Table::end, {}, {});
+  }
+  if (settings.attempts_max != 0) state_.settings.attempts_max = settings.attempts_max;
+  if (settings.items_max != 0) state_.settings.items_max = settings.items_max;
+  if (settings.backoff != 0) state_.settings.backoff = settings.backoff;
+  if (settings.dedup_window != 0) state_.settings.dedup_window = settings.dedup_window;
+}
+
+Result<> Backlog::check_space(const Put& put) const {
+  const uint64_t items = state_.ready.size + state_.delayed + state_.blocked + state_.in_flight + state_.dead;
+  const uint64_t items_max = put.settings.items_max != 0 ? put.settings.items_max : state_.settings.items_max;
+  if (items + put.items.size() > items_max) {
+    return fail(
+        Code::LIMIT_EXCEEDED,
+        "queue {} is full: it has {} of at most {} items, including {} dead letters, and no space for {} "
+        "more; take items or raise items_max",
+        object_.name(), items, items_max, state_.dead, put.items.size());
+  }
+  if (!put.dedup_id.empty() && state_.seen >= kDedupIdsMax) {
+    return fail(Code::LIMIT_EXCEEDED, "queue {} is full: it has {} deduplication ids; shorten dedup_window",
+                object_.name(), kDedupIdsMax);
+  }
+  return {};
+}
+
+Outcome Backlog::put(const Put& put) {
+  const bool deduplicates = !put.dedup_id.empty() && !put.items.empty();
+  const auto seen = deduplicates ? rows_.read<SeenRow>(Table::seen, put.dedup_id) : std::nullopt;
+  if (seen && seen->expires > object_.now()) return {.first_id = seen->id};
+  if (const Result<> space = check_space(put); !space) return {.refusal = space.error()};
+  configure(put.settings);
+
+  const uint64_t first = state_.last_id + 1;
+  for (const Bytes& data : put.items) {
+    const uint64_t id = ++state_.last_id;
+    ItemRow item{.size = data.size(), .key = put.key, .due = put.delay == 0 ? 0 : object_.now() + put.delay};
+    if (data.size() <= kInlineBytesMax) {
+      item.data = data;
+    } else {
+      rows_.put(Table::payload, sortable(id), data);
+    }
+    state_.bytes += data.size();
+    admit(id, std::move(item));
+  }
+  if (deduplicates) {
+    const SeenRow row{first, object_.now() + state_.settings.dedup_window};
+    rows_.put(Table::seen, put.dedup_id, codec::encode(row));
+    set_timer((row.expires / kSecond + 1) * kSecond, first, put.dedup_id);  // rounded, to share log entries
+    ++state_.seen;
+  }
+  return {.first_id = first, .count = put.items.size()};
+}
+
+void Backlog::admit(uint64_t id, ItemRow item) {
+  const std::string key = item.key;
+  rows_.add(id, std::move(item));
+  std::optional<List> behind = key.empty() ? std::nullopt : rows_.read<List>(Table::key, key);
+  if (behind && !ASPEN_MUTANT("queue-ignores-keys")) {
+    rows_.link(*behind, id);
+    ++state_.blocked;
+  } else {
+    schedule(id, false);
+  }
+  if (!key.empty()) rows_.put(Table::key, key, codec::encode(behind.value_or(List{})));
+}
+
+// With `by_age`, the item goes in front of younger ones if that place is near the head.
+void Backlog::schedule(uint64_t id, bool by_age) {
+  if (const WallNs due = rows_.edit(id).due; due > object_.now()) {
+    ++state_.delayed;
+    set_timer(due, id);
+    return;
+  }
+  uint64_t before = by_age ? state_.ready.head : 0;
+  for (int passed = 0; before != 0 && before < id; ++passed) {
+    const ItemRow* older = passed < kPlaceSearchMax ? rows_.find(before) : nullptr;
+    before = older != nullptr ? older->next : 0;
+  }
+  rows_.link(state_.ready, id, before);
+}
+
+Item Backlog::deliver(ClaimId taker) {
+  const uint64_t id = state_.ready.head;
+  rows_.unlink(state_.ready, id);
+  ItemRow& item = rows_.edit(id);
+  ++item.attempt;
+  item.taker = taker;
+  item.token = state_.last_token = std::max(state_.last_token + 1, object_.index() * kTokensPerEntry);
+  ++state_.in_flight;
+  Bytes data =
+      item.data.size() == item.size ? item.data : rows_.get(Table::payload, sortable(id)).value_or("");
+  return {id, std::move(data), item.key, item.attempt, item.token, item.reason};
+}
+
+void Backlog::settle(uint64_t id, const Settle& how) {
+  ItemRow& item = rows_.edit(id);
+  item.token = 0;
+  --state_.in_flight;
+  if (how.action == Action::release) {
+    --item.attempt;
+    schedule(id, true);
+    return;
+  }
+  item.reason = how.reason;
+  if (how.action == Action::retry && item.attempt < state_.settings.attempts_max) {
+    const DurationNs delay = how.delay != 0 ? how.delay : backoff(item.attempt);
+    item.due = delay == kNoDelay ? 0 : object_.now() + delay;
+    schedule(id, true);
+    return;
+  }
+  const ItemRow ended = rows_.remove(id);
+  if (how.action == Action::ack) {
+    drop_data(id, ended);
+    ++state_.acked;
+  } else {
+    rows_.put(Table::dead, sortable(id), codec::encode(ended));
+    ++state_.dead;
+  }
+  if (!ended.key.empty()) unblock(ended.key);
+}
+
+DurationNs Backlog::backoff(uint32_t attempt) const {
+  DurationNs delay = state_.settings.backoff;
+  for (; attempt > 1 && delay > kNoDelay && delay < kBackoffMax; --attempt)
+    delay = std::min(2 * delay, kBackoffMax);
+  return delay;
+}
+
+void Backlog::unblock(const std::string& key) {
+  List behind = rows_.read<List>(Table::key, key).value_or(List{});
+  const uint64_t next = behind.head;
+  if (next == 0) {
+    rows_.erase(Table::key, key);
+    return;
+  }
+  rows_.unlink(behind, next);
+  rows_.put(Table::key, key, codec::encode(behind));
+  --state_.blocked;
+  schedule(next, true);
+}
+
+void Backlog::drop_data(uint64_t id, const ItemRow& item) {
+  if (item.data.size() != item.size) rows_.erase(Table::payload, sortable(id));
+  state_.bytes -= item.size;
+}
+
+bool Backlog::redrive(uint64_t id, bool discard) {
+  std::optional<ItemRow> item = rows_.read<ItemRow>(Table::dead, sortable(id));
+  if (!item) return false;
+  rows_.erase(Table::dead, sortable(id));
+  --state_.dead;
+  item->attempt = 0;
+  discard ? drop_data(id, *item) : admit(id, *std::move(item));
+  return true;
+}
+
+void Backlog::erase() {
+  Bytes first = state_.sweep.empty() ? generation_prefix(object_.name(), state_.generation) : state_.sweep;
+  state_ = {.generation = state_.generation + 1, .sweep = std::move(first)};
+}
+
+void Backlog::set_timer(WallNs time, uint64_t id, const std::string& dedup_id) {
+  const Bytes timer = sortable(static_cast<uint64_t>(time)) + sortable(id) + dedup_id;
+  rows_.put(Table::timer, timer, {});
+  if (state_.first_timer.empty() || timer < state_.first_timer) state_.first_timer = timer;
+}
+
+// Timers are erased in order, so a scan from the first one meets no tombstones.
+void Backlog::fire_timers(uint32_t count) {
+  const auto due = [this] {
+    return !state_.first_timer.empty() &&
+           std::cmp_less_equal(from_sortable(state_.first_timer), object_.now());
+  };
+  for (; count > 0 && due(); --count) {
+    const Bytes timer = state_.first_timer;
+    const Bytes prefix = rows_.key(Table::timer);
+    const auto next = rows_.check(object_.scan(prefix + timer + '\0', prefix_end(prefix), 1));
+    state_.first_timer = next.empty() ? Bytes() : next[0].key.substr(prefix.size());
+    rows_.erase(Table::timer, timer);
+    const uint64_t id = from_sortable(timer.substr(sizeof(uint64_t)));
+    if (const Bytes dedup_id = timer.substr(2 * sizeof(uint64_t)); dedup_id.empty()) {
+      --state_.delayed;
+      schedule(id, rows_.edit(id).attempt > 0);
+    } else {
+      --state_.seen;
+      if (rows_.read<SeenRow>(Table::seen, dedup_id).value_or(SeenRow{}).id == id)
+        rows_.erase(Table::seen, dedup_id);
+    }
+  }
+}
+
+void Backlog::sweep(uint32_t count) {
+  const Bytes end = generation_prefix(object_.name(), state_.generation);
+  for (const kv::KeyRecord& row : rows_.check(object_.scan(state_.sweep, end, count))) {
+    rows_.check(object_.erase(row.key));
+    state_.sweep = row.key;
+  }
+  if (rows_.check(object_.scan(state_.sweep, end, 1)).empty()) state_.sweep.clear();
+}
+
+void Backlog::maintain(uint32_t count) {
+  for (uint32_t left = count; left > 0 && state_.orphans.size > 0; --left) {
+    const uint64_t id = state_.orphans.tail;
+    rows_.unlink(state_.orphans, id);
+    settle(id, {.action = ASPEN_MUTANT("queue-drops-orphans") ? Action::ack : Action::retry,
+                .delay = kNoDelay,
+                .reason = "the taker ended or its visibility timeout expired"});
+  }
+  fire_timers(count);
+  if (!state_.sweep.empty()) sweep(count);
+}
+
+WallNs Backlog::next_due() const {
+  if (state_.orphans.size > 0 || !state_.sweep.empty()) return object_.now();
+  return state_.first_timer.empty() ? 0 : static_cast<WallNs>(from_sortable(state_.first_timer));
+}
+
+}  // namespace aspen::coord::queue

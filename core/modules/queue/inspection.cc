@@ -1,0 +1,147 @@
+// The operator's part of Queues: counts, dead letters and deletion.
+#include "core/module/series.h"
+#include "core/modules/queue/pipeline.h"
+#include "core/modules/queue/queues.h"
+#include "core/modules/queue/rows.h"
+
+namespace aspen::coord {
+namespace {
+
+constexpr uint32_t kHeadersPerPage = 1000;
+
+queue::Info describe_queue(std::string name, const Header& header, const queue::State& state) {
+  return {.name = std::move(name),
+          .ready = state.ready.size,
+          .delayed = state.delayed,
+          .blocked = state.blocked,
+          .in_flight = state.in_flight,
+          .dead = state.dead,
+          .bytes = state.bytes,
+          .takers = header.waiters,
+          .put = state.last_id,
+          .acked = state.acked,
+          .attempts_max = state.settings.attempts_max,
+          .items_max = state.settings.items_max};
+}
+
+Result<> add_queues(const kv::RangeReply& headers, std::vector<queue::Info>& queues) {
+  for (const kv::KeyRecord& row : headers.entries) {
+    ASPEN_TRY(const Header header, codec::decode<Header>(row.record.value, "object"));
+    if (header.kind != Kind::queue) continue;
+    ASPEN_TRY(const queue::State state, queue::decode_state(header.state));
+    if (state.exists) queues.push_back(describe_queue(row.key.substr(1), header, state));
+  }
+  return {};
+}
+
+}  // namespace
+
+rt::Task<Result<queue::Info>> Queues::info(rt::Cx& cx, std::string name) {
+  ASPEN_CO_TRY(const Header header, co_await client_.read(cx, Kind::queue, name));
+  ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
+  co_return describe_queue(std::move(name), header, state);
+}
+
+rt::Task<Result<std::vector<queue::Info>>> Queues::list(rt::Cx& cx, std::string after) {
+  const crypto::Membership& own = context_.identity.membership;
+  ASPEN_CO_CHECK(own.require_some(crypto::Permission::coordinate));
+  std::vector<queue::Info> queues;
+  for (const Bytes& prefix : own.prefixes(crypto::Permission::coordinate)) {
+    kv::RangeRequest rest{header_key(std::max(prefix, after + '\0')), prefix_end(header_key(prefix)),
+                          kHeadersPerPage};
+    while (queues.empty() && rest.start < rest.end) {
+      ASPEN_CO_TRY(const kv::RangeReply page, co_await context_.store->range(cx, rest));
+      ASPEN_CO_CHECK(add_queues(page, queues));
+      rest.start = page.more ? page.continuation : rest.end;
+    }
+  }
+  co_return queues;
+}
+
+// Reads one page of headers per second, however many objects there are.
+rt::Task<Result<>> Queues::sample(rt::Cx& cx) {
+  const Bytes first = header_key("");
+  kv::RangeRequest rest{first, prefix_end(first), kHeadersPerPage};
+  for (std::vector<queue::Info> found;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(kSecond));
+    const Result<kv::RangeReply> page = co_await context_.store->range_local(cx, rest);
+    if (!page || !add_queues(*page, found)) continue;
+    rest.start = page->continuation;
+    if (page->more && found.size() < module::kSeriesMax) continue;
+    found.resize(std::min(found.size(), module::kSeriesMax));
+    sampled_ = std::exchange(found, {});
+    rest.start = first;
+  }
+}
+
+rt::Task<Result<Queues::Items>> Queues::dead_letters(rt::Cx& cx, std::string name, uint64_t after) {
+  ASPEN_CO_TRY(const Header header, co_await client_.read(cx, Kind::queue, name));
+  ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
+  const Bytes prefix = queue::row_key(name, state.generation, queue::Table::dead);
+  kv::RangeRequest rest{prefix + sortable(after) + '\0', prefix_end(prefix), queue::kDeadLetterPage};
+  Items items;
+  for (bool more = state.dead > 0; more && items.empty();) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await context_.store->range(cx, rest));
+    for (const kv::KeyRecord& entry : page.entries) {
+      const Bytes id = entry.key.substr(prefix.size());
+      ASPEN_CO_TRY(queue::ItemRow row, codec::decode<queue::ItemRow>(entry.record.value, "dead letter"));
+      if (row.data.size() != row.size) {
+        const Bytes key = queue::row_key(name, state.generation, queue::Table::payload, id);
+        ASPEN_CO_TRY(kv::GetReply payload, co_await context_.store->get(cx, {key}));
+        if (!payload.record) continue;  // it was discarded meanwhile
+        row.data = std::move(payload.record->value);
+      }
+      items.push_back({from_sortable(id), std::move(row.data), row.key, row.attempt, 0, row.reason});
+    }
+    more = page.more;
+    rest.start = page.continuation;
+  }
+  co_return items;
+}
+
+rt::Task<Result<queue::Change>> Queues::move_dead(rt::Cx& cx, std::string name, uint64_t id, bool discard) {
+  ASPEN_CO_TRY(const Header header, co_await client_.read(cx, Kind::queue, name));
+  ASPEN_CO_TRY(const queue::State state, queue::decode_state(header.state));
+  const Bytes prefix = queue::row_key(name, state.generation, queue::Table::dead);
+  kv::RangeRequest rest{.start = prefix + sortable(id),
+                        .end = prefix + sortable(id != 0 ? id : state.last_id) + '\0',
+                        .limit = queue::kDeadLetterPage,
+                        .keys_only = true};
+  queue::Change change;
+  const auto move_page = [&]() -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await context_.store->range(cx, rest));
+    rest.start = page.more ? page.continuation : rest.end;
+    queue::Redrive redrive{.discard = discard};
+    for (const kv::KeyRecord& row : page.entries)
+      redrive.ids.push_back(from_sortable(row.key.substr(prefix.size())));
+    ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
+    ASPEN_CO_TRY(const queue::Outcome outcome, co_await line->submit(std::move(redrive))(cx));
+    change.items += outcome.count;
+    co_return Result<>();
+  };
+  while (state.dead > 0 && rest.start < rest.end) {
+    Result<> moved = co_await move_page();
+    if (!moved && change.items > 0) moved.error().applied = Applied::MAYBE;
+    ASPEN_CO_CHECK(moved);
+  }
+  if (id != 0 && change.items == 0)
+    co_return aspen::fail(Code::NOT_FOUND, "queue {} has no dead letter {}", name, id);
+  co_return change;
+}
+
+rt::Task<Result<queue::Change>> Queues::redrive(rt::Cx& cx, std::string name, uint64_t id) {
+  return move_dead(cx, std::move(name), id, false);
+}
+
+rt::Task<Result<queue::Change>> Queues::discard(rt::Cx& cx, std::string name, uint64_t id) {
+  return move_dead(cx, std::move(name), id, true);
+}
+
+rt::Task<Result<>> Queues::erase(rt::Cx& cx, std::string name) {
+  ASPEN_CO_CHECK(co_await client_.run(cx, queue::make_step(name, queue::Delete{})));
+  ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
+  line->close_takers();  // their claims would keep the name in use
+  co_return co_await line->drain(cx);
+}
+
+}  // namespace aspen::coord

@@ -1,0 +1,167 @@
+#include "core/modules/queue/queues.h"
+
+#include "core/module/series.h"
+#include "core/modules/queue/pipeline.h"
+#include "core/modules/queue/worker.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::coord {
+namespace {
+
+constexpr DurationNs kQueueDrainTime = 2 * kSecond;  // for unsent acks, when the node closes
+
+queue::Settings settings_of(const auto& options) {
+  return {options.attempts_max, options.items_max, options.backoff, options.dedup_window};
+}
+
+// Also fills in the defaults of `options`.
+Result<queue::Take> make_take(queue::TakeOptions& options) {
+  if (options.count_max == 0) options.count_max = 1;
+  if (options.visibility == 0) options.visibility = queue::kVisibilityDefault;
+  if (options.count_max > queue::kBatchItemsMax)
+    return fail(Code::LIMIT_EXCEEDED, "cannot take {} items at a time; at most {}", options.count_max,
+                queue::kBatchItemsMax);
+  if (options.visibility < limits::kLeaseTtlMin || options.visibility > limits::kLeaseTtlMax)
+    return fail(Code::INVALID_ARGUMENT, "the visibility timeout is {} ms; it must be 100 ms to 365 days",
+                options.visibility / kMillisecond);
+  ASPEN_CHECK(queue::check(settings_of(options)));
+  return queue::Take{options.count_max, settings_of(options)};
+}
+
+}  // namespace
+
+rt::Task<Result<>> Queues::start(rt::Cx& /*cx*/) {
+  if (has_replica_)
+    sampler_ = context_.background.spawn("queue metrics", [this](rt::Cx& task) { return sample(task); });
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Queues::stop(rt::Cx& cx) {
+  stopped_ = true;
+  const rt::CancelReason reason{rt::CancelKind::shutdown, "the node is closing"};
+  if (sampler_) sampler_->cancel(reason);
+  auto pipelines = std::exchange(pipelines_, {});
+  std::ignore = co_await rt::timeout(cx, kQueueDrainTime, [&pipelines](rt::Cx& task) -> rt::Task<Result<>> {
+    for (const auto& [key, running] : pipelines) {
+      if (key.second == Side::consumer) ASPEN_CO_CHECK(co_await running.first->drain(task));
+    }
+    co_return Result<>();
+  });
+  for (auto& [key, running] : pipelines) running.second.cancel(reason);
+  co_return Result<>();
+}
+
+module::Counters Queues::status() const {
+  module::Counters counters{{"workers", workers_.size()}, {"handlers_running", 0}};
+  for (const auto& [id, worker] : workers_) counters["handlers_running"] += worker->running();
+  for (const queue::Info& info : sampled_) {
+    counters[module::series("ready", "queue", info.name)] = info.ready;
+    counters[module::series("in_flight", "queue", info.name)] = info.in_flight;
+    counters[module::series("dead", "queue", info.name)] = info.dead;
+    counters[module::series("acked_total", "queue", info.name)] = info.acked;
+  }
+  return counters;
+}
+
+Result<Queues::PipelinePtr> Queues::pipeline(const std::string& name, Side side) {
+  const std::pair key(name, side);
+  if (const auto found = pipelines_.find(key); found != pipelines_.end()) return found->second.first;
+  if (stopped_) return std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing"));
+  ASPEN_CHECK(client_.check(Kind::queue, name));
+  if (pipelines_.size() >= queue::kPipelinesMax)
+    return aspen::fail(Code::OVERLOADED, "this node uses {} queues at once; try again later",
+                       queue::kPipelinesMax);
+  const auto sibling = pipelines_.find({name, side == Side::producer ? Side::consumer : Side::producer});
+  auto made = std::make_shared<queue::Pipeline>(
+      client_, name, sibling != pipelines_.end() ? sibling->second.first.get() : nullptr);
+  auto task = context_.background.spawn("queue", [this, key, made](rt::Cx& cx) -> rt::Task<Result<>> {
+    const Result<> ended = co_await made->run(cx);
+    pipelines_.erase(key);
+    co_return ended;
+  });
+  pipelines_.try_emplace(key, made, std::move(task));
+  return made;
+}
+
+module::Ordered<queue::Change> Queues::put(const std::string& name, std::vector<Bytes> items,
+                                           queue::PutOptions options) {
+  const queue::Settings settings = settings_of(options);
+  queue::Put put{std::move(items), options.delay, std::move(options.key), std::move(options.dedup_id),
+                 settings};
+  const auto line = queue::check(put) ? pipeline(name, Side::producer) : forward_error(queue::check(put));
+  if (!line) return module::ready<queue::Change>(std::unexpected(line.error()));
+  return [sent = (*line)->submit(std::move(put))](rt::Cx& cx) mutable -> rt::Task<Result<queue::Change>> {
+    ASPEN_CO_TRY(const queue::Outcome outcome, co_await sent(cx));
+    co_return queue::Change{outcome.first_id, outcome.count};
+  };
+}
+
+rt::Task<Result<Queues::Items>> Queues::take(rt::Cx& cx, std::string name, queue::TakeOptions options) {
+  ASPEN_CO_TRY(const queue::Take take, make_take(options));
+  ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
+  ASPEN_CO_TRY(queue::Outcome outcome, co_await line->wait_and_take(cx, take, options.visibility));
+  co_return std::move(outcome.items);
+}
+
+rt::Task<Result<Queues::Items>> Queues::try_take(rt::Cx& cx, std::string name, queue::TakeOptions options) {
+  ASPEN_CO_TRY(const queue::Take take, make_take(options));
+  ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
+  ASPEN_CO_TRY(queue::Outcome outcome, co_await line->submit(take, options.visibility)(cx));
+  co_return std::move(outcome.items);
+}
+
+module::Ordered<> Queues::ack(const std::string& name, const std::vector<std::string>& receipts) {
+  return nack(name, receipts, queue::Action::ack, {}, 0);
+}
+
+module::Ordered<> Queues::nack(const std::string& name, const std::vector<std::string>& receipts,
+                               queue::Action action, std::string reason, DurationNs delay) {
+  Result<queue::Settle> settle = queue::make_settle(receipts, action, delay, std::move(reason));
+  const auto line = settle ? pipeline(name, Side::consumer) : std::unexpected(settle.error());
+  if (!line) return module::ready<void>(std::unexpected(line.error()));
+  return [sent = (*line)->submit(*std::move(settle))](rt::Cx& cx) mutable -> rt::Task<Result<>> {
+    ASPEN_CO_CHECK(co_await sent(cx));
+    co_return Result<>();
+  };
+}
+
+rt::Task<Result<uint64_t>> Queues::work(rt::Cx& cx, std::string name, queue::TakeOptions options) {
+  ASPEN_CO_TRY(queue::Take probe, make_take(options));
+  probe.count = 0;  // reports a wrong name now, to the caller
+  ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
+  ASPEN_CO_CHECK(co_await line->submit(probe, options.visibility)(cx));
+  if (workers_.size() >= queue::kWorkersMax)
+    co_return aspen::fail(Code::LIMIT_EXCEEDED, "this node has {} workers; close some", queue::kWorkersMax);
+  workers_[++last_worker_] = std::make_shared<queue::Worker>(*this, std::move(name), options);
+  co_return last_worker_;
+}
+
+rt::Task<Result<Queues::Items>> Queues::next_items(rt::Cx& cx, uint64_t worker) {
+  if (!workers_.contains(worker)) co_return Items();
+  const std::shared_ptr<queue::Worker> kept = workers_[worker];
+  co_return co_await kept->next(cx);
+}
+
+void Queues::answer(uint64_t worker, uint64_t token, queue::Action action, std::string reason) {
+  const auto found = workers_.find(worker);
+  if (found == workers_.end()) return;
+  found->second->answer(token, action, std::move(reason));
+  if (found->second->ended()) workers_.erase(found);
+}
+
+void Queues::finish(uint64_t worker, uint64_t token) {
+  answer(worker, token, queue::Action::ack, {});
+}
+
+void Queues::fail(uint64_t worker, uint64_t token, std::string reason) {
+  answer(worker, token, queue::Action::retry, std::move(reason));
+}
+
+void Queues::close_worker(uint64_t worker) {
+  const auto found = workers_.find(worker);
+  if (found == workers_.end()) return;
+  found->second->close();
+  if (found->second->ended()) workers_.erase(found);
+}
+
+}  // namespace aspen::coord

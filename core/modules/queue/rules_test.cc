@@ -1,0 +1,203 @@
+#include <gtest/gtest.h>
+
+#include "core/base/codes.h"
+#include "core/modules/queue/rows.h"
+#include "core/node/test_machine.h"
+
+namespace aspen::coord::queue {
+namespace {
+
+class QueueRules : public testing::Test, public TestMachine {
+ public:
+  Result<StepReply> send(const Request& request, ClaimId id = {}) {
+    Step step = make_step("q", request);
+    step.claim = id;
+    return run(step);
+  }
+  ClaimId enter(const Request& request) {
+    const ClaimId id{grant(), 1};
+    EXPECT_TRUE(send(request, id));
+    return id;
+  }
+  Outcome one(Operation operation) {
+    return codec::decode<Reply>(send(Batch{{std::move(operation)}}).value().data, "reply")
+        .value()
+        .outcomes.at(0);
+  }
+  // The data of the items, concatenated.
+  Bytes take(uint32_t count = 100) {
+    Bytes all;
+    taken.clear();
+    for (const Item& item : one(Take{.count = count, .taker = taker}).items) {
+      all += item.data;
+      taken.push_back({item.id, item.token});
+    }
+    return all;
+  }
+  Code settle(Action action) {
+    const Outcome outcome = one(Settle{taken, action});
+    return outcome.refusal ? outcome.refusal->code : Code::OK;
+  }
+  void lose_taker() {
+    expire(taker.lease);
+    advance();
+    taker = enter(Open{});
+  }
+  // A waiter with a taker of its own.
+  ClaimId wait(uint32_t count = 1) {
+    const ClaimId own = enter(Open{});
+    const Outcome outcome = one(Take{.count = count, .taker = own, .waiter = 2});
+    EXPECT_EQ(outcome.position, machine->applied());
+    return {own.lease, 2};
+  }
+  // The data of the items that were handed to it, each followed by its attempt.
+  Bytes handed(ClaimId waiter) const {
+    const std::optional<Claim> found = claim(waiter, "q");
+    if (!found || found->waiting) return {};
+    const Reply grant = codec::decode<Reply>(found->data, "grant").value();
+    Bytes all;
+    for (const Item& item : grant.outcomes.at(0).items) all += item.data + std::to_string(item.attempt);
+    return all;
+  }
+  State state() const {
+    const auto row =
+        machine->get({header_key("q")}, kv::Keyspace::system).value().record.value_or(kv::Record{});
+    return decode_state(codec::decode<Header>(row.value, "header").value().state).value();
+  }
+
+  ClaimId taker = enter(Open{});
+  std::vector<Receipt> taken;
+};
+
+TEST_F(QueueRules, ASecondAckIsRefusedWithItsWholeBatch) {
+  one(Put{{"a", "b", "c"}});
+  EXPECT_EQ(take(1), "a");
+  EXPECT_EQ(settle(Action::ack), Code::OK);
+  const Receipt old = taken[0];
+  EXPECT_EQ(take(), "bc");
+  for (const Receipt wrong : {old, taken[0]}) {
+    taken.push_back(wrong);
+    EXPECT_EQ(settle(Action::ack), code::FENCED);
+    taken.pop_back();
+  }
+  EXPECT_EQ(state().in_flight, 2);
+}
+
+TEST_F(QueueRules, AStuckKeyDelaysNoOtherKey) {
+  one(Put{.items = {"a", "b"}, .key = "stuck"});
+  one(Put{.items = {"1", "2"}, .key = "other"});
+  one(Put{{"z"}});
+  EXPECT_EQ(take(1), "a");
+  settle(Action::retry);
+  EXPECT_EQ(take(1), "1");
+  settle(Action::ack);
+  EXPECT_EQ(take(), "2z");
+  advance(kBackoffDefault);
+  EXPECT_EQ(take(), "a");
+  settle(Action::reject);
+  EXPECT_EQ(take(), "b");
+}
+
+TEST_F(QueueRules, DelaysAndTheDoublingBackoffAreNeverCutShort) {
+  one(Put{.items = {"late"}, .delay = 3600 * kSecond});
+  one(Put{.items = {"a"}, .delay = kSecond});
+  for (const DurationNs delay : {kSecond, kBackoffDefault, 2 * kBackoffDefault, 4 * kBackoffDefault}) {
+    advance(delay - 1);
+    EXPECT_EQ(take(), "");
+    advance(1);
+    EXPECT_EQ(take(), "a");
+    settle(Action::retry);
+  }
+}
+
+TEST_F(QueueRules, ItemsThatKillTheirTakersBecomeDeadLetters) {
+  one(Put{.items = {"a", "b"}, .settings = {.attempts_max = 2}});
+  EXPECT_EQ(take(), "ab");
+  settle(Action::release);
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_EQ(take(), "ab");
+    lose_taker();
+    EXPECT_EQ(settle(Action::ack), code::FENCED);
+  }
+  EXPECT_EQ(take(), "");
+  EXPECT_EQ(one(Redrive{{2, 7}}).count, 1);
+  EXPECT_EQ(take(), "b");
+  EXPECT_EQ(state().dead, 1);
+}
+
+TEST_F(QueueRules, DeduplicatesWithinTheWindowAndRefusesWhenFull) {
+  const Put put{.items = {"a"}, .dedup_id = "id", .settings = {.items_max = 2}};
+  one(put);
+  advance(kDedupWindowDefault - 1);
+  EXPECT_EQ(one(put).first_id, 1);
+  advance(1);
+  EXPECT_EQ(one(put).first_id, 2);
+  advance(2 * kSecond);  // the first expiry must not erase the second put's id
+  EXPECT_EQ(one(put).first_id, 2);
+  const auto before = rows();
+  EXPECT_TRUE(one(Put{{"b"}}).refusal);
+  EXPECT_TRUE(rows() == before);
+}
+
+TEST_F(QueueRules, APutHandsItsItemsToTheFirstLivingWaiterInTheSameEntry) {
+  const std::array line{wait(), wait(2), wait()};
+  expire(line[0].lease);
+  one(Put{{"a", "b"}});
+  EXPECT_EQ(handed(line[0]), "");
+  EXPECT_EQ(handed(line[1]), "a1b1");
+  EXPECT_EQ(handed(line[2]), "");
+  EXPECT_EQ(take(), "");
+  one(Leave{line[1]});
+  EXPECT_EQ(state().in_flight, 2);
+}
+
+TEST_F(QueueRules, AWaiterThatLeavesOrIsRecalledCostsNoAttemptButOneThatDiesDoes) {
+  const std::array line{wait(), wait(), wait(), wait()};
+  one(Put{{"a"}});
+  one(Leave{line[0], 1});
+  EXPECT_EQ(handed(line[1]), "a1");
+  const Bytes key = claim_key(line[1], "q");
+  ASSERT_TRUE(write({extension().recall(key, codec::encode(claim(line[1], "q").value())).value()}));
+  EXPECT_EQ(handed(line[2]), "a1");
+  expire(line[2].lease);
+  advance();
+  EXPECT_EQ(handed(line[3]), "a2");
+}
+
+TEST_F(QueueRules, AWaiterThatItsOwnEntryServesWaitsFromTheEntryBefore) {
+  const Batch batch{{Take{.count = 1, .taker = taker, .waiter = 2}, Put{{"a"}}}};
+  const Reply reply = codec::decode<Reply>(send(batch).value().data, "reply").value();
+  EXPECT_EQ(reply.outcomes.at(0).position, machine->applied() - 1);
+  EXPECT_EQ(handed({taker.lease, 2}), "a1");
+}
+
+TEST_F(QueueRules, TicksServeTheWaitersThatOneEntryCannot) {
+  std::vector<ClaimId> line(kBatchItemsMax);
+  for (ClaimId& waiter : line) waiter = wait();
+  one(Put{std::vector<Bytes>(line.size(), "a")});
+  EXPECT_EQ(handed(line.back()), "");
+  EXPECT_EQ(take(), "");
+  advance();
+  for (const ClaimId waiter : line) ASSERT_EQ(handed(waiter), "a1");
+}
+
+TEST_F(QueueRules, LargeBatchesSurviveTheirTakerAndDeleteLeavesNoRow) {
+  const Put put{std::vector<Bytes>(kBatchItemsMax, Bytes(600, 'x'))};
+  one(put);
+  take(kBatchItemsMax);
+  lose_taker();
+  EXPECT_EQ(take(kBatchItemsMax).size(), 600 * kBatchItemsMax);
+  EXPECT_TRUE(std::ranges::is_sorted(taken, {}, &Receipt::id));
+  ASSERT_TRUE(send(Delete{}));
+  one(Put{.items = {"new"}, .key = "k", .dedup_id = "d"});
+  EXPECT_EQ(settle(Action::ack), code::FENCED);
+  lose_taker();
+  EXPECT_EQ(take(), "new");
+  ASSERT_TRUE(send(Delete{}));
+  one(Close{taker});
+  advance();
+  EXPECT_EQ(rows().size(), 0);
+}
+
+}  // namespace
+}  // namespace aspen::coord::queue

@@ -1,0 +1,55 @@
+#include "core/modules/queue/worker.h"
+
+#include "core/modules/queue/pipeline.h"
+
+namespace aspen::coord::queue {
+
+rt::Task<Result<std::vector<Item>>> Worker::next(rt::Cx& cx) {
+  while (!ended()) {
+    if (closed_ || taking_ != nullptr || running() >= options_.count_max) {
+      ASPEN_CO_CHECK(co_await changed_.wait(cx));
+      continue;
+    }
+    Result<std::vector<Item>> items = co_await take(cx);
+    for (size_t i = 0; items && i < items->size(); ++i) {
+      const Item& item = (*items)[i];
+      receipts_[item.token] = item.receipt;
+      if (closed_) answer(item.token, Action::release, {});
+    }
+    if (closed_) continue;
+    // The limit is that of held items, which running handlers will acknowledge.
+    if (items || (!items.error().retryable() && items.error().code != Code::LIMIT_EXCEEDED)) co_return items;
+    ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
+  }
+  co_return std::vector<Item>();
+}
+
+rt::Task<Result<std::vector<Item>>> Worker::take(rt::Cx& cx) {
+  rt::Region region(cx);
+  taking_ = &region;
+  auto task = region.spawn("worker take", [this](rt::Cx& own) {
+    TakeOptions options = options_;
+    options.count_max -= static_cast<uint32_t>(running());
+    return queues_.take(own, name_, options);
+  });
+  auto outcome = co_await task.wait(cx);
+  co_await region.close();
+  taking_ = nullptr;
+  changed_.notify_all();
+  co_return std::move(outcome).result();
+}
+
+void Worker::answer(uint64_t token, Action action, std::string reason) {
+  const auto item = receipts_.extract(token);
+  // It is sent without being awaited. FENCED would mean that the handler or another worker has dealt with it.
+  if (item) std::ignore = queues_.nack(name_, {item.mapped()}, action, std::move(reason), 0);
+  changed_.notify_all();
+}
+
+void Worker::close() {
+  closed_ = true;
+  if (taking_ != nullptr) taking_->cancel({rt::CancelKind::shutdown, "the worker is closed"});
+  changed_.notify_all();
+}
+
+}  // namespace aspen::coord::queue

@@ -1,0 +1,38 @@
+// Takes items for a program's handler. It takes only as many as it has free slots, so no item waits in a busy
+// worker while another worker is idle.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/queue/queues.h"
+#include "core/rt/notify.h"
+
+namespace aspen::coord::queue {
+
+class Worker {
+ public:
+  // `options.count_max` is the concurrency.
+  Worker(Queues& queues, std::string name, const TakeOptions& options)
+      : queues_(queues), name_(std::move(name)), options_(options) {}
+
+  // Empty once it has ended.
+  rt::Task<Result<std::vector<Item>>> next(rt::Cx& cx);
+  void answer(uint64_t token, Action action, std::string reason);
+  void close();
+
+  size_t running() const { return receipts_.size(); }
+  bool ended() const { return closed_ && receipts_.empty(); }
+
+ private:
+  rt::Task<Result<std::vector<Item>>> take(rt::Cx& cx);
+
+  Queues& queues_;
+  const std::string name_;
+  const TakeOptions options_;
+  std::map<uint64_t, std::string> receipts_;  // of unanswered items, by token
+  rt::Region* taking_ = nullptr;
+  rt::Notify changed_;
+  bool closed_ = false;
+};
+
+}  // namespace aspen::coord::queue

@@ -1,0 +1,113 @@
+#include "core/modules/relay/forwarder.h"
+
+#include "core/base/mutant.h"
+#include "core/module/module.h"
+
+namespace aspen::relay {
+namespace {
+
+// From path[position] to the sender.
+net::Route way_back(const std::vector<NodeId>& path, size_t position) {
+  return {path.front(), {path.rend() - static_cast<ptrdiff_t>(position), path.rend() - 1}};
+}
+
+bool has_loop(const std::vector<NodeId>& path) {
+  return std::ranges::any_of(path, [&](const NodeId& node) { return std::ranges::count(path, node) > 1; });
+}
+
+}  // namespace
+
+Forwarder::Forwarder(Host& host, Listener listener)
+    : host_(host),
+      listener_(std::move(listener)),
+      burst_bytes_(std::max(host.settings.bytes_per_second / 10, kBytesPerSecondMin)),
+      bandwidth_(host.executor, {.tokens = host.settings.bytes_per_second, .burst = burst_bytes_}),
+      dials_(host.executor, {.tokens = kDialsPerSecond, .burst = kDialsPerSecond}) {}
+
+void Forwarder::transmit(net::Connection& next, BytesView datagram) {
+  next.needed_until = host_.executor.now() + kNeededTime;
+  const bool full = host_.paths.datagrams_queued(next.peer()) >= kQueuedPacketsMax;
+  if (full || !next.send_datagram(module::kRelay, datagram)) ++host_.statistics.dropped_packets;
+}
+
+void Forwarder::send(const net::Route& route, Body body) {
+  net::Connection* next = host_.direct(route.relayed() ? route.relays.front() : route.peer);
+  if (next == nullptr) return;
+  // If relays dialed for each other, two of them could keep dialing a dead node forever.
+  Envelope envelope{{}, !host_.settings.relay, body};
+  envelope.path.reserve(route.relays.size() + 2);
+  envelope.path.push_back(host_.self);
+  envelope.path.insert(envelope.path.end(), route.relays.begin(), route.relays.end());
+  envelope.path.push_back(route.peer);
+  transmit(*next, codec::encode(envelope));
+}
+
+void Forwarder::send_packet(const net::Route& route, BytesView packet) {
+  if (packet.size() <= net::kRelayedPacketBytes) return send(route, Packet{.bytes = packet});
+  ++splits_;
+  send(route, Packet{Packet::Part::first, splits_, packet.substr(0, packet.size() / 2)});
+  send(route, Packet{Packet::Part::second, splits_, packet.substr(packet.size() / 2)});
+}
+
+void Forwarder::receive(net::Connection& from, BytesView datagram) {
+  const Result<Envelope> envelope = codec::decode<Envelope>(datagram, "relay envelope");
+  if (!envelope) return void(++host_.statistics.invalid_packets);
+  const std::vector<NodeId>& path = envelope->path;
+  const auto position = static_cast<size_t>(std::ranges::find(path, host_.self) - path.begin());
+  if (position == 0 || position == path.size() || path[position - 1] != from.peer() || has_loop(path)) {
+    return void(++host_.statistics.invalid_packets);
+  }
+  // Paths inside paths would get around the hop limit. A closed connection still brings its node's farewells.
+  if (from.connected() && host_.relayed(from.peer())) return;
+  from.needed_until = host_.executor.now() + kNeededTime;
+  if (position + 1 < path.size()) return forward(*envelope, position, datagram);
+  const net::Route route = way_back(path, position);
+  if (const auto* refusal = std::get_if<Refusal>(&envelope->body)) return listener_.refused(route, *refusal);
+  if (!route.relayed()) return void(++host_.statistics.invalid_packets);
+  if (const auto* probe = std::get_if<Probe>(&envelope->body)) return listener_.probed(route, *probe);
+  unpack(route, std::get<Packet>(envelope->body));
+}
+
+void Forwarder::forward(const Envelope& envelope, size_t position, BytesView datagram) {
+  const bool willing = host_.settings.relay;
+  const NodeId& to = envelope.path[position + 1];
+  if (net::Connection* next = willing ? host_.direct(to) : nullptr) {
+    if (!within_rate(datagram.size())) return void(++host_.statistics.dropped_packets);
+    ++host_.statistics.forwarded_packets;
+    host_.statistics.forwarded_bytes += datagram.size();
+    return transmit(*next, datagram);
+  }
+  ++host_.statistics.refused_packets;
+  if (std::holds_alternative<Refusal>(envelope.body)) return;
+  if (willing && envelope.may_dial && host_.endpoint.find(to) == nullptr && dials_.try_acquire()) {
+    host_.directory.dial(to);
+  }
+  send(
+      way_back(envelope.path, position),
+      Refusal{envelope.path.back(), willing ? Refusal::Reason::not_connected : Refusal::Reason::not_a_relay});
+}
+
+// The reserve keeps one bulk transfer from starving everybody's acknowledgements and keep-alives.
+bool Forwarder::within_rate(size_t bytes) {
+  if (ASPEN_MUTANT("relay-ignores-its-rate")) return true;
+  const uint64_t reserve = bytes > kSmallDatagramBytes ? burst_bytes_ / 4 : 0;
+  return bandwidth_.available() >= bytes + reserve && bandwidth_.try_acquire(bytes);
+}
+
+void Forwarder::unpack(const net::Route& route, const Packet& packet) {
+  if (packet.part == Packet::Part::whole) return host_.paths.receive_via(route, packet.bytes);
+  const auto other = std::ranges::find_if(halves_, [&](const Half& half) {
+    return half.number == packet.number && half.part != packet.part && half.sender == route.peer;
+  });
+  if (other == halves_.end()) {
+    if (halves_.size() == kHalvesMax) halves_.pop_front();
+    halves_.push_back({route.peer, packet.number, packet.part, Bytes(packet.bytes)});
+    return;
+  }
+  Bytes whole = std::move(other->bytes);
+  halves_.erase(other);
+  whole.insert(packet.part == Packet::Part::first ? 0 : whole.size(), packet.bytes);
+  host_.paths.receive_via(route, whole);
+}
+
+}  // namespace aspen::relay

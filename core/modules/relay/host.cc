@@ -1,0 +1,29 @@
+#include "core/modules/relay/host.h"
+
+#include "core/base/printable.h"
+
+namespace aspen::relay {
+
+Result<Settings> Settings::from(const module::NetworkOptions& options) {
+  Settings settings{.relay = options.relay, .punch = options.nat != "off"};
+  if (const uint64_t rate = options.relay_bytes_per_second; rate != 0) {
+    if (rate < kBytesPerSecondMin || rate > kBytesPerSecondMax) {
+      return fail(Code::INVALID_ARGUMENT, "a relay's rate is {} to {} bytes per second, not {}",
+                  kBytesPerSecondMin, kBytesPerSecondMax, rate);
+    }
+    settings.bytes_per_second = rate;
+  }
+  if (options.nat == "open") {
+    settings.nat = mesh::NatClass::open;
+  } else if (options.nat == "cone") {
+    settings.nat = mesh::NatClass::cone;
+  } else if (options.nat == "symmetric") {
+    settings.nat = mesh::NatClass::symmetric;
+  } else if (!options.nat.empty() && options.nat != "auto" && settings.punch) {
+    return fail(Code::INVALID_ARGUMENT, "`nat` must be auto, open, cone, symmetric or off, not \"{}\"",
+                printable_message(options.nat.substr(0, 32)));
+  }
+  return settings;
+}
+
+}  // namespace aspen::relay

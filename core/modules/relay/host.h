@@ -1,0 +1,72 @@
+// What the parts of this module share: the endpoint, the settings, the mesh's knowledge and the counters.
+#pragma once
+
+#include <set>
+
+#include "core/module/network_options.h"
+#include "core/modules/mesh/types.h"
+#include "core/modules/relay/limits.h"
+#include "core/net/endpoint.h"
+#include "core/net/paths.h"
+#include "core/rt/executor.h"
+
+namespace aspen::relay {
+
+struct Settings {
+  bool relay = false;
+  uint64_t bytes_per_second = kBytesPerSecondDefault;
+  mesh::NatClass nat = mesh::NatClass::unknown;  // unknown: detect it
+  bool punch = true;
+
+  // Errors: INVALID_ARGUMENT.
+  static Result<Settings> from(const module::NetworkOptions& options);
+};
+
+// The mesh, as far as relays need it.
+class Directory {
+ public:
+  // The other live nodes that forward packets.
+  virtual const std::set<NodeId>& relays() const = 0;
+  virtual std::vector<NodeId> home_relays(const NodeId& node) const = 0;
+  virtual std::vector<std::string> addresses(const NodeId& node) const = 0;
+  // Does nothing if no address is known.
+  virtual void dial(const NodeId& node) = 0;
+  virtual void publish(mesh::Reach reach) = 0;
+
+ protected:
+  ~Directory() = default;
+};
+
+struct Statistics {
+  uint64_t forwarded_packets = 0;
+  uint64_t forwarded_bytes = 0;
+  uint64_t dropped_packets = 0;  // over the bandwidth limit, or for a full queue
+  uint64_t refused_packets = 0;
+  uint64_t invalid_packets = 0;  // malformed, forged or over the hop limit
+  uint64_t fallbacks = 0;
+  uint64_t punch_attempts = 0;
+  uint64_t punch_successes = 0;
+};
+
+struct Host {
+  rt::Executor& executor;
+  net::Endpoint& endpoint;
+  net::Paths& paths;
+  Directory& directory;
+  NodeId self;
+  Settings settings;
+  Statistics statistics = {};
+
+  // Requires: the peer is connected.
+  bool relayed(const NodeId& peer) const {
+    const net::Route* route = paths.route(peer);
+    return route != nullptr && route->relayed();
+  }
+  // Null unless the peer is connected without a relay. Only such connections carry relayed packets.
+  net::Connection* direct(const NodeId& peer) const {
+    net::Connection* connection = endpoint.find(peer);
+    return connection != nullptr && !relayed(peer) ? connection : nullptr;
+  }
+};
+
+}  // namespace aspen::relay

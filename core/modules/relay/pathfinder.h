@@ -1,0 +1,62 @@
+// Finds a relayed path to a peer, when a dial gets no answer or when a connection falls silent.
+//
+// A dial races one handshake per path. A silent connection sends a round of probes, one per path, every
+// kRetryPeriod. The peer moves to the path of a round's first probe and answers on it, and then this side
+// moves too. Probes carry a proof, so no third node can redirect a connection.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/relay/forwarder.h"
+#include "core/modules/relay/neighbours.h"
+
+namespace aspen::relay {
+
+class Pathfinder {
+ public:
+  // `moved` runs after a connection has moved to a relay, or to another one.
+  Pathfinder(Host& host, Neighbours& neighbours, Forwarder& forwarder,
+             std::function<void(const NodeId&)> moved)
+      : host_(host), neighbours_(neighbours), forwarder_(forwarder), moved_(std::move(moved)) {}
+
+  void dial_began(const NodeId& peer);
+  std::string describe_dial(const NodeId& peer) const;
+  // Forgets the peer's dial or connection.
+  void forget(const NodeId& peer) { searches_.erase(peer); }
+  // Requires: the peer is connected.
+  void path_failed(const NodeId& peer);
+  void receive(const net::Route& route, const Probe& probe);
+  void receive(const net::Route& route, const Refusal& refusal);
+
+ private:
+  using Relays = std::vector<NodeId>;
+  struct Attempt {
+    Relays relays;
+    std::optional<Refusal::Reason> refused = {};
+  };
+  struct Search {
+    Search(Pathfinder& owner, const NodeId& peer)
+        : timer(owner.host_.executor, [&owner, peer] { owner.advance(peer); }) {}
+    TimeNs began = 0;
+    std::vector<Attempt> attempts;  // of a dial
+    // The latest round of probes that was sent, that was answered, and that the peer sent.
+    uint64_t sent = 0;
+    uint64_t answered = 0;
+    uint64_t received = 0;
+    rt::Timer timer;
+  };
+
+  Search& search_for(const NodeId& peer) { return searches_.try_emplace(peer, *this, peer).first->second; }
+  std::vector<Relays> candidates(const NodeId& peer, bool two_hops);
+  void advance(NodeId peer);
+  Bytes proof(const net::Route& route, bool outgoing, bool answer, uint64_t round) const;
+  void send_probe(const net::Route& route, bool answer, uint64_t round);
+
+  Host& host_;
+  Neighbours& neighbours_;
+  Forwarder& forwarder_;
+  std::function<void(const NodeId&)> moved_;
+  std::map<NodeId, Search> searches_;
+};
+
+}  // namespace aspen::relay

@@ -1,0 +1,53 @@
+#include "core/modules/relay/traversal.h"
+
+namespace aspen::relay {
+
+Traversal::Traversal(rt::Executor& executor, net::Endpoint& endpoint, Directory& directory,
+                     const NodeId& self, const Settings& settings)
+    : host_{executor, endpoint, *endpoint.paths(), directory, self, settings},
+      forwarder_(host_,
+                 {[this](const net::Route& route, const Probe& probe) { pathfinder_.receive(route, probe); },
+                  [this](const net::Route& route, const Refusal& why) { pathfinder_.receive(route, why); }}),
+      pathfinder_(host_, neighbours_, forwarder_, [this](const NodeId& peer) { path_changed(peer); }) {
+  host_.paths.set_owner(*this);
+}
+
+void Traversal::receive_nat(net::Connection& from, BytesView datagram) {
+  const Result<NatMessage> message = codec::decode<NatMessage>(datagram, "NAT message");
+  if (!message) return void(++host_.statistics.invalid_packets);
+  if (!from.connected()) return;
+  if (const auto* observe = std::get_if<Observe>(&*message)) neighbours_.receive(from, *observe);
+  if (const auto* observed = std::get_if<Observed>(&*message)) neighbours_.receive(from, *observed);
+  if (const auto* punch = std::get_if<Punch>(&*message)) puncher_.receive(from, *punch);
+}
+
+size_t Traversal::relayed_connections() const {
+  return static_cast<size_t>(
+      std::ranges::count_if(routed_, [this](auto& peer) { return host_.relayed(peer); }));
+}
+
+void Traversal::connected(const NodeId& peer) {
+  pathfinder_.forget(peer);
+  path_changed(peer);
+}
+
+void Traversal::path_changed(const NodeId& peer) {
+  neighbours_.connection_changed(peer);
+  if (!host_.relayed(peer)) return;
+  routed_.insert(peer);
+  puncher_.relayed(peer);
+}
+
+void Traversal::ended(const NodeId& peer) {
+  routed_.erase(peer);
+  pathfinder_.forget(peer);
+  puncher_.forget(peer);
+  neighbours_.connection_changed(peer);
+  // Those who were reached through it need not wait for their silence.
+  for (const NodeId& other : routed_) {
+    if (host_.relayed(other) && host_.paths.route(other)->relays.front() == peer)
+      pathfinder_.path_failed(other);
+  }
+}
+
+}  // namespace aspen::relay

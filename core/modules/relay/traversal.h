@@ -1,0 +1,47 @@
+// Relays and NAT traversal for one QUIC endpoint: hands the endpoint's events and datagrams to the parts.
+//
+// Lifetime: outlives the endpoint. Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/relay/pathfinder.h"
+#include "core/modules/relay/puncher.h"
+
+namespace aspen::relay {
+
+class Traversal final : private net::PathOwner {
+ public:
+  // Requires: endpoint.paths() is not null, and nothing has been dialed.
+  Traversal(rt::Executor& executor, net::Endpoint& endpoint, Directory& directory, const NodeId& self,
+            const Settings& settings);
+
+  void receive_relay(net::Connection& from, BytesView datagram) { forwarder_.receive(from, datagram); }
+  void receive_nat(net::Connection& from, BytesView datagram);
+
+  const Host& host() const { return host_; }
+  Neighbours& neighbours() { return neighbours_; }
+  size_t relayed_connections() const;
+
+ private:
+  void dial_began(const NodeId& peer) override { pathfinder_.dial_began(peer); }
+  bool can_relay(const NodeId& /*peer*/) override { return neighbours_.knows_relays(); }
+  std::string describe_dial(const NodeId& peer) override { return pathfinder_.describe_dial(peer); }
+  void connected(const NodeId& peer) override;
+  void ended(const NodeId& peer) override;
+  void silent(const NodeId& peer) override { pathfinder_.path_failed(peer); }
+  void send_relayed(const net::Route& route, BytesView packet) override {
+    forwarder_.send_packet(route, packet);
+  }
+  void received_raw(BytesView packet, const net::Address& from, const net::Address& arrived_at) override {
+    puncher_.receive_knock(packet, from, arrived_at);
+  }
+  void path_changed(const NodeId& peer);
+
+  Host host_;
+  Neighbours neighbours_{host_};
+  Forwarder forwarder_;
+  Pathfinder pathfinder_;
+  Puncher puncher_{host_, neighbours_};
+  std::set<NodeId> routed_;  // connected peers that are relayed, or have been
+};
+
+}  // namespace aspen::relay

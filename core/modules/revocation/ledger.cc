@@ -1,0 +1,213 @@
+#include "core/modules/revocation/ledger.h"
+
+namespace aspen::revocation {
+
+// A backup is restored into a new network, in which the old network's revocations mean nothing.
+Bytes Ledger::area_key(std::string_view id) const {
+  return module::system_key(module::Area::revocation, context_.identity.network.view()).append(id);
+}
+
+Result<> Ledger::refresh() {
+  ASPEN_TRY(const kv::GetReply head, host_.get({area_key()}));
+  if (!head.record || head.record->mod_revision == revision_) return {};
+  std::set<std::string> ids;
+  kv::RangeRequest rest{.start = area_key() + '\0', .end = prefix_end(area_key())};
+  for (bool more = true; more;) {
+    ASPEN_TRY(const kv::RangeReply page, host_.range(rest));
+    for (const kv::KeyRecord& row : page.entries) {
+      ASPEN_TRY(const StoredEntry entry, codec::decode<StoredEntry>(row.record.value, "stored revocation"));
+      ids.insert(entry.id);
+      entries_.emplace(entry.id, entry);
+      order_.emplace(row.record.mod_revision, entry.id);
+    }
+    more = page.more;
+    rest.start = page.continuation;
+  }
+  revision_ = head.record->mod_revision;
+  changed_(std::move(ids));
+  return {};
+}
+
+void Ledger::tick() {
+  remember_tickets();
+  if (!refresh() || saved_revision_ == revision_ || std::exchange(saving_, true)) return;
+  context_.background.spawn("save revocations", [this](rt::Cx& cx) { return save(cx); })
+      .then([this](const rt::Outcome<>&) { saving_ = false; });
+}
+
+// After a crash the log is applied again only when a quorum is back, so the state itself has to be on disk.
+rt::Task<Result<>> Ledger::save(rt::Cx& cx) {
+  const uint64_t revision = revision_;
+  if (saved_revision_ < revision) {
+    ASPEN_CO_CHECK(co_await host_.flush(cx));
+  }
+  saved_revision_ = std::max(saved_revision_, revision);
+  co_return Result<>();
+}
+
+void Ledger::remember_tickets() {
+  const Roster roster = host_.roster();
+  std::erase_if(tickets_, [&](const auto& one) {
+    return std::ranges::count(roster.members, one.first) + std::ranges::count(roster.removed, one.first) == 0;
+  });
+  for (const NodeId& node : roster.members) {
+    if (const net::Connection* connection = context_.peers.find(node))
+      tickets_[node] = connection->membership();
+  }
+}
+
+const crypto::Membership* Ledger::ticket_of(const NodeId& node) const {
+  if (const net::Connection* connection = context_.peers.find(node)) return &connection->membership();
+  const auto known = tickets_.find(node);
+  return known != tickets_.end() ? &known->second : nullptr;
+}
+
+bool Ledger::affects(const std::string& id, const NodeId& member) const {
+  const crypto::Membership* ticket = ticket_of(member);
+  return std::ranges::count(ids_of(member, ticket != nullptr ? *ticket : crypto::Membership()), id) > 0;
+}
+
+rt::Task<Result<Frame>> Ledger::query(rt::Cx& cx, Query request) {
+  ASPEN_CO_CHECK(co_await host_.catch_up(cx));
+  ASPEN_CO_CHECK(refresh());
+  ASPEN_CO_CHECK(co_await save(cx));
+  Outcome outcome;
+  if (request.with_entries) {
+    for (const auto& [revision, id] : order_) outcome.entries.push_back(entries_.at(id));
+  }
+  co_return outcome;
+}
+
+rt::Task<std::set<NodeId>> Ledger::confirm(rt::Cx& cx) {
+  std::set<NodeId> confirmed;
+  const auto ask_one = [&](rt::Cx& task, NodeId node) -> rt::Task<Result<>> {
+    if (co_await ask(task, context_.peers, node, Query{}, kPeerTime)) confirmed.insert(node);
+    co_return Result<>();
+  };
+  const Roster roster = host_.roster();
+  rt::Region region(cx, {.name = "confirm revocations"});
+  for (const NodeId& node : roster.members) {
+    region.spawn("ask", [&ask_one, node](rt::Cx& task) { return ask_one(task, node); });
+  }
+  co_await region.close();
+  co_return confirmed;
+}
+
+rt::Task<Result<>> Ledger::check_quorum(rt::Cx& cx, std::string id) {
+  const auto affected = [&](const NodeId& node) { return affects(id, node); };
+  if (std::ranges::none_of(host_.roster().voters, affected)) co_return Result<>();
+  const std::set<NodeId> running = co_await confirm(cx);
+  ASPEN_CO_CHECK(cx.checkpoint());
+  const Roster roster = host_.roster();
+  if (roster.changing) co_return fail(Code::UNAVAILABLE, "a membership change is under way");
+  std::string names;
+  size_t left = 0;
+  for (const NodeId& node : roster.voters) {
+    if (affected(node)) {
+      names += (names.empty() ? "" : ", ") + node.short_string();
+    } else if (running.contains(node)) {
+      ++left;
+    }
+  }
+  if (2 * left > roster.voters.size()) co_return Result<>();
+  co_return fail(
+      Code::INVALID_ARGUMENT,
+      "revoking {} would leave no quorum: it cuts off {}, and {} of {} voters would remain reachable; "
+      "first {}",
+      id, names, left, roster.voters.size(),
+      is_ticket_id(id) ? "restart those members with `--join` and another ticket, or remove them with `aspen "
+                         "member remove`"
+                       : "start the other members, or remove this one with `aspen member remove`");
+}
+
+Result<std::string> Ledger::spare_ticket(const NodeId& node, const Ids& caller) const {
+  const crypto::Membership* ticket = ticket_of(node);
+  if (ticket == nullptr) {
+    return fail(
+        Code::NOT_FOUND,
+        "the leader does not know which ticket the member joined with; revoke it with `aspen ticket revoke`");
+  }
+  const Ids ids = ids_of(node, *ticket);
+  if (ids.size() < 2) {
+    return fail(Code::NOT_FOUND,
+                "the founder's data directory holds the network's root key, which cannot be revoked; erase "
+                "that directory");
+  }
+  const std::string& id = ids[ids.size() - 2];
+  if (entries_.contains(id)) return id;
+  std::string user = std::ranges::count(caller, id) > 0 ? "the caller depends" : "";
+  const Roster roster = host_.roster();
+  for (const NodeId& member : roster.members) {
+    if (affects(id, member)) user = fmt::format("member {} depends", member.short_string());
+    if (user.empty() && ticket_of(member) == nullptr)
+      user = fmt::format("unreachable member {} may depend", member.short_string());
+  }
+  if (user.empty()) return id;
+  return fail(Code::IN_USE,
+              "the member's ticket still admits new nodes, because {} on it; move its users to another "
+              "ticket, then run `aspen ticket revoke {}`",
+              user, id);
+}
+
+rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
+  if (entries_.contains(id)) co_return Result<>();
+  const uint64_t judged_at = revision_;
+  for (const std::string& own : ids_of(caller.node, caller.ticket)) {
+    if (entries_.contains(own)) co_return fail(Code::PERMISSION_DENIED, "{} was revoked", own);
+    if (own != id) continue;
+    // Tickets are not registered, so the caller is the only admin that is known to remain.
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "revoking {} would cut off the caller, which may be the last admin; use an admin ticket "
+                   "that was not made from it, such as the new one that the founder issues at each start",
+                   id);
+  }
+  if (!caller.ticket.is_member() &&
+      std::ranges::any_of(host_.roster().members, [&](const NodeId& node) { return affects(id, node); })) {
+    co_return fail(Code::PERMISSION_DENIED, "revoking {} cuts off a member, which needs a member's ticket",
+                   id);
+  }
+  if (entries_.size() >= kEntriesMax) {
+    co_return fail(Code::LIMIT_EXCEEDED,
+                   "the network has {} revocations, which is the limit; restore a backup into a new network",
+                   kEntriesMax);
+  }
+  ASPEN_CO_CHECK(co_await check_quorum(cx, id));
+  const Entry entry{id, caller.node,
+                    static_cast<uint64_t>(std::max<WallNs>(cx.env().wall_now(), 0) / kMillisecond)};
+  kv::Transaction write{
+      .compares = {kv::mod_revision_is(area_key(), judged_at)},
+      .then = {{.key = area_key()}, {.key = area_key(id), .value = codec::encode(StoredEntry{entry})}}};
+  ASPEN_CO_CHECK(host_.audit(caller, id, write));
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await host_.propose(cx, std::move(write)));
+  if (!reply.succeeded) co_return fail(Code::UNAVAILABLE, "another revocation came first");
+  log(LogLevel::warn, "{} was revoked by node {}", id, caller.node.short_string());
+  co_return refresh();
+}
+
+rt::Task<Result<Frame>> Ledger::revoke(rt::Cx& cx, Caller caller, Revoke request) {
+  if (!is_id(request.id)) co_return fail(Code::INVALID_ARGUMENT, "expected a ticket id or a node id");
+  if (!host_.roster().leads) co_return fail(Code::NOT_LEADER, "this member is not the leader");
+  ASPEN_CO_TRY(auto turn, co_await turn_.lock(cx));
+  ASPEN_CO_CHECK(co_await host_.catch_up(cx));
+  ASPEN_CO_CHECK(refresh());
+  if (std::ranges::count(host_.roster().removed, caller.node) > 0)
+    co_return fail(Code::PERMISSION_DENIED, "a removed member cannot revoke");
+  Outcome outcome;
+  Ids ids{request.id};
+  if (const Result<NodeId> node = NodeId::parse(request.id); node && request.with_ticket) {
+    if (const Result<std::string> ticket = spare_ticket(*node, ids_of(caller.node, caller.ticket))) {
+      ids.push_back(*ticket);
+    } else {
+      outcome.warning = ticket.error().message;
+    }
+  }
+  for (const std::string& id : ids) {
+    ASPEN_CO_CHECK(co_await add(cx, caller, id));
+    outcome.entries.push_back(entries_.at(id));
+  }
+  turn.unlock();
+  co_await confirm(cx);
+  co_return outcome;
+}
+
+}  // namespace aspen::revocation

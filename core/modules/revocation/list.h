@@ -1,0 +1,34 @@
+// The revocations in force on one node, with a member's signature so that any peer can pass them on.
+//
+// Invariants: no id is ever dropped.
+// Thread safety: none.
+#pragma once
+
+#include "core/module/module.h"
+#include "core/modules/revocation/ids.h"
+#include "core/modules/revocation/protocol.h"
+
+namespace aspen::revocation {
+
+class List {
+ public:
+  // `identity` outlives the list.
+  explicit List(const module::Identity& identity) : identity_(identity) {}
+
+  size_t size() const { return signed_.ids.size(); }
+  const SignedList& message() const { return signed_; }
+  // The first of `ids` that is revoked.
+  std::optional<std::string> find(const Ids& ids) const;
+
+  // On a member: adds what its replica holds, and signs.
+  void commit(std::set<std::string> ids);
+  // Adopts a list that extends this one. Errors: PERMISSION_DENIED unless it is signed by one of `members`
+  // that is not revoked; PROTOCOL; those of verify_chain.
+  Result<> merge(SignedList heard, const std::vector<crypto::TicketPeer>& members, WallNs now);
+
+ private:
+  const module::Identity& identity_;
+  SignedList signed_;
+};
+
+}  // namespace aspen::revocation

@@ -1,0 +1,101 @@
+#include "core/modules/revocation/revocation_host.h"
+
+#include "core/modules/admin/admin.h"
+#include "core/modules/admin/audit_log.h"
+#include "core/node/engine.h"
+
+namespace aspen::node {
+namespace {
+
+class RevocationHost final : public revocation::Host {
+ public:
+  explicit RevocationHost(Engine& engine) : engine_(engine) {}
+
+  rt::Task<Result<NodeId>> leader(rt::Cx& cx) override { return engine_.leader_of(cx, kStoreGroup); }
+  rt::Task<Result<bool>> remove_member(rt::Cx& cx, NodeId node) override {
+    return engine_.remove_member(cx, {kStoreGroup, node});
+  }
+  void cut_off() override {
+    std::set<uint64_t> in_order;
+    for (const auto& [id, task] : engine_.cancels) in_order.insert(id);
+    for (const uint64_t id : in_order) engine_.cancel(id);
+  }
+
+  bool has_replica() const override { return engine_.replica() != nullptr; }
+  revocation::Roster roster() const override {
+    const raft::Core& core = replica().driver().core();
+    revocation::Roster roster;
+    roster.leads = replica().group().leads();
+    roster.changing = core.config().joint() || core.config() != core.committed_config();
+    for (const raft::Member& member : core.config().members) {
+      roster.members.push_back(member.node);
+      if (member.role == raft::MemberRole::voter) roster.voters.push_back(member.node);
+    }
+    for (const raft::RemovedMember& gone : core.config().removed) {
+      if (core.config().find(gone.node) == nullptr) roster.removed.push_back(gone.node);
+    }
+    return roster;
+  }
+
+  uint64_t applied() const override { return replica().machine().applied(); }
+  bool has_system_keyspace() const override {
+    return replica().machine().cluster_version() >= kv::version_needed(kv::Keyspace::system);
+  }
+  Result<> require_system_keyspace() override {
+    return replica().version().require(kv::version_needed(kv::Keyspace::system));
+  }
+  Result<> audit(const module::Caller& caller, const std::string& id, kv::Transaction& transaction) override {
+    return engine_.modules().get<admin::Admin>().audit_log().attach(caller, {"revoke", id}, transaction);
+  }
+
+  Result<kv::GetReply> get(const kv::GetRequest& request) const override {
+    ASPEN_CHECK(check_state());
+    return replica().machine().get(request, kv::Keyspace::system);
+  }
+  Result<kv::RangeReply> range(const kv::RangeRequest& request) const override {
+    ASPEN_CHECK(check_state());
+    return replica().machine().range(request, kv::Keyspace::system);
+  }
+  rt::Task<Result<>> catch_up(rt::Cx& cx) override {
+    ASPEN_CO_CHECK(check_state());
+    const auto done = std::make_shared<rt::Oneshot<Result<>>>();
+    replica().read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });
+    ASPEN_CO_TRY(Result<> ready, co_await done->recv(cx));
+    co_return ready;
+  }
+  rt::Task<Result<>> flush(rt::Cx& cx) override {
+    ASPEN_CO_CHECK(check_state());
+    const auto work = [&machine = replica().machine()] { return machine.flush(); };
+    ASPEN_CO_CHECK(co_await replica().background().run(cx, work));
+    co_return Result<>();
+  }
+  rt::Task<Result<kv::WriteReply>> propose(rt::Cx& cx, kv::Transaction transaction) override {
+    const kv::Command command{.transaction = std::move(transaction), .keyspace = kv::Keyspace::system};
+    ASPEN_CO_CHECK(replica().version().require(kv::version_needed(command)));
+    const auto done = std::make_shared<rt::Oneshot<Result<Bytes>>>();
+    // Not counted as data: a client that has filled the disk must still be revocable.
+    replica().driver().propose(
+        kv::encode(command), [done](Result<Bytes> reply) { done->set(std::move(reply)); },
+        raft::Driver::Adds::nothing);
+    ASPEN_CO_TRY(Result<Bytes> reply, co_await done->recv(cx));
+    ASPEN_CO_CHECK(reply);
+    co_return kv::decode_write_reply(BytesView(*reply));
+  }
+
+ private:
+  Replica& replica() const { return *engine_.replica(); }
+  Result<> check_state() const {
+    if (!replica().driver().replacing() && !replica().driver().failure()) return {};
+    return fail(Code::UNAVAILABLE, "this member has stopped or is installing a snapshot");
+  }
+
+  Engine& engine_;
+};
+
+}  // namespace
+
+std::unique_ptr<revocation::Host> make_revocation_host(Engine& engine) {
+  return std::make_unique<RevocationHost>(engine);
+}
+
+}  // namespace aspen::node

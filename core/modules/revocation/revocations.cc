@@ -1,0 +1,311 @@
+#include "core/modules/revocation/revocations.h"
+
+#include "core/modules/revocation/expiry.h"
+#include "core/modules/revocation/ledger.h"
+#include "core/modules/revocation/list.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::revocation {
+namespace {
+
+// Part of the protocol: the reason with which a connection is closed or refused starts with it.
+std::string was_revoked(const std::string& id) {
+  return id + " was revoked";
+}
+
+std::string refusal_text(const std::string& id) {
+  return was_revoked(id) + (is_ticket_id(id) ? "; ask an administrator for a new ticket"
+                                             : "; this node id cannot be used again");
+}
+
+class RevocationDriver final : public Revocations {
+ public:
+  RevocationDriver(const module::Context& context, std::unique_ptr<Host> host)
+      : context_(context),
+        host_(std::move(host)),
+        own_ids_(ids_of(context.identity.id(), context.identity.membership)),
+        list_(context.identity),
+        ledger_(context, *host_,
+                [this](std::set<std::string> ids) {
+                  list_.commit(std::move(ids));
+                  enforce();
+                  spread();
+                }),
+        responder_(context, [this](rt::Cx& cx, Caller caller, Frame request) {
+          return handle(cx, std::move(caller), std::move(request));
+        }) {}
+
+  const char* name() const override { return "revocation"; }
+  std::vector<net::Subprotocol> subprotocols() override {
+    return {
+        {.id = module::kRevocation, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};
+  }
+  rt::Task<Result<>> start(rt::Cx& cx) override;
+  rt::Task<Result<>> stop(rt::Cx& /*cx*/) override {
+    running_ = false;
+    responder_.stop();
+    co_return Result<>();
+  }
+  module::Counters status() const override {
+    return {{"revoked", list_.size()}, {"lists_refused", lists_refused_}};
+  }
+
+  rt::Task<Result<Entry>> revoke(rt::Cx& cx, std::string target) override;
+  rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) override;
+  rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx) override {
+    ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Query{.with_entries = true}));
+    co_return std::move(outcome.entries);
+  }
+
+  Result<> activate() override {
+    context_.background.spawn("revocations", [this](rt::Cx& cx) { return run(cx); });
+    return host_->has_replica() ? ledger_.refresh() : Result<>();
+  }
+  Result<> admit(const NodeId& peer, const crypto::Membership& ticket, bool dialed) const override;
+  void connection_began(net::Connection& connection) override;
+  void connection_ended(const NodeId& peer, const Error& why) override;
+  const Result<>& check() const override { return access_; }
+  std::string notice(const NodeId& member) const override;
+
+ private:
+  struct Neighbour {
+    uint64_t count = 0;  // of its list
+    TimeNs ask_at = 0;
+  };
+  struct Refusal {
+    std::string id;
+    TimeNs time = 0;
+  };
+
+  WallNs wall_now() const { return context_.executor.env().wall_now(); }
+  bool is_member(const NodeId& node) const {
+    return std::ranges::count(context_.peers.members(), node, &crypto::TicketPeer::node) > 0;
+  }
+  rt::Task<Result<>> run(rt::Cx& cx);
+  void enforce();
+  void spread();
+  rt::Task<Result<>> compare_lists(rt::Cx& cx, NodeId node, DurationNs time);
+  std::optional<std::string> own_revocation();
+  void judge_access();
+  rt::Task<Result<Frame>> handle(rt::Cx& cx, Caller caller, Frame request);
+  rt::Task<Result<Frame>> attempt(rt::Cx& cx, Frame request);
+  rt::Task<Result<Outcome>> ask_leader(rt::Cx& cx, Frame request);
+
+  const module::Context context_;
+  const std::unique_ptr<Host> host_;
+  const Ids own_ids_;
+  List list_;
+  Ledger ledger_;
+  Responder responder_;
+  std::map<NodeId, Neighbour> neighbours_;  // connected peers
+  std::optional<Refusal> refusal_;
+  Result<> access_;
+  uint64_t lists_refused_ = 0;
+  bool running_ = false;
+};
+
+// A client keeps nothing on disk, so it fetches the list before the other modules accept any peer.
+rt::Task<Result<>> RevocationDriver::start(rt::Cx& cx) {
+  running_ = true;
+  if (host_->has_replica()) co_return Result<>();
+  for (const crypto::TicketPeer& member : context_.peers.members()) {
+    if (co_await compare_lists(cx, member.node, kPeerTime)) break;
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
+  const WallNs not_after = context_.identity.membership.not_after;
+  for (int64_t logged = 0;;) {
+    if (host_->has_replica()) {
+      ledger_.tick();
+      const WallNs now = wall_now();
+      if (const int64_t stage = expiry_stage(not_after, now); std::exchange(logged, stage) < stage) {
+        log(now < not_after ? LogLevel::warn : LogLevel::error, "{}", expiry_notice(not_after, now));
+      }
+    }
+    spread();
+    judge_access();
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kTickPeriod)));
+  }
+}
+
+Result<> RevocationDriver::admit(const NodeId& peer, const crypto::Membership& ticket, bool dialed) const {
+  if (const auto id = list_.find(ids_of(peer, ticket))) {
+    // The dialer's own requests see this error, and should go on to another node.
+    if (dialed) return fail(Code::UNAVAILABLE, "{}", was_revoked(*id));
+    return fail(Code::PERMISSION_DENIED, "{}", refusal_text(*id));
+  }
+  if (access_ || is_member(peer)) return {};
+  return fail(Code::UNAVAILABLE, "node {} has lost its access to the network",
+              context_.identity.id().short_string());
+}
+
+void RevocationDriver::enforce() {
+  for (net::Connection* connection : context_.peers.connections()) connection_began(*connection);
+}
+
+// Checked again here, because the list may have grown since the peer's hello.
+void RevocationDriver::connection_began(net::Connection& connection) {
+  if (const Result<> admitted = admit(connection.peer(), connection.membership(), true); !admitted) {
+    return connection.close(Code::CONNECTION_LOST, admitted.error().message);
+  }
+  if (connection.version(module::kRevocation)) neighbours_.try_emplace(connection.peer());
+}
+
+void RevocationDriver::spread() {
+  if (!running_) return;
+  for (auto& [node, neighbour] : neighbours_) {
+    if (neighbour.count == list_.size() || context_.executor.now() < neighbour.ask_at) continue;
+    neighbour.ask_at = kNever;
+    context_.background.spawn("compare revocations", [this, peer = node](rt::Cx& cx) {
+      return compare_lists(cx, peer, kRequestTime);
+    });
+  }
+}
+
+// Fetches the peer's list if that is longer. If it is shorter, the peer asks in turn.
+rt::Task<Result<>> RevocationDriver::compare_lists(rt::Cx& cx, NodeId node, DurationNs time) {
+  const size_t before = list_.size();
+  Result<Frame> reply = co_await ask(cx, context_.peers, node, Have{before}, time);
+  const auto found = neighbours_.find(node);
+  if (found == neighbours_.end()) co_return fail(Code::UNAVAILABLE, "the peer is not connected");
+  Neighbour& neighbour = found->second;
+  neighbour.ask_at = cx.after(kRepairPeriod);
+  ASPEN_CO_CHECK(reply);
+  if (const auto* have = std::get_if<Have>(&*reply)) neighbour.count = have->count;
+  if (auto* heard = std::get_if<SignedList>(&*reply)) {
+    neighbour.count = heard->ids.size();
+    if (!list_.merge(std::move(*heard), context_.peers.members(), wall_now())) ++lists_refused_;
+  }
+  if (list_.size() > before || neighbour.count == before) neighbour.ask_at = 0;
+  if (list_.size() > before) {
+    enforce();
+    spread();
+  }
+  co_return Result<>();
+}
+
+void RevocationDriver::connection_ended(const NodeId& peer, const Error& why) {
+  neighbours_.erase(peer);
+  if (net::Connection* newer = context_.peers.find(peer)) connection_began(*newer);
+  for (const std::string& id : own_ids_) {
+    if (!refusal_ && why.message.contains(was_revoked(id)) && is_member(peer))
+      refusal_ = Refusal{id, context_.executor.now()};
+  }
+}
+
+// A revoked node is not sent the list, so it goes by a member's refusal. That member may itself be revoked
+// and lying, so a connection to any member that the id does not cover overrules it.
+std::optional<std::string> RevocationDriver::own_revocation() {
+  if (auto id = list_.find(own_ids_); id || !refusal_) return id;
+  const DurationNs age = context_.executor.now() - refusal_->time;
+  for (const crypto::TicketPeer& member : context_.peers.members()) {
+    const net::Connection* connection = context_.peers.find(member.node);
+    if (connection == nullptr ||
+        std::ranges::count(ids_of(member.node, connection->membership()), refusal_->id) > 0)
+      continue;
+    if (age > kRefusalTime) refusal_.reset();
+    return std::nullopt;
+  }
+  return age < kRefusalGrace ? std::nullopt : std::optional(refusal_->id);
+}
+
+void RevocationDriver::judge_access() {
+  const bool had_access = std::exchange(access_, {}).has_value();
+  const WallNs not_after = context_.identity.membership.not_after;
+  if (const auto id = own_revocation()) {
+    access_ = fail(Code::PERMISSION_DENIED, "{}", refusal_text(*id));
+  } else if (!host_->has_replica() && not_after != 0 && wall_now() >= not_after) {
+    access_ = fail(Code::GRANT_EXPIRED, "this node's ticket has expired; connect with a new one");
+  }
+  if (access_ || !had_access) return;
+  if (host_->has_replica()) log(LogLevel::error, "{}", notice(context_.identity.id()));
+  host_->cut_off();
+  enforce();
+}
+
+std::string RevocationDriver::notice(const NodeId& member) const {
+  const crypto::Membership* known = ledger_.ticket_of(member);
+  const crypto::Membership ticket = known != nullptr ? *known : crypto::Membership();
+  std::optional<std::string> id = list_.find(ids_of(member, ticket));
+  if (!id && member == context_.identity.id() && !access_ && refusal_) id = refusal_->id;
+  if (!id) return expiry_notice(ticket.not_after, wall_now());
+  return is_ticket_id(*id)
+             ? "the member's ticket was revoked; restart it with `--join` and a new ticket, or remove it"
+             : "the member was revoked; remove it with `aspen member remove`";
+}
+
+rt::Task<Result<Frame>> RevocationDriver::handle(rt::Cx& cx, Caller caller, Frame request) {
+  if (const auto* have = std::get_if<Have>(&request)) {
+    if (const auto found = neighbours_.find(caller.node); found != neighbours_.end()) {
+      found->second.count = have->count;
+      if (have->count > list_.size()) spread();
+    }
+    co_return have->count < list_.size() ? Frame(list_.message()) : Frame(Have{list_.size()});
+  }
+  ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, ""));
+  if (caller.ticket.from_plain_client) {
+    co_return fail(Code::PERMISSION_DENIED,
+                   "revocation needs a member's ticket, or one made from that with `--allow admin`");
+  }
+  if (!host_->has_replica()) co_return fail(Code::NOT_LEADER, "this node is not a member");
+  if (const auto* query = std::get_if<Query>(&request)) co_return co_await ledger_.query(cx, *query);
+  if (const auto* wanted = std::get_if<Revoke>(&request))
+    co_return co_await ledger_.revoke(cx, std::move(caller), *wanted);
+  co_return fail(Code::PROTOCOL, "a reply was sent as a request");
+}
+
+rt::Task<Result<Frame>> RevocationDriver::attempt(rt::Cx& cx, Frame request) {
+  ASPEN_CO_TRY(const NodeId leader, co_await host_->leader(cx));
+  const auto connect = [&](rt::Cx& task) { return context_.peers.connect(task, leader); };
+  if (!co_await rt::timeout(cx, kPeerTime, connect))
+    co_return fail(Code::UNAVAILABLE, "the leader, {}, is unreachable", leader.short_string());
+  co_return co_await ask(cx, context_.peers, leader, std::move(request), kRequestTime);
+}
+
+rt::Task<Result<Outcome>> RevocationDriver::ask_leader(rt::Cx& cx, Frame request) {
+  for (;;) {
+    Result<Frame> reply = co_await attempt(cx, request);
+    if (reply) {
+      if (auto* outcome = std::get_if<Outcome>(&*reply)) co_return std::move(*outcome);
+      co_return fail(Code::PROTOCOL, "the leader sent the wrong kind of reply");
+    }
+    const Error& error = reply.error();
+    if (!error.retryable() && error.code != Code::SHUTDOWN) co_return std::unexpected(error);
+    if (const Result<> slept = co_await cx.sleep(kTickPeriod); !slept) {
+      co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, error.message));
+    }
+  }
+}
+
+rt::Task<Result<Entry>> RevocationDriver::revoke(rt::Cx& cx, std::string target) {
+  ASPEN_CO_TRY(std::string id, parse_target(target, context_.identity.network));
+  ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Revoke{std::move(id)}));
+  if (outcome.entries.empty()) co_return fail(Code::PROTOCOL, "the leader's reply names no revocation");
+  co_return std::move(outcome.entries.front());
+}
+
+rt::Task<Result<RevokedMember>> RevocationDriver::revoke_member(rt::Cx& cx, std::optional<NodeId> node) {
+  if (!node) co_return fail(Code::INVALID_ARGUMENT, "the node id is empty; `aspen status` lists the members");
+  if (node == context_.identity.id())
+    co_return fail(Code::INVALID_ARGUMENT, "a member cannot revoke itself; ask from another node");
+  ASPEN_CO_CHECK(co_await host_->remove_member(cx, *node));
+  Result<Outcome> outcome = co_await ask_leader(cx, Revoke{node->to_string(), true});
+  if (!outcome) {
+    co_return std::unexpected(
+        Error(outcome.error().code, Applied::MAYBE,
+              "the member was removed, but revoking it failed: " + outcome.error().message));
+  }
+  RevokedMember result{{}, std::move(outcome->warning)};
+  for (Entry& entry : outcome->entries) result.revoked.push_back(std::move(entry.id));
+  co_return result;
+}
+
+}  // namespace
+
+std::unique_ptr<Revocations> Revocations::make(const module::Context& context, std::unique_ptr<Host> host) {
+  return std::make_unique<RevocationDriver>(context, std::move(host));
+}
+
+}  // namespace aspen::revocation

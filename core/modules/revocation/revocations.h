@@ -1,0 +1,41 @@
+// Revocation of tickets and nodes (docs/tickets.md), and this node's own access to the network.
+//
+// The leader commits each revocation to the system keyspace. Members sign the list, every node passes it on
+// to the peers it is connected to, and every node closes and refuses connections with those on it.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/module/module.h"
+#include "core/modules/revocation/types.h"
+
+namespace aspen::revocation {
+
+class Host;
+
+class Revocations : public module::Module {
+ public:
+  static std::unique_ptr<Revocations> make(const module::Context& context, std::unique_ptr<Host> host);
+
+  // For programs; all need the admin permission. `target` is a ticket, a ticket id or a node id. Idempotent.
+  // Errors: INVALID_ARGUMENT also when it would cut off a quorum or the caller; LIMIT_EXCEEDED.
+  virtual rt::Task<Result<Entry>> revoke(rt::Cx& cx, std::string target) = 0;
+  // Removes a member and revokes it, and its ticket too unless another member or the caller needs that.
+  virtual rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) = 0;
+  // Oldest first.
+  virtual rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx) = 0;
+
+  // For the node, which has connections before modules start. Call it once the replica is open and the peer
+  // table attached, before any packet is read.
+  virtual Result<> activate() = 0;
+  // As net::EndpointOptions::admit.
+  virtual Result<> admit(const NodeId& peer, const crypto::Membership& ticket, bool dialed) const = 0;
+  virtual void connection_began(net::Connection& connection) = 0;
+  virtual void connection_ended(const NodeId& peer, const Error& why) = 0;
+  // Errors: PERMISSION_DENIED when this node is revoked; GRANT_EXPIRED on a client.
+  virtual const Result<>& check() const = 0;
+  // On a member: that this or another member is revoked, or its ticket expires soon or has expired; or empty.
+  virtual std::string notice(const NodeId& member) const = 0;
+};
+
+}  // namespace aspen::revocation

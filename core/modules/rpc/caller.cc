@@ -1,0 +1,304 @@
+#include "core/modules/rpc/caller.h"
+
+#include "core/base/mutant.h"
+#include "core/net/connection.h"
+
+namespace aspen::rpc {
+
+Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail) {
+  const char* what = why.code == Code::DEADLINE_EXCEEDED ? "timed out"
+                     : why.code == Code::SHUTDOWN        ? "ended because this node is closing"
+                                                         : "was cancelled";
+  return {why.code, applied,
+          fmt::format("the call to {}.{} {}: {}", target.service, target.method, what, detail)};
+}
+
+Error no_provider(Target target, const Error& why) {
+  return interrupted(
+      target, why, Applied::NO,
+      fmt::format("service {} has no provider; check the name or start one", shown(target.service)));
+}
+
+void Caller::start(OutgoingCall& call) {
+  ++started_;
+  route(call);
+}
+
+void Caller::route(OutgoingCall& call) {
+  detach(call);
+  Directory::Route* route = directory_.find(call.target);
+  Link* link = route != nullptr ? choose(call, *route) : nullptr;
+  if (link == nullptr && call.shed_) {
+    return end(call, fail(Code::OVERLOADED, "the call to {}.{} was shed: {}; retry later or add providers",
+                          call.target.service, call.target.method, call.obstacle_));
+  }
+  if (link == nullptr) {
+    parked_.push_back(call);
+    if (!call.refused_by_.empty() && call.retry_at_ == kNever) {
+      call.retry_at_ = next_multiple(io_.now() + call.retry_delay_, kRetryDelayMin);
+      call.retry_delay_ = std::min(2 * call.retry_delay_, kRetryDelayMax);
+    }
+    return io_.wake_at(call.retry_at_);
+  }
+  call.link_ = link;
+  ++link->calls;
+  outliers_.chosen(link->node, call.target.service, io_.now());
+  if (call.tried != nullptr) call.tried->insert(link->node);
+  link->held.push_back(call);
+  // The extra round trip pays only if the call could go elsewhere.
+  if (link->phase == Phase::ready && route->providers.size() > 1 &&
+      io_.now() - link->heard > stretched(*link, kIdleTime)) {
+    ping(*link);
+  }
+  flush(*link);
+}
+
+void Caller::reroute(Calls& calls) {
+  Calls moving;
+  moving.append(calls);
+  while (OutgoingCall* call = moving.pop_front()) route(*call);
+}
+
+Caller::Link& Caller::link_to(const NodeId& node) {
+  const auto [entry, created] = links_.try_emplace(node);
+  Link& link = entry->second;
+  if (created) {
+    link.node = node;
+    const Result<> opened = io_.open(node);
+    opened ? enter(link, Phase::probing, kDialTime) : set_down(link, opened.error());
+  }
+  return link;
+}
+
+void Caller::enter(Link& link, Phase phase, DurationNs duration) {
+  link.phase = phase;
+  link.due = duration == kNever ? kNever : io_.now() + duration;
+  io_.wake_at(link.due);
+}
+
+void Caller::set_down(Link& link, const Error& why) {
+  link.fault = fmt::format("provider {} is unreachable ({})", link.node.short_string(), why.to_string());
+  enter(link, Phase::down, ASPEN_MUTANT("rpc-never-redials") ? kNever : kRedialDelay);
+}
+
+DurationNs Caller::stretched(const Link& link, DurationNs duration) {
+  return duration + kRoundTrips * io_.round_trip(link.node);
+}
+
+void Caller::ping(Link& link) {
+  io_.send(link.node, frame::Ping{});
+  enter(link, Phase::probing, stretched(link, kPingTime));
+}
+
+void Caller::verify(const NodeId& node) {
+  const auto link = links_.find(node);
+  if (link != links_.end() && link->second.phase == Phase::ready) ping(link->second);
+}
+
+void Caller::flush(Link& link) {
+  while (link.phase == Phase::ready && !link.held.empty()) {
+    OutgoingCall& call = *link.held.front();
+    const Result<> allowed =
+        module::authorize(io_.membership(link.node), module::Action::serve, call.target.service);
+    if (!allowed) {
+      refused(call, allowed.error());
+      continue;
+    }
+    if (call.deadline <= io_.now()) {
+      abandon(call, Error(Code::DEADLINE_EXCEEDED, ""));
+      continue;
+    }
+    if (link.due == kNever) enter(link, Phase::ready, stretched(link, kQuietTime));
+    const frame::Call frame{.id = last_id_ + 1,
+                            .service = call.target.service,
+                            .method = call.target.method,
+                            .shape = call.shape,
+                            .timeout = call.deadline == kNever ? 0 : call.deadline - io_.now(),
+                            .body = call.request,
+                            .headers = call.options->headers,
+                            .idempotency_key = call.options->idempotency_key};
+    if (!io_.try_send(link.node, frame)) return;
+    call.unlink();
+    call.id_ = ++last_id_;
+    link.sent.emplace_hint(link.sent.end(), call.id_, &call);
+  }
+}
+
+void Caller::writable(const NodeId& node) {
+  const auto link = links_.find(node);
+  if (link == links_.end()) return;
+  flush(link->second);
+  while (OutgoingCall* call = link->second.blocked.pop_front()) {
+    if (!flush_parts(*call)) break;
+  }
+}
+
+Result<> Caller::receive(const NodeId& node, const Frame& frame) {
+  Link& link = links_.at(node);
+  if (std::holds_alternative<frame::Goodbye>(frame)) {
+    const Error why(Code::SHUTDOWN, "the provider is closing");
+    goodbye(link, why);
+    return std::unexpected(why);
+  }
+  const bool was_silent = link.phase == Phase::silent;
+  link.heard = io_.now();
+  enter(link, Phase::ready, kNever);
+  if (const auto call = link.sent.find(call_id(frame)); call != link.sent.end()) {
+    ASPEN_CHECK(answer(*call->second, frame));
+  }
+  flush(link);
+  if (was_silent) retry_parked();
+  return {};
+}
+
+Result<> Caller::answer(OutgoingCall& call, const Frame& frame) {
+  if (const auto* reply = std::get_if<frame::Reply>(&frame); reply != nullptr && call.shape == Shape::unary) {
+    end(call, Body{Bytes(reply->body.data), reply->body.encoding});
+  } else if (const auto* part = std::get_if<frame::Part>(&frame); part != nullptr && call.accepted) {
+    ASPEN_CHECK(call.parts.push(part->body));
+    io_.changed(call);
+  } else if (const auto* credit = std::get_if<frame::Credit>(&frame);
+             credit != nullptr && credit->bytes <= call.uncredited_) {
+    call.uncredited_ -= credit->bytes;
+    flush_parts(call);
+  } else if (std::holds_alternative<frame::Accepted>(frame) && call.shape != Shape::unary) {
+    call.accepted = true;
+    io_.changed(call);
+  } else if (std::holds_alternative<frame::Finished>(frame) && call.accepted) {
+    end(call, Body{});
+  } else if (const auto* failed = std::get_if<frame::Failed>(&frame)) {
+    Error error = module::with_status(failed->error, failed->status);
+    error.message =
+        fmt::format("{}.{} failed{}: {}", call.target.service, call.target.method,
+                    failed->status != 0 ? fmt::format(" with status {}", failed->status) : "", error.message);
+    end(call, std::unexpected(std::move(error)));
+  } else if (const auto* refusal = std::get_if<frame::Refused>(&frame);
+             refusal != nullptr && !call.accepted) {
+    refused(call, refusal->error);
+  } else if (const auto* shed = std::get_if<frame::Shed>(&frame); shed != nullptr && !call.accepted) {
+    call.shed_ = true;
+    refused(call, shed->error);
+  } else {
+    return fail(Code::PROTOCOL, "the provider sent a frame that does not fit call {}", call.id_);
+  }
+  return {};
+}
+
+void Caller::goodbye(Link& link, const Error& why) {
+  set_down(link, why);
+  link.due = kNever;  // lost() follows
+  for (auto next = link.sent.begin(); next != link.sent.end();) {
+    OutgoingCall& call = *(next++)->second;
+    if (!call.accepted) refused(call, why);
+  }
+}
+
+void Caller::refused(OutgoingCall& call, const Error& why) {
+  ++refusals_;
+  call.refused_by_.push_back(call.link_->node);
+  call.obstacle_ =
+      fmt::format("provider {} refused it ({})", call.link_->node.short_string(), why.to_string());
+  route(call);
+}
+
+void Caller::lost(const NodeId& node, const Error& why) {
+  Link& link = links_.at(node);
+  set_down(link, why);
+  outliers_.forget(node);
+  while (!link.sent.empty()) {
+    OutgoingCall& call = *link.sent.begin()->second;
+    if ((why.code == net::kClosedUnused || ASPEN_MUTANT("rpc-repeats-lost-call")) && !call.accepted) {
+      refused(call, why);
+      continue;
+    }
+    end(call, fail(Code::CONNECTION_LOST, "the call to {}.{} may have run: {}", call.target.service,
+                   call.target.method, link.fault));
+  }
+  reroute(link.held);
+}
+
+void Caller::tick() {
+  const TimeNs now = io_.now();
+  Calls moving;
+  const size_t forgotten = std::erase_if(links_, [now](const auto& entry) {
+    return entry.second.phase == Phase::down && entry.second.due <= now;
+  });
+  for (auto& [node, link] : links_) {
+    if (link.due > now) {
+      io_.wake_at(link.due);
+    } else if (link.phase == Phase::ready) {
+      ping(link);
+    } else {
+      enter(link, Phase::silent, kNever);
+      link.fault = fmt::format("provider {} does not respond", node.short_string());
+      moving.append(link.held);
+    }
+  }
+  for (OutgoingCall* next = parked_.front(); next != nullptr;) {
+    OutgoingCall& call = *std::exchange(next, parked_.next(*next));
+    if (call.retry_at_ <= now) {
+      call.retry_at_ = kNever;
+      call.refused_by_.clear();
+    } else if (forgotten == 0) {
+      io_.wake_at(call.retry_at_);
+      continue;
+    }
+    call.unlink();
+    moving.push_back(call);
+  }
+  reroute(moving);
+}
+
+void Caller::abandon(OutgoingCall& call, const Error& why) {
+  if (call.outcome) return;
+  if (call.id_ != 0) {
+    io_.send(call.link_->node, frame::Cancel{call.id_});
+    const std::string detail =
+        fmt::format("provider {} did not complete it; it may have run", call.link_->node.short_string());
+    end(call, std::unexpected(interrupted(call.target, why, Applied::MAYBE, detail)));
+  } else if (!directory_.has(call.target.service)) {
+    end(call, std::unexpected(no_provider(call.target, why)));
+  } else {
+    const std::string detail =
+        fmt::format("no provider of service {} took it{}{}", shown(call.target.service),
+                    call.obstacle_.empty() ? "" : "; ", call.obstacle_);
+    end(call, std::unexpected(interrupted(call.target, why, Applied::NO, detail)));
+  }
+}
+
+void Caller::detach(OutgoingCall& call) {
+  call.unlink();
+  Link* link = std::exchange(call.link_, nullptr);
+  if (link == nullptr) return;
+  --link->calls;
+  if (call.id_ != 0) link->sent.erase(std::exchange(call.id_, 0));
+}
+
+void Caller::end(OutgoingCall& call, Result<Body> outcome) {
+  ASPEN_ASSERT(!call.outcome);
+  if (call.id_ != 0) {
+    // A healthy stream may well last until its deadline.
+    const Code result = outcome ? Code::OK : outcome.error().code;
+    if (result == Code::DEADLINE_EXCEEDED && call.shape == Shape::unary) {
+      outliers_.timed_out(call.link_->node, call.target.service, io_.now());
+    } else if (result == Code::OK || result == code::REMOTE_ERROR) {
+      outliers_.answered(call.link_->node, call.target.service);
+    }
+  }
+  detach(call);
+  call.unsent_.clear();
+  ++ended_;
+  if (!outcome) ++failed_;
+  call.outcome = std::move(outcome);
+  io_.changed(call);
+}
+
+void Caller::report(module::Counters& counters) const {
+  counters["calls_started"] = started_;
+  counters["calls_pending"] = started_ - ended_;
+  counters["calls_failed"] = failed_;
+  counters["calls_retried"] = refusals_;
+  counters["ejections_total"] = outliers_.ejections();
+}
+
+}  // namespace aspen::rpc

@@ -1,0 +1,172 @@
+// The calling side of RPC, without I/O: chooses providers, fails over and collects answers.
+//
+// A call that was sent to a dead provider cannot be repeated, because it may have run. So calls are sent only
+// on a link that shows signs of life. On any other link they are held, and move elsewhere if it stays silent.
+//
+// Invariants: a call that has not ended is parked, held by one link, or sent on one link. A sent call is sent
+// again only after its provider has refused it.
+// Thread safety: none.
+#pragma once
+
+#include <list>
+
+#include "core/modules/rpc/directory.h"
+#include "core/modules/rpc/outliers.h"
+#include "core/modules/rpc/part_queue.h"
+#include "core/rt/cached_allocator.h"
+#include "core/rt/list.h"
+
+namespace aspen::rpc {
+
+struct ProviderLink;
+
+// Its owner keeps it and the text of `target` from Caller::start() until it has an outcome, and `request`,
+// `options` and `tried` until it has an outcome or is accepted.
+struct OutgoingCall : rt::ListNode<OutgoingCall> {
+  Target target;
+  Shape shape = Shape::unary;
+  BodyView request;
+  const CallOptions* options = nullptr;
+  std::set<NodeId>* tried = nullptr;  // shared by the attempts of a call; these providers are chosen last
+  TimeNs deadline = kNever;           // for the handler; the owner enforces it with abandon()
+
+  bool accepted = false;
+  PartQueue parts;
+  std::optional<Result<Body>> outcome;  // a stream ends with an empty body
+
+  // Stays true if the call ends first.
+  bool has_unsent_parts() const { return unsent_cost_ > 0; }
+
+ private:
+  friend class Caller;
+  uint64_t id_ = 0;               // while it is sent
+  ProviderLink* link_ = nullptr;  // while it is held or sent
+  std::list<Body> unsent_;
+  size_t unsent_cost_ = 0;
+  size_t uncredited_ = 0;  // cost of the request parts that were sent and not yet read
+  bool finished_ = false;  // the request has no parts after unsent_
+  bool shed_ = false;
+  std::vector<NodeId> refused_by_;
+  TimeNs retry_at_ = kNever;  // when refusals are forgotten
+  DurationNs retry_delay_ = kRetryDelayMin;
+  std::string obstacle_;  // the last reason why it could not start
+};
+
+// What a Caller knows about one provider.
+struct ProviderLink {
+  using Calls = rt::List<OutgoingCall, OutgoingCall>;
+  enum class Phase : uint8_t {
+    ready,    // sends calls; pinged when `due`
+    probing,  // dialed or pinged; holds calls and is silent when `due`
+    silent,   // not chosen until a frame arrives
+    down,     // not chosen; forgotten when `due`
+  };
+
+  NodeId node;
+  Phase phase = Phase::probing;
+  TimeNs due = kNever;
+  TimeNs heard = 0;
+  std::string fault;  // why it is silent or down
+  Calls held;
+  rt::CachedMap<uint64_t, OutgoingCall*> sent;
+  size_t calls = 0;  // held and sent
+  Calls blocked;     // sent calls whose parts wait for the send buffer
+};
+
+class Caller {
+ public:
+  // None of these calls back into the Caller.
+  class Io {
+   public:
+    virtual TimeNs now() const = 0;
+    // Asks for tick() at that time or earlier.
+    virtual void wake_at(TimeNs at) = 0;
+    // Opens a stream and pings the node. receive() or lost() follows.
+    virtual Result<> open(const NodeId& node) = 0;
+    // The call was accepted, has received parts, has sent all of its own or has ended.
+    virtual void changed(OutgoingCall& call) = 0;
+    // kNever without an open stream.
+    virtual DurationNs round_trip(const NodeId& node) = 0;
+
+    // Only for a node with an open stream. After try_send() returns false, writable() follows.
+    virtual bool try_send(const NodeId& node, const Frame& frame) = 0;
+    virtual void send(const NodeId& node, const Frame& frame) = 0;
+    virtual const crypto::Membership& membership(const NodeId& node) = 0;
+
+   protected:
+    ~Io() = default;
+  };
+
+  Caller(Io& io, Directory& directory) : io_(io), directory_(directory) {}
+
+  void start(OutgoingCall& call);
+  // Ends the call with the code of `why`, unless it has ended, and cancels it at its provider.
+  void abandon(OutgoingCall& call, const Error& why);
+  // Returns the parts received and grants credit for them.
+  std::vector<Body> take_parts(OutgoingCall& call);
+  // As in Rpc. Requires: the call was accepted.
+  Result<> send_part(OutgoingCall& call, Body part);
+  void finish_parts(OutgoingCall& call);
+
+  // After an error the driver closes the stream and calls lost().
+  Result<> receive(const NodeId& node, const Frame& frame);
+  void writable(const NodeId& node);
+  void lost(const NodeId& node, const Error& why);
+  // Holds further calls for the node until it has answered a ping.
+  void verify(const NodeId& node);
+  // Looks again for providers for the calls that have none.
+  void retry_parked() { reroute(parked_); }
+  void tick();
+
+  void report(module::Counters& counters) const;
+
+ private:
+  using Link = ProviderLink;
+  using Calls = Link::Calls;
+  using Phase = Link::Phase;
+
+  void route(OutgoingCall& call);
+  void reroute(Calls& calls);
+  Link* choose(OutgoingCall& call, Directory::Route& route);
+  Link* choose_best(OutgoingCall& call, Directory::Route& route);
+  bool eligible(const OutgoingCall& call, const NodeId& node) const;
+  // Chosen only if no other provider can be.
+  bool is_last_resort(const OutgoingCall& call, const NodeId& node);
+  // Lower is better.
+  uint64_t score(const CallOptions& options, const NodeId& node);
+  Link* usable_link(OutgoingCall& call, const NodeId& node);
+  Link& link_to(const NodeId& node);
+  void enter(Link& link, Phase phase, DurationNs duration);
+  void set_down(Link& link, const Error& why);
+  DurationNs stretched(const Link& link, DurationNs duration);
+  void ping(Link& link);
+  void flush(Link& link);
+  // False when the send buffer is full.
+  bool flush_parts(OutgoingCall& call);
+  Result<> answer(OutgoingCall& call, const Frame& frame);
+  void goodbye(Link& link, const Error& why);
+  void refused(OutgoingCall& call, const Error& why);
+  static void detach(OutgoingCall& call);
+  void end(OutgoingCall& call, Result<Body> outcome);
+
+  Io& io_;
+  Directory& directory_;
+  std::map<NodeId, Link> links_;
+  Outliers outliers_;
+  Calls parked_;
+  uint64_t last_id_ = 0;
+  uint64_t choices_ = 0;
+  uint64_t started_ = 0;
+  uint64_t ended_ = 0;
+  uint64_t failed_ = 0;
+  uint64_t refusals_ = 0;
+};
+
+// The error of sending a part of a call that has ended.
+Error send_error(const OutgoingCall& call);
+// The error of a call that was cancelled for the reason `why`.
+Error interrupted(Target target, const Error& why, Applied applied, std::string_view detail);
+// The same while its service had no provider.
+Error no_provider(Target target, const Error& why);
+
+}  // namespace aspen::rpc

@@ -1,0 +1,224 @@
+#include "core/modules/rpc/client.h"
+
+#include "core/module/peer_table.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::rpc {
+
+Client::Client(const module::Context& context, mesh::Mesh& mesh)
+    : context_(context),
+      mesh_(mesh),
+      directory_(static_cast<uint32_t>(context.identity.session)),
+      caller_(*this, directory_),
+      alarm_(context.executor, [this] { caller_.tick(); }) {}
+
+Result<Client::Plan> Client::check(std::string_view target, Shape shape, const Body& request,
+                                   const CallOptions& options) const {
+  ASPEN_TRY(const Target parts, parse_target(target));
+  ASPEN_CHECK(module::authorize(context_.identity.membership, module::Action::call, parts.service));
+  const BodyView body{request.data, request.encoding};
+  Result<> valid = check_body("request", body);
+  if (valid) valid = check_options(options, shape);
+  if (!valid) {
+    return fail(valid.error().code, "cannot call {}: {}", target, valid.error().message);
+  }
+  return Plan{parts, shape, body, &options};
+}
+
+rt::Task<Result<>> Client::discover(rt::Cx& cx, Target target) {
+  while (directory_.find(target) == nullptr) {
+    // The catalog may be behind, so only a sync shows that a method is unknown.
+    Result<> waited = co_await mesh_.sync(cx);
+    if (directory_.find(target) != nullptr) break;
+    if (!waited && !cx.cancelled()) co_return waited;
+    if (directory_.has(target.service)) co_return std::unexpected(directory_.unknown_method(target));
+    while (waited && !directory_.has(target.service)) waited = co_await provider_added_.wait(cx);
+    if (!waited) co_return std::unexpected(no_provider(target, waited.error()));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) {
+  call.target = plan.target;
+  call.shape = plan.shape;
+  call.request = plan.request;
+  call.options = plan.options;
+  call.tried = plan.tried;
+  if (directory_.find(call.target) == nullptr) {
+    ASPEN_CO_CHECK(co_await discover(cx, call.target));
+  }
+  if (const Result<> active = cx.checkpoint(); !active) {
+    co_return std::unexpected(interrupted(call.target, active.error(), Applied::NO, "it was not sent"));
+  }
+  caller_.start(call);
+  while (!call.outcome && !call.accepted) {
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && !call.accepted) caller_.abandon(call, waited.error());
+  }
+  if (call.accepted || *call.outcome) co_return Result<>();
+  co_return std::unexpected(call.outcome->error());
+}
+
+rt::Task<Result<Body>> Client::call(rt::Cx& cx, std::string target, Body request, CallOptions options) {
+  ASPEN_CO_TRY(const Plan plan, check(target, Shape::unary, request, options));
+  if (Attempts::needed(options)) co_return co_await call_with_attempts(cx, plan);
+  AwaitedCall call;
+  call.deadline = cx.deadline();
+  ASPEN_CO_CHECK(co_await run(cx, plan, call));
+  co_return *std::move(call.outcome);
+}
+
+rt::Task<Result<Body>> Client::call_with_attempts(rt::Cx& cx, Plan plan) {
+  std::set<NodeId> tried;
+  plan.tried = &tried;
+  Body reply;
+  const auto attempt = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    AwaitedCall call;
+    call.deadline = task.deadline();
+    ASPEN_CO_CHECK(co_await run(task, plan, call));
+    reply = **std::move(call.outcome);
+    co_return Result<>();
+  };
+  ASPEN_CO_CHECK(co_await attempts_.run(cx, plan.target, *plan.options, attempt));
+  co_return reply;
+}
+
+rt::Task<Result<uint64_t>> Client::open_stream(rt::Cx& cx, std::string target, Shape shape, Body request,
+                                               CallOptions options) {
+  if (streams_.size() >= kOpenStreamsMax) {
+    co_return fail(Code::OVERLOADED, "{} streaming calls are open, which is the limit; close some",
+                   kOpenStreamsMax);
+  }
+  ASPEN_CO_TRY(Plan plan, check(target, shape, request, options));
+  std::set<NodeId> tried;
+  if (Attempts::needed(options)) plan.tried = &tried;
+  const DurationNs duration = options.duration_max > 0 ? options.duration_max : kNever;
+  // Until it is accepted the call is outside streams_, where close_stream() cannot destroy it.
+  std::unique_ptr<StreamCall> call;
+  const auto attempt = [&, deadline = cx.after(duration)](rt::Cx& task) {
+    call = std::make_unique<StreamCall>();
+    call->deadline = deadline;
+    return run(task, plan, *call);
+  };
+  ASPEN_CO_CHECK(co_await rt::timeout(cx, duration, [&](rt::Cx& task) {
+    return Attempts::needed(options) ? attempts_.run(task, plan.target, options, attempt) : attempt(task);
+  }));
+  call->name = std::move(target);
+  call->target = *parse_target(call->name);
+  call->expiry.emplace(context_.executor,
+                       [this, &open = *call] { caller_.abandon(open, {Code::DEADLINE_EXCEEDED, ""}); });
+  if (call->deadline != kNever) call->expiry->arm(call->deadline);
+  streams_.emplace(++last_stream_, std::move(call));
+  co_return last_stream_;
+}
+
+module::Ordered<> Client::send_part(uint64_t stream, Body part) {
+  if (const auto found = streams_.find(stream); found != streams_.end()) {
+    Result<> queued = caller_.send_part(*found->second, std::move(part));
+    if (!queued || !found->second->has_unsent_parts()) return module::ready(std::move(queued));
+  }
+  return [this, stream](rt::Cx& cx) { return wait_until_sent(cx, stream); };
+}
+
+rt::Task<Result<>> Client::wait_until_sent(rt::Cx& cx, uint64_t stream) {
+  for (auto found = streams_.find(stream); found != streams_.end(); found = streams_.find(stream)) {
+    StreamCall& call = *found->second;
+    if (!call.has_unsent_parts()) co_return Result<>();
+    if (call.outcome) co_return std::unexpected(send_error(call));
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && streams_.contains(stream)) {
+      co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE,
+                                            "the handler is not reading; the part stays queued"));
+    }
+  }
+  co_return fail(Code::CANCELLED, "the call is closed");
+}
+
+void Client::finish_parts(uint64_t stream) {
+  if (const auto found = streams_.find(stream); found != streams_.end()) caller_.finish_parts(*found->second);
+}
+
+rt::Task<Result<std::vector<Body>>> Client::next_parts(rt::Cx& cx, uint64_t stream) {
+  for (auto found = streams_.find(stream); found != streams_.end(); found = streams_.find(stream)) {
+    StreamCall& call = *found->second;
+    if (!call.parts.empty()) co_return caller_.take_parts(call);
+    if (call.outcome && !*call.outcome) co_return std::unexpected(call.outcome->error());
+    if (call.outcome) break;
+    const Result<> waited = co_await call.changed.wait(cx);
+    if (!waited && streams_.contains(stream)) {
+      co_return std::unexpected(interrupted(call.target, waited.error(), Applied::MAYBE, "no part arrived"));
+    }
+  }
+  co_return std::vector<Body>();
+}
+
+void Client::close_stream(uint64_t stream) {
+  if (const auto entry = streams_.extract(stream)) caller_.abandon(*entry.mapped(), {Code::CANCELLED, ""});
+}
+
+rt::Task<Result<std::vector<ServiceInfo>>> Client::services(rt::Cx& cx) {
+  ASPEN_CO_CHECK(co_await mesh_.sync(cx));
+  co_return directory_.list(context_.identity.membership);
+}
+
+Result<> Client::open(const NodeId& node) {
+  if (net::Connection* connection = context_.peers.find(node)) return attach(*connection);
+  ASPEN_CHECK(context_.peers.dial(node));
+  dialing_.insert(node);
+  return {};
+}
+
+DurationNs Client::round_trip(const NodeId& node) {
+  const auto link = links_.find(node);
+  return link != links_.end() ? link->second.connection().round_trip() : kNever;
+}
+
+Result<> Client::attach(net::Connection& connection) {
+  const NodeId node = connection.peer();
+  ASPEN_ASSERT(!links_.contains(node));
+  ASPEN_TRY(net::Stream * stream, connection.open_stream(module::kRpc));
+  FrameStream::Callbacks callbacks{
+      .received = [this, node](const Frame& frame) { return caller_.receive(node, frame); },
+      .writable = [this, node] { caller_.writable(node); },
+      .closed =
+          [this, node](const Error& why) {
+            links_.erase(node);
+            caller_.lost(node, why);
+          }};
+  links_.try_emplace(node, context_.executor, *stream, std::move(callbacks));
+  send(node, frame::Ping{});
+  return {};
+}
+
+void Client::on_connected(net::Connection& connection) {
+  if (dialing_.erase(connection.peer()) == 0) return;
+  if (const Result<> attached = attach(connection); !attached)
+    caller_.lost(connection.peer(), attached.error());
+}
+
+void Client::on_disconnected(const NodeId& node, const Error& why) {
+  if (dialing_.erase(node) > 0) caller_.lost(node, why);
+}
+
+void Client::on_change(const mesh::Change& change) {
+  caller_.verify(change.peer.id());  // it may have restarted or become suspect
+  if (directory_.apply(change)) {
+    provider_added_.notify_all();
+    caller_.retry_parked();
+  }
+  if (change.peer.live()) return;
+  if (const auto link = links_.find(change.peer.id()); link != links_.end()) link->second.challenge();
+}
+
+void Client::stop() {
+  while (!streams_.empty()) close_stream(streams_.begin()->first);
+  for (auto& [node, link] : links_) link.close({Code::SHUTDOWN, "the caller is closing"});
+}
+
+void Client::report(module::Counters& counters) const {
+  caller_.report(counters);
+  attempts_.report(counters);
+  counters["streams_open"] = streams_.size();
+}
+
+}  // namespace aspen::rpc

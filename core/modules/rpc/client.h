@@ -1,0 +1,87 @@
+// The driver of Caller: connects it to the mesh, to streams and to the tasks that wait for calls.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/rpc/alarm.h"
+#include "core/modules/rpc/attempts.h"
+#include "core/modules/rpc/caller.h"
+#include "core/modules/rpc/frame_stream.h"
+#include "core/rt/notify.h"
+
+namespace aspen::rpc {
+
+class Client final : private Caller::Io {
+ public:
+  Client(const module::Context& context, mesh::Mesh& mesh);
+
+  // As in Rpc.
+  rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Body request, CallOptions options);
+  rt::Task<Result<uint64_t>> open_stream(rt::Cx& cx, std::string target, Shape shape, Body request,
+                                         CallOptions options);
+  module::Ordered<> send_part(uint64_t stream, Body part);
+  void finish_parts(uint64_t stream);
+  rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream);
+  void close_stream(uint64_t stream);
+  rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx);
+
+  void on_change(const mesh::Change& change);
+  void on_connected(net::Connection& connection);
+  void on_disconnected(const NodeId& node, const Error& why);
+  void stop();
+  void report(module::Counters& counters) const;
+
+ private:
+  struct AwaitedCall : OutgoingCall {
+    rt::Notify changed;
+  };
+  struct StreamCall : AwaitedCall {
+    std::string name;  // `target` borrows from it
+    std::optional<rt::Timer> expiry;
+  };
+
+  // What all attempts of a call have in common.
+  struct Plan {
+    Target target;
+    Shape shape;
+    BodyView request;
+    const CallOptions* options;
+    std::set<NodeId>* tried = nullptr;
+  };
+
+  // The result borrows from the arguments.
+  Result<Plan> check(std::string_view target, Shape shape, const Body& request,
+                     const CallOptions& options) const;
+  rt::Task<Result<Body>> call_with_attempts(rt::Cx& cx, Plan plan);
+  rt::Task<Result<>> wait_until_sent(rt::Cx& cx, uint64_t stream);
+  // Waits until the method has a provider.
+  rt::Task<Result<>> discover(rt::Cx& cx, Target target);
+  // Starts the call and waits for its reply or acceptance.
+  rt::Task<Result<>> run(rt::Cx& cx, const Plan& plan, AwaitedCall& call);
+  Result<> attach(net::Connection& connection);
+
+  TimeNs now() const override { return context_.executor.now(); }
+  void wake_at(TimeNs at) override { alarm_.request(at); }
+  Result<> open(const NodeId& node) override;
+  void changed(OutgoingCall& call) override { static_cast<AwaitedCall&>(call).changed.notify_all(); }
+  bool try_send(const NodeId& node, const Frame& frame) override { return links_.at(node).try_send(frame); }
+  void send(const NodeId& node, const Frame& frame) override { links_.at(node).send(frame); }
+  DurationNs round_trip(const NodeId& node) override;
+  const crypto::Membership& membership(const NodeId& node) override {
+    return links_.at(node).connection().membership();
+  }
+
+  module::Context context_;
+  mesh::Mesh& mesh_;
+  Directory directory_;
+  rt::Notify provider_added_;
+  Caller caller_;
+  Attempts attempts_;
+  Alarm alarm_;
+  std::set<NodeId> dialing_;
+  std::map<NodeId, FrameStream> links_;
+  std::map<uint64_t, std::unique_ptr<StreamCall>> streams_;
+  uint64_t last_stream_ = 0;
+};
+
+}  // namespace aspen::rpc

@@ -1,0 +1,37 @@
+// The receiving end of a stream of parts: buffers them, and decides when the sender gets credit.
+//
+// Thread safety: none.
+#pragma once
+
+#include "core/modules/rpc/protocol.h"
+
+namespace aspen::rpc {
+
+class PartQueue {
+ public:
+  // Errors: PROTOCOL.
+  Result<> push(BodyView part) {
+    if (read_ + unread_ + part_cost(part.data) > kUnreadBytesMax) {
+      return fail(Code::PROTOCOL, "the sender of a stream exceeded its credit");
+    }
+    unread_ += part_cost(part.data);
+    parts_.push_back({Bytes(part.data), part.encoding});
+    return {};
+  }
+  std::vector<Body> take() {
+    read_ += std::exchange(unread_, 0);
+    return std::exchange(parts_, {});
+  }
+  // The credit to send now; 0 until it is worth a frame.
+  size_t take_credit() { return read_ >= kWindowBytes / 4 ? std::exchange(read_, 0) : 0; }
+
+  bool empty() const { return parts_.empty(); }
+  size_t cost() const { return unread_; }
+
+ private:
+  std::vector<Body> parts_;
+  size_t unread_ = 0;
+  size_t read_ = 0;  // since the last credit
+};
+
+}  // namespace aspen::rpc

@@ -1,0 +1,159 @@
+// The frames of the RPC subprotocol (docs/wire.md). A caller opens one stream to a provider and multiplexes
+// its calls on it. Decoded frames borrow names and bodies from their input.
+#pragma once
+
+#include "core/module/access.h"
+#include "core/module/codec.h"
+#include "core/module/status.h"
+#include "core/modules/rpc/limits.h"
+#include "core/modules/rpc/rpc.h"
+
+namespace aspen::rpc {
+
+struct BodyView {
+  BytesView data;
+  Encoding encoding = Encoding::raw;
+
+  static void fields(auto& self, auto& field) {
+    field("encoding", self.encoding, {.max = 1});
+    field("data", self.data, {.max = kBodyBytesMax});
+  }
+};
+
+inline size_t part_cost(BytesView data) {
+  return data.size() + kPartOverheadBytes;
+}
+
+enum class Shape : uint8_t { unary = 0, stream = 1, client_stream = 2, duplex = 3 };
+
+inline bool streams_request(Shape shape) {
+  return shape == Shape::client_stream || shape == Shape::duplex;
+}
+inline bool streams_reply(Shape shape) {
+  return shape == Shape::stream || shape == Shape::duplex;
+}
+
+namespace frame {
+
+template <uint64_t Kind>
+struct Signal {
+  static constexpr uint64_t kKind = Kind;
+  static void fields(auto& /*self*/, auto& /*field*/) {}
+};
+
+template <uint64_t Kind>
+struct Notice {
+  static constexpr uint64_t kKind = Kind;
+  uint64_t id = 0;
+  static void fields(auto& self, auto& field) { field("id", self.id); }
+};
+
+template <uint64_t Kind>
+struct Data {
+  static constexpr uint64_t kKind = Kind;
+  uint64_t id = 0;
+  BodyView body;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("body", self.body);
+  }
+};
+
+template <uint64_t Kind>
+struct Failure {
+  static constexpr uint64_t kKind = Kind;
+  uint64_t id = 0;
+  Error error{Code::INTERNAL, ""};
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("error", self.error);
+  }
+};
+
+// In both directions.
+using Ping = Signal<1>;
+using Pong = Signal<2>;
+
+// From the caller.
+struct Call {
+  static constexpr uint64_t kKind = 3;
+  uint64_t id = 0;  // ascending on a stream
+  BytesView service;
+  BytesView method;
+  Shape shape = Shape::unary;
+  DurationNs timeout = 0;  // 0: none
+  BodyView body;
+  module::Headers headers = {};
+  BytesView idempotency_key = {};
+  static void fields(auto& self, auto& field) {
+    field("id", self.id, {.min = 1});
+    field("service", self.service, {.max = module::kNameBytesMax, .text = true});
+    field("method", self.method, {.max = module::kNameBytesMax, .text = true});
+    field("shape", self.shape, {.max = 3});
+    field("timeout", self.timeout);
+    field("body", self.body);
+    field("headers", self.headers, {.count = module::kHeadersMax});
+    field("idempotency_key", self.idempotency_key, {.max = kCallKeyBytesMax, .text = true});
+  }
+};
+using Cancel = Notice<4>;
+
+// Of streams, in both directions.
+using Part = Data<8>;
+using Finished = Notice<9>;
+struct Credit {
+  static constexpr uint64_t kKind = 5;
+  uint64_t id = 0;
+  uint64_t bytes = 0;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("bytes", self.bytes, {.max = kUnreadBytesMax});
+  }
+};
+
+// From the provider.
+using Reply = Data<6>;
+using Accepted = Notice<7>;  // a handler has taken the streaming call
+struct Failed {
+  static constexpr uint64_t kKind = 10;
+  uint64_t id = 0;
+  Error error{Code::INTERNAL, ""};
+  uint32_t status = 0;
+  static void fields(auto& self, auto& field) {
+    field("id", self.id);
+    field("error", self.error);
+    field("status", self.status, {.max = module::kStatusMax});
+  }
+};
+using Refused = Failure<11>;  // the call has not run and never will: try another provider
+using Goodbye = Signal<12>;   // refuses every call that has not ended, including those still in transit
+using Shed = Failure<13>;     // as Refused, but the caller does not wait for this provider
+
+}  // namespace frame
+
+using Frame = std::variant<frame::Ping, frame::Pong, frame::Call, frame::Cancel, frame::Credit, frame::Reply,
+                           frame::Accepted, frame::Part, frame::Finished, frame::Failed, frame::Refused,
+                           frame::Goodbye, frame::Shed>;
+
+// 0 for a frame that is not about one call.
+inline uint64_t call_id(const Frame& frame) {
+  return std::visit(
+      [](const auto& one) -> uint64_t {
+        if constexpr (requires { one.id; }) return one.id;
+        return 0;
+      },
+      frame);
+}
+
+using Methods = std::set<std::string, std::less<>>;
+
+// The detail of a service's offer in the mesh.
+struct MethodList {
+  static constexpr uint64_t kKind = 1;
+  Methods methods;
+  static void fields(auto& self, auto& field) {
+    field("methods", self.methods, {.max = module::kNameBytesMax, .count = kMethodsMax, .text = true});
+  }
+};
+
+}  // namespace aspen::rpc

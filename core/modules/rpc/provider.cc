@@ -1,0 +1,308 @@
+#include "core/modules/rpc/provider.h"
+
+#include "core/base/mutant.h"
+#include "core/modules/rpc/validate.h"
+
+namespace aspen::rpc {
+
+Result<uint64_t> Provider::add_service(const std::string& name, Methods methods, ServeOptions options) {
+  if (names_.contains(name)) {
+    return aspen::fail(Code::ALREADY_EXISTS, "this node already serves {}; close that service first",
+                       shown(name));
+  }
+  if (services_.size() >= kServicesMax) {
+    return aspen::fail(Code::LIMIT_EXCEEDED, "cannot serve {}: a node has at most {} services", shown(name),
+                       kServicesMax);
+  }
+  Service& service = services_[++last_id_];
+  service.name = name;
+  service.methods = std::move(methods);
+  service.options = options;
+  service.served = &served_[name];
+  service.failed = &failed_[name];
+  names_.emplace(name, last_id_);
+  return last_id_;
+}
+
+void Provider::close_service(uint64_t service, DurationNs grace) {
+  const auto found = services_.find(service);
+  if (found == services_.end() || found->second.closed) return;
+  Service& closing = found->second;
+  const TimeNs end = io_.now() + (closing.options.grace > 0 ? closing.options.grace : grace);
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    Call& call = (next++)->second;
+    if (call.service != service) continue;
+    if (call.running) {
+      call.cut_short = end < call.deadline;
+      if (call.cut_short) set_deadline(call, end);
+    } else {
+      ++refused_;
+      io_.send(call.session, frame::Refused{call.wire_id, {Code::UNAVAILABLE, "the service has closed"}});
+      forget(call);
+    }
+  }
+  closing.closed = true;
+  names_.erase(closing.name);
+  if (closing.calls.total() == 0) services_.erase(found);
+  io_.requests_ready(service);
+}
+
+bool Provider::has_calls_except_from(const NodeId& caller) const {
+  return std::ranges::any_of(sessions_, [&](const auto& entry) {
+    return entry.second.caller != caller && !entry.second.calls.empty();
+  });
+}
+
+std::vector<Request> Provider::take(uint64_t service) {
+  Service& from = services_.at(service);
+  std::vector<Request> requests = std::exchange(from.cancels, {});
+  const size_t size_max = requests.size() + kRequestBatchMax;
+  if (!from.saturated()) requests.reserve(std::min(size_max, requests.size() + from.waiting));
+  while (requests.size() < size_max && !from.queued.empty() && !from.saturated()) {
+    Call& call = *from.queued.pop_front();
+    if (absorb_repeat(from, call)) continue;
+    call.running = true;
+    --from.waiting;
+    if (from.options.concurrency_max > 0) from.busy.insert(call.id);
+    if (call.deadline != kNever) call.request.timeout = std::max<DurationNs>(call.deadline - io_.now(), 1);
+    if (call.shape != Shape::unary) io_.send(call.session, frame::Accepted{call.wire_id});
+    requests.push_back(std::move(call.request));
+    ++taken_;
+    ++*from.served;
+  }
+  return requests;
+}
+
+bool Provider::absorb_repeat(Service& service, Call& call) {
+  if (!call.fingerprint) return false;
+  const Body* reply = replies_.find(*call.fingerprint);
+  if (reply != nullptr && !ASPEN_MUTANT("rpc-ignores-cached-reply")) {
+    ++repeats_;
+    const BodyView body{reply->data, reply->encoding};
+    const Result<> fits = check_answer(call, "reply", body);
+    fits ? io_.send(call.session, frame::Reply{call.wire_id, body}) : send_error(call, fits.error());
+    forget(call);
+    return true;
+  }
+  const auto [entry, first] = service.repeats.try_emplace(*call.fingerprint);
+  if (!first) entry->second.push_back(call);
+  return !first;
+}
+
+Result<uint64_t> Provider::open_session(const NodeId& caller, const crypto::Membership& membership) {
+  if (shut_down_) return aspen::fail(Code::SHUTDOWN, "the provider is closing");
+  const auto open =
+      std::ranges::count_if(sessions_, [&](const auto& one) { return one.second.caller == caller; });
+  if (std::cmp_greater_equal(open, kSessionsPerPeerMax)) {
+    return aspen::fail(Code::OVERLOADED, "a peer may open at most {} RPC streams", kSessionsPerPeerMax);
+  }
+  sessions_.emplace(++last_id_, Session{.caller = caller, .membership = membership});
+  return last_id_;
+}
+
+Result<> Provider::receive(uint64_t session, const Frame& frame) {
+  Session& from = sessions_.at(session);
+  if (const auto* call = std::get_if<frame::Call>(&frame)) {
+    if (call->id <= from.last_wire_id) return aspen::fail(Code::PROTOCOL, "call ids must ascend");
+    from.last_wire_id = call->id;
+    if (!shut_down_) admit(session, from, *call);
+    return {};
+  }
+  const auto found = from.calls.find(call_id(frame));
+  Call* call = found != from.calls.end() ? found->second : nullptr;
+  if (std::holds_alternative<frame::Cancel>(frame)) {
+    if (call != nullptr) cancel(*call);
+    return {};
+  }
+  if (const auto* part = std::get_if<frame::Part>(&frame)) {
+    return call != nullptr ? receive_part(*call, part->body) : Result<>();
+  }
+  if (const auto* credit = std::get_if<frame::Credit>(&frame)) {
+    if (call == nullptr) return {};
+    if (credit->bytes > call->unread) return aspen::fail(Code::PROTOCOL, "credit for unsent parts");
+    call->unread -= credit->bytes;
+  } else if (std::holds_alternative<frame::Finished>(frame)) {
+    if (call != nullptr) call->request_complete = true;
+  } else if (!std::holds_alternative<frame::Pong>(frame)) {
+    return aspen::fail(Code::PROTOCOL, "the caller sent a provider's frame");
+  }
+  if (call != nullptr) io_.unblocked(call->id);
+  return {};
+}
+
+Result<> Provider::receive_part(Call& call, BodyView part) {
+  if (!call.running || call.request_complete) return aspen::fail(Code::PROTOCOL, "a part out of turn");
+  ASPEN_CHECK(call.parts.push(part));
+  ShareCounts& unread = services_.at(call.service).part_bytes;
+  const Share share = share_of(call);
+  unread.add(share, part_cost(part.data));
+  if (unread.total() < kServicePartBytesMax &&
+      check_share(share, unread.use(share, kServicePartBytesMax), "bytes")) {
+    io_.unblocked(call.id);
+  } else {
+    send_error(call, {Code::OVERLOADED, "too many request parts are unread; stream fewer requests at once"});
+    cancel(call);
+  }
+  return {};
+}
+
+Result<uint64_t> Provider::service_for(const frame::Call& frame, Share share) const {
+  const auto name = names_.find(frame.service);
+  if (name == names_.end()) return aspen::fail(Code::UNAVAILABLE, "the service has closed");
+  const Service& service = services_.at(name->second);
+  if (!service.methods.contains(frame.method)) {
+    return aspen::fail(Code::NOT_FOUND, "the service has no method {}", shown(frame.method));
+  }
+  if (service.calls.total() >= kServiceCallsMax ||
+      service.bytes.total() + frame.body.data.size() > kServiceBytesMax) {
+    return aspen::fail(Code::OVERLOADED, "{} calls of {} bytes are unanswered; at most {} calls and {} bytes",
+                       service.calls.total(), service.bytes.total(), kServiceCallsMax, kServiceBytesMax);
+  }
+  ASPEN_CHECK(check_share(share, service.calls.use(share, kServiceCallsMax), "unanswered calls"));
+  ASPEN_CHECK(
+      check_share(share, service.bytes.use(share, kServiceBytesMax - kBodyBytesMax), "request bytes"));
+  return name->second;
+}
+
+void Provider::admit(uint64_t session_id, Session& session, const frame::Call& frame) {
+  Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
+  if (allowed) allowed = check_call_headers(frame.headers);
+  if (!allowed) return io_.send(session_id, frame::Failed{frame.id, allowed.error()});
+  const Result<uint64_t> service_id = service_for(frame, session.membership.share);
+  if (!service_id) {
+    ++refused_;
+    return io_.send(session_id, frame::Refused{frame.id, service_id.error()});
+  }
+  Service& service = services_.at(*service_id);
+  const ServeOptions& limits = service.options;
+  if (limits.concurrency_max > 0 &&
+      service.busy.size() + service.waiting >= limits.concurrency_max + limits.queue_max) {
+    ++shed_;
+    ++*service.failed;
+    const std::string why =
+        fmt::format("at most {} calls may run and {} wait", limits.concurrency_max, limits.queue_max);
+    return io_.send(session_id, frame::Shed{frame.id, {Code::OVERLOADED, why}});
+  }
+  constexpr std::array kKinds{RequestKind::unary, RequestKind::stream, RequestKind::client_stream,
+                              RequestKind::duplex};
+  Call& call = calls_.try_emplace(calls_.end(), ++last_id_)->second;
+  call.id = last_id_;
+  call.service = *service_id;
+  call.session = session_id;
+  call.wire_id = frame.id;
+  call.shape = frame.shape;
+  call.request_complete = !streams_request(frame.shape);
+  call.request_bytes = frame.body.data.size() + module::header_bytes(frame.headers);
+  call.request = {.call = call.id,
+                  .kind = kKinds[std::to_underlying(frame.shape)],
+                  .method = std::string(frame.method),
+                  .data = Bytes(frame.body.data),
+                  .encoding = frame.body.encoding,
+                  .caller = session.caller,
+                  .headers = frame.headers,
+                  .idempotency_key = std::string(frame.idempotency_key)};
+  if (frame.shape == Shape::unary && !frame.idempotency_key.empty()) {
+    call.fingerprint = ReplyCache::fingerprint(session.caller, frame);
+  }
+  if (frame.timeout > 0 && frame.timeout < kNever - io_.now()) set_deadline(call, io_.now() + frame.timeout);
+  session.calls.emplace_hint(session.calls.end(), frame.id, &call);
+  service.queued.push_back(call);
+  ++service.waiting;
+  service.calls.add(session.membership.share);
+  service.bytes.add(session.membership.share, call.request_bytes);
+  io_.requests_ready(call.service);
+}
+
+void Provider::close_session(uint64_t session) {
+  const auto& calls = sessions_.at(session).calls;
+  while (!calls.empty()) cancel(*calls.begin()->second);
+  sessions_.erase(session);
+}
+
+void Provider::set_deadline(Call& call, TimeNs deadline) {
+  if (call.deadline != kNever) deadlines_.erase({call.deadline, call.id});
+  call.deadline = deadline;
+  deadlines_.emplace_hint(deadlines_.end(), deadline, call.id);
+  io_.wake_at(deadline);
+}
+
+void Provider::tick(TimeNs now) {
+  io_.wake_at(replies_.expire(now));
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    Call& call = calls_.at(deadlines_.begin()->second);
+    send_error(call, !call.cut_short
+                         ? Error(Code::DEADLINE_EXCEEDED, "the call timed out at its provider")
+                         : Error(Code::CONNECTION_LOST, "the service closed while the call was running"));
+    cancel(call);
+  }
+  if (!deadlines_.empty()) io_.wake_at(deadlines_.begin()->first);
+}
+
+void Provider::shut_down() {
+  ASPEN_ASSERT(names_.empty());
+  shut_down_ = true;
+  while (!calls_.empty()) {
+    Call& call = calls_.begin()->second;
+    send_error(call, {Code::CONNECTION_LOST, "the provider shut down while the call was running"});
+    forget(call);
+  }
+  for (const auto& [id, session] : sessions_) io_.send(id, frame::Goodbye{});
+}
+
+void Provider::send_error(const Call& call, Error error) {
+  error.applied = call.running ? Applied::MAYBE : Applied::NO;
+  send_failed(call, error);
+}
+
+void Provider::send_failed(const Call& call, const Error& error) {
+  ++*services_.at(call.service).failed;
+  io_.send(call.session, frame::Failed{call.wire_id, error, module::status_of(error)});
+}
+
+void Provider::cancel(Call& call) {
+  if (call.running) {
+    services_.at(call.service)
+        .cancels.push_back(
+            {.call = call.id, .kind = RequestKind::cancel, .caller = sessions_.at(call.session).caller});
+    io_.requests_ready(call.service);
+  }
+  forget(call);
+}
+
+void Provider::forget(Call& call) {
+  const uint64_t id = call.id;
+  const Share share = share_of(call);
+  Service& service = services_.at(call.service);
+  service.calls.remove(share);
+  service.bytes.remove(share, call.request_bytes);
+  if (!call.parts.empty()) service.part_bytes.remove(share, call.parts.cost());
+  if (!call.running) --service.waiting;
+  if (call.running && call.fingerprint) {
+    service.queued.append(service.repeats.extract(*call.fingerprint).mapped());
+    if (!service.queued.empty()) io_.requests_ready(call.service);
+  }
+  if (service.closed) {
+    if (service.calls.total() == 0) services_.erase(call.service);
+    io_.requests_ready(call.service);
+  }
+  if (call.shape != Shape::unary) io_.unblocked(id);
+  sessions_.at(call.session).calls.erase(call.wire_id);
+  deadlines_.erase({call.deadline, id});
+  calls_.erase(id);
+}
+
+void Provider::report(module::Counters& counters) const {
+  counters["services"] = names_.size();
+  counters["requests_pending"] = calls_.size();
+  counters["requests_started"] = taken_;
+  counters["requests_refused"] = refused_;
+  counters["shed_total"] = shed_;
+  counters["repeats_total"] = repeats_;
+  served_.report(counters, "served_total", "service");
+  failed_.report(counters, "failed_total", "service");
+  for (const auto& [id, service] : services_) {
+    counters[module::series("active", "service", service.name)] += service.calls.total();
+  }
+}
+
+}  // namespace aspen::rpc

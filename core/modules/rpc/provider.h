@@ -1,0 +1,149 @@
+// The serving side of RPC, without I/O: queues calls for each service and passes on the handlers' answers.
+// A session is one caller's stream. A call is queued until take() returns it, and running from then on.
+//
+// Invariants: a running call is never refused. A call is forgotten only after its last frame was sent, its
+// caller cancelled it or its session closed; that is why Goodbye may refuse all others.
+// Thread safety: none.
+#pragma once
+
+#include "core/module/series.h"
+#include "core/modules/rpc/part_queue.h"
+#include "core/modules/rpc/reply_cache.h"
+#include "core/rt/cached_allocator.h"
+#include "core/rt/list.h"
+
+namespace aspen::rpc {
+
+class Provider {
+ public:
+  // None of these calls back into the Provider.
+  class Io {
+   public:
+    virtual TimeNs now() const = 0;
+    // Asks for tick() at that time or earlier.
+    virtual void wake_at(TimeNs at) = 0;
+    virtual void send(uint64_t session, const Frame& frame) = 0;
+    // Bytes that wait for space in the session's send buffer.
+    virtual size_t backlog(uint64_t session) = 0;
+    // take() has something to return, or a call of a closed service has ended.
+    virtual void requests_ready(uint64_t service) = 0;
+    // The streaming call has credit again, has received parts or has ended.
+    virtual void unblocked(uint64_t call) = 0;
+
+   protected:
+    ~Io() = default;
+  };
+
+  explicit Provider(Io& io) : io_(io) {}
+
+  // Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
+  Result<uint64_t> add_service(const std::string& name, Methods methods, ServeOptions options = {});
+  // Refuses the queued calls. Running calls have the service's grace period to end, or else `grace`.
+  void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);
+  // True until the service is closed and its calls have ended.
+  bool has_service(uint64_t service) const { return services_.contains(service); }
+  bool has_calls_except_from(const NodeId& caller) const;
+  // Cancellations, then up to kRequestBatchMax calls.
+  std::vector<Request> take(uint64_t service);
+
+  // As in Rpc. An invalid answer fails the call.
+  void reply(uint64_t service, uint64_t call, BodyView body);
+  Result<> send(uint64_t service, uint64_t call, BodyView body);
+  void finish(uint64_t service, uint64_t call);
+  void fail(uint64_t service, uint64_t call, const Error& error);
+  // Errors: CANCELLED once the call has ended.
+  Result<bool> has_credit(uint64_t service, uint64_t call);
+  // Parts of the request: an empty list at its end, nothing if the handler must wait. Errors: as
+  // has_credit().
+  Result<std::optional<std::vector<Body>>> take_parts(uint64_t service, uint64_t call);
+
+  // Errors: OVERLOADED, SHUTDOWN.
+  Result<uint64_t> open_session(const NodeId& caller, const crypto::Membership& membership);
+  // After an error the driver closes the session.
+  Result<> receive(uint64_t session, const Frame& frame);
+  void close_session(uint64_t session);
+  void tick(TimeNs now);
+  // Fails the running calls and says goodbye to every caller. Requires: all services are closed.
+  void shut_down();
+
+  void report(module::Counters& counters) const;
+
+ private:
+  struct Call : rt::ListNode<Call> {
+    uint64_t id = 0;
+    uint64_t service = 0;
+    uint64_t session = 0;
+    uint64_t wire_id = 0;
+    Shape shape = Shape::unary;
+    bool running = false;
+    TimeNs deadline = kNever;
+    bool cut_short = false;  // `deadline` is the end of the grace period
+    size_t request_bytes = 0;
+    size_t unread = 0;  // cost of the parts without credit
+    Request request;    // while it is queued
+    PartQueue parts;
+    bool request_complete = false;
+    std::optional<Hash> fingerprint;  // of a unary call with an idempotency key
+  };
+  struct Service {
+    std::string name;
+    Methods methods;
+    ServeOptions options;
+    bool closed = false;
+    rt::List<Call, Call> queued;
+    std::map<Hash, rt::List<Call, Call>> repeats;  // by running call; queued again when that ends
+    size_t waiting = 0;                            // calls in those two
+    std::set<uint64_t> busy;       // with a concurrency limit: taken and not answered, even if cancelled
+    std::vector<Request> cancels;  // at most one for each call that was running after the last take()
+    ShareCounts calls = {};
+    ShareCounts bytes = {};
+    ShareCounts part_bytes = {};
+    uint64_t* served = nullptr;
+    uint64_t* failed = nullptr;
+
+    bool saturated() const { return options.concurrency_max > 0 && busy.size() >= options.concurrency_max; }
+  };
+  struct Session {
+    NodeId caller;
+    crypto::Membership membership;
+    uint64_t last_wire_id = 0;
+    rt::CachedMap<uint64_t, Call*> calls;  // by wire id
+  };
+
+  Result<uint64_t> service_for(const frame::Call& frame, Share share) const;
+  void admit(uint64_t session_id, Session& session, const frame::Call& frame);
+  // True if the call repeats another one: it got that one's reply, or waits for it.
+  bool absorb_repeat(Service& service, Call& call);
+  Result<> receive_part(Call& call, BodyView part);
+  Share share_of(const Call& call) const { return sessions_.at(call.session).membership.share; }
+  Call* find_running(uint64_t service, uint64_t call);
+  // find_running() for a handler's last answer, which frees its place under the concurrency limit.
+  Call* conclude(uint64_t service, uint64_t call);
+  Result<> check_answer(const Call& call, const char* what, BodyView body);
+  Result<> check_part(const Call& call, BodyView body);
+  void set_deadline(Call& call, TimeNs deadline);
+  // Sets `applied` from the state of the call.
+  void send_error(const Call& call, Error error);
+  void send_failed(const Call& call, const Error& error);
+  // Forgets the call, and notifies its handler if it has one.
+  void cancel(Call& call);
+  void forget(Call& call);
+
+  Io& io_;
+  std::map<uint64_t, Service> services_;
+  std::map<std::string, uint64_t, std::less<>> names_;  // of the open ones
+  std::map<uint64_t, Session> sessions_;
+  rt::CachedMap<uint64_t, Call> calls_;
+  rt::CachedSet<std::pair<TimeNs, uint64_t>> deadlines_;
+  ReplyCache replies_;
+  module::CounterByName served_;
+  module::CounterByName failed_;
+  bool shut_down_ = false;
+  uint64_t last_id_ = 0;
+  uint64_t taken_ = 0;
+  uint64_t refused_ = 0;
+  uint64_t shed_ = 0;
+  uint64_t repeats_ = 0;
+};
+
+}  // namespace aspen::rpc

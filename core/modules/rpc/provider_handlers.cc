@@ -1,0 +1,117 @@
+// What handlers do with a Provider's running calls: read the request's parts, and answer.
+#include "core/modules/rpc/provider.h"
+#include "core/modules/rpc/validate.h"
+
+namespace aspen::rpc {
+namespace {
+
+Error not_a_stream() {
+  return {Code::INVALID_ARGUMENT, "the method answers with a stream; call it with call_stream"};
+}
+
+std::unexpected<Error> call_has_ended() {
+  return fail(Code::CANCELLED, "the call has ended; its caller no longer waits");
+}
+
+}  // namespace
+
+Provider::Call* Provider::find_running(uint64_t service, uint64_t call) {
+  const auto found = calls_.find(call);
+  if (found == calls_.end() || found->second.service != service || !found->second.running) return nullptr;
+  return &found->second;
+}
+
+Provider::Call* Provider::conclude(uint64_t service, uint64_t call) {
+  const auto found = services_.find(service);
+  if (found != services_.end() && found->second.busy.erase(call) > 0) io_.requests_ready(service);
+  return find_running(service, call);
+}
+
+Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {
+  ASPEN_CHECK(check_body(what, body));
+  if (io_.backlog(call.session) + body.data.size() <= kBacklogBytesMax) return {};
+  return aspen::fail(Code::OVERLOADED,
+                     "over {} bytes of replies wait for this caller; make fewer large calls at once",
+                     kBacklogBytesMax);
+}
+
+Result<> Provider::check_part(const Call& call, BodyView body) {
+  if (!streams_reply(call.shape)) return std::unexpected(not_a_stream());
+  ASPEN_CHECK(check_answer(call, "part", body));
+  if (call.unread + part_cost(body.data) <= kUnreadBytesMax) return {};
+  return aspen::fail(Code::OVERLOADED,
+                     "the handler is over {} bytes ahead of the caller; it must wait for each send",
+                     kUnreadBytesMax);
+}
+
+void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
+  Call* running = conclude(service, call);
+  if (running == nullptr) return;
+  if (streams_reply(running->shape)) {
+    if (send(service, call, body)) finish(service, call);
+    return;
+  }
+  if (const Result<> valid = check_answer(*running, "reply", body); !valid) {
+    send_error(*running, valid.error());
+  } else if (running->shape == Shape::client_stream) {
+    io_.send(running->session, frame::Part{running->wire_id, body});
+    io_.send(running->session, frame::Finished{running->wire_id});
+  } else {
+    io_.send(running->session, frame::Reply{running->wire_id, body});
+    if (const std::optional<Hash>& fingerprint = running->fingerprint) {
+      replies_.insert(*fingerprint, share_of(*running), body, io_.now());
+      io_.wake_at(io_.now() + kReplyCacheTime);
+    }
+  }
+  forget(*running);
+}
+
+Result<> Provider::send(uint64_t service, uint64_t call, BodyView body) {
+  Call* running = find_running(service, call);
+  if (running == nullptr) return call_has_ended();
+  Result<> valid = check_part(*running, body);
+  if (valid) {
+    running->unread += part_cost(body.data);
+    io_.send(running->session, frame::Part{running->wire_id, body});
+  } else {
+    send_error(*running, valid.error());
+    forget(*running);
+  }
+  return valid;
+}
+
+void Provider::finish(uint64_t service, uint64_t call) {
+  Call* running = conclude(service, call);
+  if (running == nullptr) return;
+  streams_reply(running->shape) ? io_.send(running->session, frame::Finished{running->wire_id})
+                                : send_error(*running, not_a_stream());
+  forget(*running);
+}
+
+void Provider::fail(uint64_t service, uint64_t call, const Error& error) {
+  Call* running = conclude(service, call);
+  if (running == nullptr) return;
+  send_failed(*running, error);
+  forget(*running);
+}
+
+Result<bool> Provider::has_credit(uint64_t service, uint64_t call) {
+  const Call* running = find_running(service, call);
+  if (running == nullptr) return call_has_ended();
+  return running->unread < kWindowBytes;
+}
+
+Result<std::optional<std::vector<Body>>> Provider::take_parts(uint64_t service, uint64_t call) {
+  Call* running = find_running(service, call);
+  if (running == nullptr) return call_has_ended();
+  if (running->parts.empty() && !running->request_complete) return std::nullopt;
+  if (running->parts.empty()) return std::vector<Body>();
+  services_.at(service).part_bytes.remove(share_of(*running), running->parts.cost());
+  std::vector<Body> parts = running->parts.take();
+  if (const size_t credit = running->parts.take_credit(); credit > 0) {
+    io_.send(running->session, frame::Credit{running->wire_id, credit});
+  }
+  return parts;
+}
+
+}  // namespace aspen::rpc

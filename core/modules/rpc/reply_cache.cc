@@ -1,0 +1,49 @@
+#include "core/modules/rpc/reply_cache.h"
+
+namespace aspen::rpc {
+
+Hash ReplyCache::fingerprint(const NodeId& caller, const frame::Call& call) {
+  std::map<std::string_view, std::string_view> sorted;
+  for (const module::Header& header : call.headers) {
+    if (header.name != "traceparent" && header.name != "tracestate")
+      sorted.emplace(header.name, header.value);
+  }
+  wire::Writer writer;
+  for (const auto& [name, value] : sorted) {
+    writer.bytes(name);
+    writer.bytes(value);
+  }
+  const Bytes headers = writer.take();
+  return hash("aspen rpc repeat", {caller.view(), call.service, call.method, call.idempotency_key, headers,
+                                   call.body.encoding == Encoding::json ? "json" : "raw", call.body.data});
+}
+
+const Body* ReplyCache::find(const Hash& fingerprint) const {
+  const auto found = replies_.find(fingerprint);
+  return found != replies_.end() ? &found->second : nullptr;
+}
+
+void ReplyCache::insert(const Hash& fingerprint, Share share, BodyView reply, TimeNs now) {
+  if (!replies_.try_emplace(fingerprint, Body{Bytes(reply.data), reply.encoding}).second) return;
+  expiries_[share].emplace_back(now + kReplyCacheTime, fingerprint);
+  cost_.add(share, part_cost(reply.data));
+  while (cost_.total() > kReplyCacheBytesMax) drop_oldest(cost_.largest());
+}
+
+TimeNs ReplyCache::expire(TimeNs now) {
+  TimeNs next = kNever;
+  for (const auto& [share, queue] : expiries_) {
+    while (!queue.empty() && queue.front().first <= now) drop_oldest(share);
+    if (!queue.empty()) next = std::min(next, next_multiple(queue.front().first, kSecond));
+  }
+  std::erase_if(expiries_, [](const auto& entry) { return entry.second.empty(); });
+  return next;
+}
+
+void ReplyCache::drop_oldest(Share share) {
+  auto& queue = expiries_.at(share);
+  cost_.remove(share, part_cost(replies_.extract(queue.front().second).mapped().data));
+  queue.pop_front();
+}
+
+}  // namespace aspen::rpc

@@ -1,0 +1,110 @@
+#include "core/modules/rpc/rpc.h"
+
+#include "core/modules/rpc/client.h"
+#include "core/modules/rpc/server.h"
+
+namespace aspen::rpc {
+namespace {
+
+class RpcModule final : public Rpc {
+ public:
+  RpcModule(const module::Context& context, mesh::Mesh& mesh)
+      : client_(context, mesh), server_(context, mesh) {
+    mesh.listen([this](const mesh::Change& change) {
+      client_.on_change(change);
+      server_.on_change(change);
+    });
+  }
+
+  const char* name() const override { return "rpc"; }
+  std::vector<net::Subprotocol> subprotocols() override {
+    return {{.id = module::kRpc, .on_stream = [this](net::Stream& stream) { server_.accept(stream); }}};
+  }
+  rt::Task<Result<>> stop(rt::Cx& cx) override {
+    client_.stop();
+    return server_.stop(cx);
+  }
+  module::Counters status() const override {
+    module::Counters counters;
+    client_.report(counters);
+    server_.report(counters);
+    return counters;
+  }
+  void on_connected(net::Connection& connection) override { client_.on_connected(connection); }
+  void on_disconnected(net::Connection& connection, const Error& why) override {
+    client_.on_disconnected(connection.peer(), why);
+  }
+
+  rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
+                              CallOptions options) override {
+    return client_.call(cx, std::move(target), {std::move(data), encoding}, std::move(options));
+  }
+  rt::Task<Result<uint64_t>> call_stream(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
+                                         CallOptions options) override {
+    return client_.open_stream(cx, std::move(target), Shape::stream, {std::move(data), encoding},
+                               std::move(options));
+  }
+  rt::Task<Result<uint64_t>> open_call(rt::Cx& cx, std::string target, bool duplex,
+                                       CallOptions options) override {
+    return client_.open_stream(cx, std::move(target), duplex ? Shape::duplex : Shape::client_stream, {},
+                               std::move(options));
+  }
+  module::Ordered<> send_part(uint64_t stream, Bytes data, Encoding encoding) override {
+    return client_.send_part(stream, {std::move(data), encoding});
+  }
+  module::Ordered<> finish_parts(uint64_t stream) override {
+    client_.finish_parts(stream);
+    return module::ready(Result<>());
+  }
+  rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream) override {
+    return client_.next_parts(cx, stream);
+  }
+  void close_stream(uint64_t stream) override { client_.close_stream(stream); }
+  rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) override { return client_.services(cx); }
+
+  rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
+                                   ServeOptions options) override {
+    return server_.serve(cx, std::move(name), std::move(methods), options);
+  }
+  rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service) override {
+    return server_.next_requests(cx, service);
+  }
+  rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) override {
+    return server_.receive(cx, service, call);
+  }
+  void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
+    server_.provider().reply(service, call, {data, encoding});
+  }
+  void finish(uint64_t service, uint64_t call) override { server_.provider().finish(service, call); }
+  void fail_with_status(uint64_t service, uint64_t call, uint32_t status, std::string message) override {
+    if (status > module::kStatusMax) {
+      message = fmt::format("status {} is not valid; use 1 to {} ({})", status, module::kStatusMax, message);
+      status = 0;
+    }
+    server_.fail_call(service, call, module::with_status({code::REMOTE_ERROR, std::move(message)}, status));
+  }
+  void reject(uint64_t service, uint64_t call, std::string message, bool started) override {
+    server_.fail_call(service, call,
+                      {code::BAD_REQUEST, started ? Applied::MAYBE : Applied::NO, std::move(message)});
+  }
+  module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
+    return server_.send_part(service, call, {data, encoding});
+  }
+  void close_service(uint64_t service) override { server_.close_service(service); }
+  rt::Task<Result<>> drain_service(rt::Cx& cx, uint64_t service) override {
+    return server_.drain_service(cx, service);
+  }
+  rt::Task<Result<>> drain(rt::Cx& cx) override { return server_.drain(cx); }
+
+ private:
+  Client client_;
+  Server server_;
+};
+
+}  // namespace
+
+std::unique_ptr<Rpc> Rpc::make(const module::Context& context, mesh::Mesh& mesh) {
+  return std::make_unique<RpcModule>(context, mesh);
+}
+
+}  // namespace aspen::rpc

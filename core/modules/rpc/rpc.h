@@ -1,0 +1,64 @@
+// Calls to services that are found through the mesh.
+//
+// A target is "service.method", split at the last dot. A call waits for a provider until its deadline, and
+// moves to another provider only while it certainly has not run, or if it has an idempotency key.
+// Error::applied says whether it may have run.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/mesh/mesh.h"
+#include "core/modules/rpc/types.h"
+
+namespace aspen::rpc {
+
+class Rpc : public module::Module {
+ public:
+  static std::unique_ptr<Rpc> make(const module::Context& context, mesh::Mesh& mesh);
+
+  // The task's deadline and cancellation reach the handler. Errors: REMOTE_ERROR from the handler; NOT_FOUND
+  // (method); DEADLINE_EXCEEDED, which names the service if it had no provider.
+  virtual rt::Task<Result<Body>> call(rt::Cx& cx, std::string target, Bytes data, Encoding encoding,
+                                      CallOptions options) = 0;
+  // Completes when a provider has accepted the call.
+  virtual rt::Task<Result<uint64_t>> call_stream(rt::Cx& cx, std::string target, Bytes data,
+                                                 Encoding encoding, CallOptions options) = 0;
+  // The same for a request that follows in parts. Unless `duplex`, the reply is a single part.
+  virtual rt::Task<Result<uint64_t>> open_call(rt::Cx& cx, std::string target, bool duplex,
+                                               CallOptions options) = 0;
+  // Completes when the part is within the handler's credit. An invalid part fails the call. Errors: those of
+  // the call; CANCELLED once it has been answered.
+  virtual module::Ordered<> send_part(uint64_t stream, Bytes data, Encoding encoding) = 0;
+  // Ends the request after the parts sent so far.
+  virtual module::Ordered<> finish_parts(uint64_t stream) = 0;
+  // Waits for a part; empty at the end. A failure comes after the parts before it. Cancelling loses nothing.
+  virtual rt::Task<Result<std::vector<Body>>> next_parts(rt::Cx& cx, uint64_t stream) = 0;
+  // Cancels the call if it still runs.
+  virtual void close_stream(uint64_t stream) = 0;
+  virtual rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) = 0;
+
+  virtual rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
+                                           ServeOptions options) = 0;
+  // Waits for a request; empty once the service has drained. A call that was returned here may have run.
+  virtual rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service) = 0;
+  // Waits for parts of a request; empty at its end. Errors: CANCELLED once the call has ended.
+  virtual rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) = 0;
+  // These five ignore a call that has ended. An oversized reply fails the call with LIMIT_EXCEEDED.
+  virtual void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
+  virtual void finish(uint64_t service, uint64_t call) = 0;
+  void fail(uint64_t service, uint64_t call, std::string message) {
+    fail_with_status(service, call, 0, std::move(message));
+  }
+  virtual void fail_with_status(uint64_t service, uint64_t call, uint32_t status, std::string message) = 0;
+  virtual void reject(uint64_t service, uint64_t call, std::string message, bool started) = 0;
+  // Completes when the caller has credit for more. Errors: CANCELLED once the call has ended.
+  virtual module::Ordered<> send(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
+  // Queued calls move to other providers. Calls already returned may be answered during the grace period.
+  virtual void close_service(uint64_t service) = 0;
+  // Closes the service and waits until its calls have ended.
+  virtual rt::Task<Result<>> drain_service(rt::Cx& cx, uint64_t service) = 0;
+  // Closes all services and waits until the calls of other nodes have ended.
+  virtual rt::Task<Result<>> drain(rt::Cx& cx) = 0;
+};
+
+}  // namespace aspen::rpc

@@ -1,0 +1,256 @@
+// RPC between whole nodes on loopback. The test's thread plays the handlers.
+#include "core/modules/rpc/rpc.h"
+
+#include <gmock/gmock.h>
+#include <spawn.h>
+#include <sys/wait.h>
+
+#include <csignal>
+
+#include "core/modules/rpc/limits.h"
+#include "core/node/test_cluster.h"
+
+namespace aspen::rpc {
+namespace {
+
+using node::Mode;
+using node::TestNode;
+using testing::HasSubstr;
+
+struct TestService {
+  TestService(TestNode& host, const std::string& name) : host(host), id(open(host, name).value()) {}
+
+  static Result<uint64_t> open(TestNode& host, const std::string& name) {
+    return host.with<Rpc, uint64_t>(
+        [&](Rpc& rpc, rt::Cx& cx) { return rpc.serve(cx, name, {"echo", "list"}, {}); });
+  }
+  std::vector<Request> take() {
+    return host
+        .with<Rpc, std::vector<Request>>([&](Rpc& rpc, rt::Cx& cx) { return rpc.next_requests(cx, id); })
+        .value();
+  }
+  void post(std::function<void(Rpc&)> work) {
+    host.node->post([work = std::move(work)](module::ModuleSet& modules) { work(modules.get<Rpc>()); });
+  }
+  void reply(const Request& request) {
+    post([id = id, request](Rpc& rpc) { rpc.reply(id, request.call, request.data, request.encoding); });
+  }
+  void echo(size_t count = 1) {
+    for (size_t done = 0; done < count;) {
+      for (const Request& request : take()) {
+        reply(request);
+        ++done;
+      }
+    }
+  }
+  Result<> send(uint64_t call, const Bytes& data, DurationNs timeout = node::kCallTimeout) {
+    module::Ordered<> sending;
+    return host.with<Rpc>(
+        [&](Rpc& rpc, rt::Cx& cx) { return (sending = rpc.send(id, call, data, Encoding::raw))(cx); },
+        timeout);
+  }
+
+  TestNode& host;
+  uint64_t id;
+};
+
+class RpcNodes : public node::ClusterTest {
+ protected:
+  using Pending = std::future<Result<Body>>;
+
+  TestNode client() { return open(options(Mode::client, "", ticket_)); }
+  static Pending call(TestNode& from, const std::string& target, const Body& body = {},
+                      DurationNs timeout = 50 * kSecond) {
+    return std::async(std::launch::async, [=, &from] {
+      return from.with<Rpc, Body>(
+          [&](Rpc& rpc, rt::Cx& cx) { return rpc.call(cx, target, body.data, body.encoding, {}); }, timeout);
+    });
+  }
+  static std::vector<Pending> calls(TestNode& from, size_t count, const Body& body = {}) {
+    std::vector<Pending> all(count);
+    for (Pending& one : all) one = call(from, "s.echo", body);
+    return all;
+  }
+  static Error error_of(Pending pending) {
+    const Result<Body> result = pending.get();
+    return result ? Error(Code::OK, Applied::NO, "") : result.error();
+  }
+  // The caller's handle and the handler's request.
+  static std::pair<uint64_t, Request> stream(TestNode& from, TestService& service, DurationNs duration = 0) {
+    auto taken = std::async(std::launch::async, [&] { return service.take().at(0); });
+    auto opened = from.with<Rpc, uint64_t>([&](Rpc& rpc, rt::Cx& cx) {
+      return rpc.call_stream(cx, "s.list", "x", Encoding::raw, {.duration_max = duration});
+    });
+    return {opened.value(), taken.get()};
+  }
+  static Result<std::vector<Body>> parts(TestNode& from, uint64_t stream) {
+    return from.with<Rpc, std::vector<Body>>(
+        [&](Rpc& rpc, rt::Cx& cx) { return rpc.next_parts(cx, stream); });
+  }
+  static std::vector<ServiceInfo> services(TestNode& from) {
+    return from.with<Rpc, std::vector<ServiceInfo>>([](Rpc& rpc, rt::Cx& cx) { return rpc.services(cx); })
+        .value();
+  }
+  static size_t pending(TestNode& host) { return host.status()["modules"]["rpc"]["requests_pending"]; }
+};
+
+TEST_F(RpcNodes, AnEmbeddedNodeCallsItself) {
+  TestNode node = open(options(Mode::embedded, "e"));
+  const Body body{R"({"n": 1})", Encoding::json};
+  Pending early = call(node, "s.echo", body);
+  const Error absent = error_of(call(node, "s.echo", {}, 50 * kMillisecond));
+  EXPECT_EQ(absent.code, Code::DEADLINE_EXCEEDED);
+  EXPECT_EQ(absent.applied, Applied::NO);
+  EXPECT_THAT(absent.message, HasSubstr("service \"s\" has no provider"));
+
+  TestService service(node, "s");
+  service.echo();
+  EXPECT_EQ(early.get().value(), body);
+  EXPECT_EQ(TestService::open(node, "s").error().code, Code::ALREADY_EXISTS);
+  EXPECT_EQ(error_of(call(node, "s.ecko")).to_string(),
+            R"(NOT_FOUND: service "s" has no method "ecko"; its methods are: echo, list)");
+  service.post([&](Rpc& rpc) { rpc.close_service(service.id); });
+  EXPECT_TRUE(service.take().empty());
+  EXPECT_TRUE(services(node).empty());
+}
+
+TEST_F(RpcNodes, AStreamIsPacedAndFailsAfterItsParts) {
+  TestNode node = open(options(Mode::embedded, "e"));
+  TestService service(node, "s");
+  const auto [id, request] = stream(node, service);
+  EXPECT_FALSE(service.send(request.call, Bytes(kWindowBytes, 'x'), 50 * kMillisecond));
+  EXPECT_EQ(parts(node, id).value().size(), 1u);
+  EXPECT_TRUE(service.send(request.call, "last"));
+  service.post([&](Rpc& rpc) { rpc.fail(service.id, request.call, "disk \xff"); });
+  EXPECT_EQ(parts(node, id).value().at(0).data, "last");
+  EXPECT_EQ(parts(node, id).error().to_string(), "REMOTE_ERROR: s.list failed: disk ?");
+
+  const auto [single, answered] = stream(node, service);
+  service.reply(answered);
+  EXPECT_EQ(parts(node, single).value().at(0).data, "x");
+  EXPECT_TRUE(parts(node, single).value().empty());
+}
+
+TEST_F(RpcNodes, CancelDeadlineAndTheCallersExitReachTheHandler) {
+  auto members = cluster(1);
+  TestNode caller = client();
+  TestService service(members[0], "s");
+  const auto [closed, request] = stream(caller, service);
+  caller.node->post([closed](module::ModuleSet& modules) { modules.get<Rpc>().close_stream(closed); });
+  EXPECT_EQ(service.take().at(0).kind, RequestKind::cancel);
+  EXPECT_EQ(service.send(request.call, "").error().code, Code::CANCELLED);
+
+  const auto [expiring, timed] = stream(caller, service, kSecond);
+  EXPECT_GT(timed.timeout, 0);
+  EXPECT_EQ(parts(caller, expiring).error().code, Code::DEADLINE_EXCEEDED);
+  EXPECT_EQ(service.take().at(0).call, timed.call);
+
+  const uint64_t orphan = stream(caller, service).second.call;
+  caller.close();
+  EXPECT_EQ(service.take().at(0).call, orphan);
+  EXPECT_EQ(pending(members[0]), 0u);
+}
+
+TEST_F(RpcNodes, AnOrderlyExitFailsOnlyRunningCalls) {
+  auto members = cluster(1);
+  TestNode host = client();
+  TestNode caller = client();
+  TestService leaving(host, "s");
+  Pending running = call(caller, "s.echo");
+  leaving.take();
+  TestService staying(members[0], "s");
+  EXPECT_EQ(services(caller).at(0).providers.size(), 2u);
+  auto queued = calls(caller, 10);
+  EXPECT_TRUE(eventually([&] { return pending(host) + pending(members[0]) == 11; }));
+  host.close();
+  staying.echo(10);
+  for (Pending& one : queued) EXPECT_TRUE(one.get());
+  EXPECT_EQ(error_of(std::move(running)).code, Code::CONNECTION_LOST);
+}
+
+// The second process of the next test. It takes one call and, while handling it, calls "parent".
+TEST_F(RpcNodes, DISABLED_ChildProcess) {
+  const char* ticket = std::getenv("ASPEN_TEST_TICKET");
+  if (ticket == nullptr) GTEST_SKIP();
+  TestNode node = open(options(Mode::client, "", ticket));
+  TestService(node, "s").take();
+  call(node, "parent.echo").wait();
+}
+
+TEST_F(RpcNodes, AKilledProcessCostsOnlyTheCallsItHad) {
+  auto members = cluster(1);
+  TestService parent(members[0], "parent");
+  std::string command[] = {"/proc/self/exe", "--gtest_also_run_disabled_tests",
+                           "--gtest_filter=*ChildProcess", "ASPEN_TEST_TICKET=" + ticket_,
+                           "TMPDIR=" + root_.path("")};
+  char* const arguments[] = {command[0].data(), command[1].data(), command[2].data(), nullptr};
+  char* const environment[] = {command[3].data(), command[4].data(), nullptr};
+  pid_t child = 0;
+  ASSERT_EQ(posix_spawn(&child, arguments[0], nullptr, nullptr, arguments, environment), 0);
+  Pending lost = call(members[0], "s.echo");
+  const Request orphan = parent.take().at(0);
+  kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
+
+  TestService spare(members[0], "s");
+  std::this_thread::sleep_for(std::chrono::nanoseconds(10 * kIdleTime));
+  auto later = calls(members[0], 6);
+  spare.echo(later.size());
+  for (Pending& one : later) EXPECT_TRUE(one.get());
+  const Error error = error_of(std::move(lost));
+  EXPECT_EQ(error.code, Code::CONNECTION_LOST);
+  EXPECT_EQ(error.applied, Applied::MAYBE);
+  const Request notice = parent.take().at(0);
+  EXPECT_EQ(notice.kind, RequestKind::cancel);
+  EXPECT_EQ(notice.call, orphan.call);
+}
+
+TEST_F(RpcNodes, LargeCallsWaitForBuffersAndQueues) {
+  auto members = cluster(1);
+  TestNode caller = client();
+  TestService service(members[0], "s");
+  const Body body{Bytes(kBodyBytesMax, 'x')};
+  auto all = calls(caller, 17, body);
+  while (members[0].status()["modules"]["rpc"]["requests_refused"] == 0) {
+    ASSERT_EQ(all[0].wait_for(std::chrono::milliseconds(10)), std::future_status::timeout);
+  }
+  service.post([id = service.id, requests = service.take()](Rpc& rpc) {
+    for (const Request& request : requests) rpc.reply(id, request.call, request.data, request.encoding);
+  });
+  service.echo();
+  for (Pending& one : all) EXPECT_TRUE(one.get().value() == body);
+}
+
+TEST_F(RpcNodes, CallsNeedNoQuorum) {
+  auto members = cluster(3);
+  TestNode host = client();
+  TestNode caller = client();
+  members[1].close();
+  members[2].close();
+  EXPECT_FALSE(members[0].put("k", "v", 100 * kMillisecond));
+  TestService service(host, "s");
+  for (int round = 0; round < 2; ++round) {
+    Pending answer = call(caller, "s.echo");
+    service.echo();
+    EXPECT_TRUE(answer.get());
+    members[0].close();
+  }
+}
+
+TEST_F(RpcNodes, ATicketsPrefixLimitsServiceNames) {
+  auto members = cluster(1);
+  ticket_ = members[0].ticket({.scope = "app/"}).value();
+  TestNode limited = client();
+  const TestService secret(members[0], "secret");
+  TestService own(limited, "app/s");
+  EXPECT_EQ(TestService::open(limited, "s").error().code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(error_of(call(limited, "secret.echo")).code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(services(limited).size(), 1u);
+  Pending answer = call(members[0], "app/s.echo");
+  own.echo();
+  EXPECT_TRUE(answer.get());
+  EXPECT_EQ(services(members[0]).size(), 2u);
+}
+
+}  // namespace
+}  // namespace aspen::rpc

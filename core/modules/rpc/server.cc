@@ -1,0 +1,142 @@
+#include "core/modules/rpc/server.h"
+
+#include "core/modules/rpc/validate.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::rpc {
+
+Server::Server(const module::Context& context, mesh::Mesh& mesh)
+    : context_(context),
+      mesh_(mesh),
+      provider_(*this),
+      alarm_(context.executor, [this] { provider_.tick(now()); }) {}
+
+rt::Task<Result<uint64_t>> Server::serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
+                                         ServeOptions options) {
+  ASPEN_CO_CHECK(check_options(options));
+  ASPEN_CO_TRY(mesh::Offer offer, make_offer(name, methods));
+  ASPEN_CO_CHECK(module::authorize(context_.identity.membership, module::Action::serve, name));
+  ASPEN_CO_TRY(const uint64_t service,
+               provider_.add_service(name, Methods(methods.begin(), methods.end()), options));
+  Result<> announced = mesh_.offer(offer);
+  if (announced) {
+    services_[service].offer = std::move(offer);
+    announced = co_await mesh_.sync(cx);
+  }
+  if (announced) co_return service;
+  close_service(service);
+  co_return std::unexpected(
+      Error(announced.error().code, Applied::NO,
+            fmt::format("cannot serve {}: {}", shown(name), announced.error().message)));
+}
+
+rt::Task<Result<std::vector<Request>>> Server::next_requests(rt::Cx& cx, uint64_t service) {
+  while (provider_.has_service(service)) {
+    // A cancelled reader leaves the calls in the queue, from where they can still fail over.
+    ASPEN_CO_CHECK(cx.checkpoint());
+    if (std::vector<Request> requests = provider_.take(service); !requests.empty()) co_return requests;
+    const auto open = services_.find(service);
+    ASPEN_CO_CHECK(co_await (open != services_.end() ? open->second.ready : draining_).wait(cx));
+  }
+  co_return std::vector<Request>();
+}
+
+module::Ordered<> Server::send_part(uint64_t service, uint64_t call, BodyView body) {
+  Result<> sent = provider_.send(service, call, body);
+  if (!sent || *provider_.has_credit(service, call)) return module::ready(std::move(sent));
+  return [this, service, call](rt::Cx& cx) { return wait_for_credit(cx, service, call); };
+}
+
+rt::Task<Result<>> Server::wait_for_credit(rt::Cx& cx, uint64_t service, uint64_t call) {
+  while (true) {
+    ASPEN_CO_TRY(const bool has_credit, provider_.has_credit(service, call));
+    if (has_credit) co_return Result<>();
+    ASPEN_CO_CHECK(co_await blocked_[call].wait(cx));
+  }
+}
+
+rt::Task<Result<std::vector<Body>>> Server::receive(rt::Cx& cx, uint64_t service, uint64_t call) {
+  while (true) {
+    ASPEN_CO_TRY(auto parts, provider_.take_parts(service, call));
+    if (parts) co_return *std::move(parts);
+    ASPEN_CO_CHECK(co_await blocked_[call].wait(cx));
+  }
+}
+
+void Server::fail_call(uint64_t service, uint64_t call, const Error& error) {
+  // A call that has timed out ends with its deadline, not with the handler's reaction to it.
+  provider_.tick(context_.executor.env().now());
+  provider_.fail(service, call, error);
+}
+
+void Server::requests_ready(uint64_t service) {
+  const auto open = services_.find(service);
+  (open != services_.end() ? open->second.ready : draining_).notify_all();
+}
+
+void Server::unblocked(uint64_t call) {
+  if (const auto entry = blocked_.extract(call)) entry.mapped().notify_all();
+}
+
+void Server::close_service(uint64_t service, DurationNs grace) {
+  provider_.close_service(service, grace);
+  if (const auto entry = services_.extract(service)) {
+    entry.mapped().ready.notify_all();
+    mesh_.withdraw(entry.mapped().offer);
+  }
+}
+
+rt::Task<Result<>> Server::drain_service(rt::Cx& cx, uint64_t service) {
+  close_service(service);
+  while (provider_.has_service(service)) {
+    ASPEN_CO_CHECK(co_await draining_.wait(cx));
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::drain(rt::Cx& cx) {
+  while (true) {
+    while (!services_.empty()) close_service(services_.begin()->first, kExitGraceTime);
+    if (!provider_.has_calls_except_from(context_.identity.id())) co_return Result<>();
+    ASPEN_CO_CHECK(co_await draining_.wait(cx));
+  }
+}
+
+void Server::accept(net::Stream& stream) {
+  const Result<uint64_t> opened =
+      provider_.open_session(stream.connection().peer(), stream.connection().membership());
+  if (!opened) return stream.reset(opened.error().code, opened.error().message);
+  const uint64_t session = *opened;
+  FrameStream::Callbacks callbacks{
+      .received = [this, session](const Frame& frame) { return provider_.receive(session, frame); },
+      .closed =
+          [this, session](const Error& /*why*/) {
+            provider_.close_session(session);
+            sessions_.erase(session);
+            session_closed_.notify_all();
+          }};
+  sessions_.try_emplace(session, context_.executor, stream, std::move(callbacks));
+}
+
+void Server::on_change(const mesh::Change& change) {
+  if (change.peer.live()) return;
+  for (auto& [id, session] : sessions_) {
+    if (session.connection().peer() == change.peer.id()) session.challenge();
+  }
+}
+
+rt::Task<Result<>> Server::stop(rt::Cx& cx) {
+  while (!services_.empty()) close_service(services_.begin()->first);
+  provider_.shut_down();
+  // Closing the connection drops undelivered frames. A caller closes its stream once it has read them all.
+  co_return co_await rt::timeout(cx, kGoodbyeTime, [this](rt::Cx& task) { return wait_for_callers(task); });
+}
+
+rt::Task<Result<>> Server::wait_for_callers(rt::Cx& cx) {
+  while (!sessions_.empty()) {
+    ASPEN_CO_CHECK(co_await session_closed_.wait(cx));
+  }
+  co_return Result<>();
+}
+
+}  // namespace aspen::rpc

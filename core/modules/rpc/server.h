@@ -1,0 +1,62 @@
+// The driver of Provider: connects it to the mesh, to streams and to the tasks that wait for requests.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/rpc/alarm.h"
+#include "core/modules/rpc/frame_stream.h"
+#include "core/modules/rpc/provider.h"
+#include "core/rt/notify.h"
+
+namespace aspen::rpc {
+
+class Server final : private Provider::Io {
+ public:
+  Server(const module::Context& context, mesh::Mesh& mesh);
+
+  // As in Rpc.
+  rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
+                                   ServeOptions options);
+  rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service);
+  module::Ordered<> send_part(uint64_t service, uint64_t call, BodyView body);
+  rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call);
+  void fail_call(uint64_t service, uint64_t call, const Error& error);
+  void close_service(uint64_t service, DurationNs grace = kCloseGraceTime);
+  rt::Task<Result<>> drain_service(rt::Cx& cx, uint64_t service);
+  rt::Task<Result<>> drain(rt::Cx& cx);
+  // For answers, which need no waiting.
+  Provider& provider() { return provider_; }
+
+  void accept(net::Stream& stream);
+  void on_change(const mesh::Change& change);
+  rt::Task<Result<>> stop(rt::Cx& cx);
+  void report(module::Counters& counters) const { provider_.report(counters); }
+
+ private:
+  struct Service {
+    mesh::Offer offer;
+    rt::Notify ready;
+  };
+
+  rt::Task<Result<>> wait_for_credit(rt::Cx& cx, uint64_t service, uint64_t call);
+  rt::Task<Result<>> wait_for_callers(rt::Cx& cx);
+
+  TimeNs now() const override { return context_.executor.now(); }
+  void wake_at(TimeNs at) override { alarm_.request(at); }
+  void send(uint64_t session, const Frame& frame) override { sessions_.at(session).send(frame); }
+  size_t backlog(uint64_t session) override { return sessions_.at(session).backlog(); }
+  void requests_ready(uint64_t service) override;
+  void unblocked(uint64_t call) override;
+
+  module::Context context_;
+  mesh::Mesh& mesh_;
+  Provider provider_;
+  Alarm alarm_;
+  std::map<uint64_t, Service> services_;  // the open ones
+  std::map<uint64_t, FrameStream> sessions_;
+  std::map<uint64_t, rt::Notify> blocked_;  // calls whose handler waits for credit or parts
+  rt::Notify draining_;                     // stands in for Service::ready once a service is closed
+  rt::Notify session_closed_;
+};
+
+}  // namespace aspen::rpc

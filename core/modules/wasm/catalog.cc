@@ -1,0 +1,74 @@
+#include "core/modules/wasm/catalog.h"
+
+#include <charconv>
+
+namespace aspen::wasm {
+namespace {
+
+constexpr std::string_view kKnowsVersions = " versions";  // ends a host's offer
+
+}  // namespace
+
+Bytes encode_deployment(Deployment deployment) {
+  if (deployment.is_versioned()) {
+    deployment.methods = {std::exchange(deployment.pool, {}), std::to_string(deployment.version),
+                          deployment.portable ? "portable" : "image"};
+  }
+  return codec::encode(deployment);
+}
+
+Result<Deployment> decode_deployment(BytesView bytes) {
+  ASPEN_TRY(Deployment deployment, codec::decode<Deployment>(bytes, "deployment"));
+  if (!deployment.pool.empty()) return deployment;
+  const std::vector<std::string> parts = std::exchange(deployment.methods, {});
+  if (parts.size() == 3 && deployment.role == Role::daemon) {
+    deployment.pool = parts[0];
+    std::from_chars(parts[1].data(), parts[1].data() + parts[1].size(), deployment.version);
+    deployment.portable = parts[2] == "portable";
+    if (!deployment.pool.empty() && encode_deployment(deployment) == bytes) return deployment;
+  }
+  return fail(Code::PROTOCOL, "a deployment is malformed or from a newer release; upgrade this node");
+}
+
+rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store) {
+  Catalog catalog;
+  kv::RangeRequest request{.start = deployment_key(""), .end = prefix_end(deployment_key(""))};
+  for (bool more = true; more;) {
+    ASPEN_CO_TRY(const kv::RangeReply page, co_await store.range(cx, request));
+    if (catalog.revision == 0) request.revision = catalog.revision = page.revision;
+    for (const kv::KeyRecord& row : page.entries) {
+      const std::string name = row.key.substr(1);
+      ASPEN_CO_TRY(catalog.deployments[name], decode_deployment(row.record.value));
+      catalog.changed_at[name] = row.record.mod_revision;
+      request.start = row.key + '\0';
+    }
+    more = page.more;
+  }
+  co_return catalog;
+}
+
+mesh::Offer host_offer(const std::string& pool, uint64_t revision) {
+  return {mesh::OfferKind::wasm, pool, fmt::format("{}{}", revision, kKnowsVersions)};
+}
+
+Rollout rollout(const mesh::Mesh& mesh, const Deployment& deployment, uint64_t revision) {
+  const std::string& pool = deployment.pool;
+  Rollout counts;
+  for (const mesh::Peer* peer : mesh.providers(mesh::OfferKind::wasm, pool)) {
+    if (!peer->membership.allows(crypto::Permission::job, pool)) continue;
+    const auto knows_versions = [](const mesh::Offer& offer) {
+      return offer.kind == mesh::OfferKind::wasm && offer.detail.ends_with(kKnowsVersions);
+    };
+    if (deployment.is_versioned() && std::ranges::none_of(peer->record.offers, knows_versions)) continue;
+    const auto is_current = [&](const mesh::Offer& offer) {
+      uint64_t seen = 0;
+      std::from_chars(offer.detail.data(), offer.detail.data() + offer.detail.size(), seen);
+      return offer.kind == mesh::OfferKind::wasm && offer.name == pool && seen >= revision;
+    };
+    ++counts.hosts;
+    counts.current += std::ranges::any_of(peer->record.offers, is_current) ? 1 : 0;
+  }
+  return counts;
+}
+
+}  // namespace aspen::wasm

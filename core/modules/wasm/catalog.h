@@ -1,0 +1,40 @@
+// The deployments in the store, and the hosts that have seen them.
+#pragma once
+
+#include <map>
+
+#include "core/module/system_store.h"
+#include "core/modules/mesh/mesh.h"
+#include "core/modules/wasm/protocol.h"
+
+namespace aspen::wasm {
+
+inline Bytes deployment_key(std::string_view name) {
+  return module::system_key(module::Area::wasm, name);
+}
+
+// A versioned kind is stored without a pool, and `methods` holds its pool, version and form of state. So
+// nodes that know no versions can read the catalog, but never run such a kind, whose log they would not
+// check.
+Bytes encode_deployment(Deployment deployment);
+// Errors: PROTOCOL.
+Result<Deployment> decode_deployment(BytesView bytes);
+
+struct Catalog {
+  std::map<std::string, Deployment> deployments = {};
+  std::map<std::string, uint64_t> changed_at = {};  // revisions, by name
+  uint64_t revision = 0;
+};
+
+rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store);
+
+// A host announces the revision of the catalog that it provides.
+mesh::Offer host_offer(const std::string& pool, uint64_t revision);
+
+struct Rollout {
+  uint32_t hosts = 0;    // of the pool, that are live and can provide it
+  uint32_t current = 0;  // those at the revision or later
+};
+Rollout rollout(const mesh::Mesh& mesh, const Deployment& deployment, uint64_t revision);
+
+}  // namespace aspen::wasm

@@ -1,0 +1,386 @@
+#include "core/modules/wasm/wasm.h"
+
+#include "core/base/utf8.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/daemon/daemons.h"
+#include "core/modules/wasm/host.h"
+#include "core/rt/timeout.h"
+
+namespace aspen::wasm {
+namespace {
+
+constexpr DurationNs kRolloutPollPeriod = 5 * kMillisecond;
+constexpr DurationNs kTidyTimeMax = 10 * kSecond;  // to cancel a job or to remove a pin
+
+Result<> check_pool(std::string& pool) {
+  if (pool.empty()) pool = "wasm";
+  ASPEN_CHECK(module::check_name("pool name", pool));
+  if (pool.size() <= kPoolNameBytesMax) return {};
+  return fail(Code::LIMIT_EXCEEDED, "the pool's name is {} bytes; at most {}", pool.size(),
+              kPoolNameBytesMax);
+}
+
+// In canonical form, so that equal grants compare equal.
+Result<Terms> check_terms(Terms terms) {
+  ASPEN_TRY(const Grant grant, parse_grant(terms));
+  terms.allow.clear();
+  for (const crypto::Allow& entry : grant.allow) terms.allow.push_back(crypto::format_allow(entry));
+  return terms;
+}
+
+bool names_blob(BytesView code) {
+  return code.size() == blob::kDigestSize && blob::parse_digest(Bytes(code)).has_value();
+}
+
+Result<> check_export(const Outline& outline, std::string_view function) {
+  if (outline.exports(function)) return {};
+  return fail(Code::INVALID_ARGUMENT, "the module exports no function {}; mark one with ASPEN_EXPORT",
+              quoted(function, module::kNameBytesMax));
+}
+
+// Checks that the module suits the role, and completes what depends on that.
+Result<> fit_role(Deployment& deployment, const Outline& outline) {
+  if (deployment.role == Role::job) return check_export(outline, "run");
+  if (deployment.role == Role::daemon) {
+    Terms& terms = deployment.terms;
+    if (terms.children != 0 || terms.time_limit != 0)
+      return fail(Code::INVALID_ARGUMENT,
+                  "a daemon's events are replayed, so it has no children and no time limit");
+    // Not each host's own default, or an event could fail on one and succeed in its replay on another.
+    if (terms.memory_bytes == 0) terms.memory_bytes = kMemoryBytesDefault;
+    if (terms.fuel == 0) terms.fuel = kFuelDefault;
+    deployment.portable = outline.exports("snapshot") && outline.exports("restore");
+    return check_export(outline, "process");
+  }
+  for (const std::string& function : outline.functions) {
+    if (!function.starts_with('_') && !function.contains('.') && module::check_name("method", function))
+      deployment.methods.push_back(function);
+  }
+  if (!deployment.methods.empty() && deployment.methods.size() <= kMethodsMax) return {};
+  return fail(
+      Code::INVALID_ARGUMENT,
+      "the module exports {} functions that can be methods; a service has 1 to {}, whose names do not "
+      "start with _",
+      deployment.methods.size(), kMethodsMax);
+}
+
+// Whether `next` can take over the daemons of the kind `before`.
+Result<> check_successor(const std::string& name, const Deployment& before, const Deployment& next) {
+  if (!before.portable) {
+    return fail(
+        Code::ALREADY_EXISTS,
+        "{} is a daemon kind whose states are its module's memory, and only a module that exports "
+        "`snapshot` and `restore` can be replaced; deploy under another name, or stop its daemons and "
+        "remove it first",
+        name);
+  }
+  if (!next.portable) {
+    return fail(Code::ALREADY_EXISTS,
+                "{} is a daemon kind with portable states; replace it with a daemon kind that exports "
+                "`snapshot` and `restore`, or stop its daemons and remove it first",
+                name);
+  }
+  if (next.version != before.version) return {};
+  return fail(Code::ALREADY_EXISTS,
+              "{} is a daemon kind whose version {} has another module, grant or pool; give another version",
+              name, before.version);
+}
+
+class WasmModule final : public Wasm {
+ public:
+  WasmModule(const module::Context& context, module::ModuleSet& modules, UserStore store, rt::Loop* loop)
+      : context_(context),
+        modules_(modules),
+        blobs_(modules.get<blob::Blobs>()),
+        mesh_(modules.get<mesh::Mesh>()),
+        store_(std::move(store)),
+        loop_(loop) {}
+
+  const char* name() const override { return "wasm"; }
+  std::vector<net::Subprotocol> subprotocols() override { return {}; }
+
+  rt::Task<Result<>> stop(rt::Cx& cx) override {
+    std::vector<rt::Join<>> tasks;
+    for (auto& [id, hosting] : hosts_) tasks.push_back(hosting.task);
+    for (rt::Join<>& task : tasks) task.cancel({rt::CancelKind::shutdown, "the node is closing"});
+    for (rt::Join<>& task : tasks) std::ignore = co_await task.wait(cx);
+    co_return Result<>();
+  }
+
+  module::Counters status() const override {
+    module::Counters counters{{"hosts", hosts_.size()}};
+    if (!machine_) return counters;
+    counters["instances"] = machine_->instances;
+    counters["compilations_total"] = machine_->compilations;
+    machine_->runs.report(counters, "runs_total", "name");
+    machine_->failures.report(counters, "failures_total", "name");
+    machine_->fuel.report(counters, "fuel_total", "name");
+    return counters;
+  }
+
+  rt::Task<Result<uint64_t>> host(rt::Cx& cx, HostOptions options) override {
+    ASPEN_CO_TRY(Grant ceiling, check_host(options));
+    if (!machine_) machine_.emplace(*loop_, context_.background);
+    const auto made =
+        std::make_shared<Host>(context_, modules_, store_, *machine_, options, std::move(ceiling));
+    const uint64_t id = ++last_host_;
+    hosts_[id] = {made, context_.background.spawn("wasm host", [this, id](rt::Cx& own) -> rt::Task<Result<>> {
+                    const std::shared_ptr<Host> kept = hosts_.at(id).host;
+                    const Result<> ended = co_await kept->run(own);
+                    hosts_.erase(id);
+                    co_return ended;
+                  })};
+    const Result<> ready = co_await made->ready(cx);
+    if (ready) co_return id;
+    made->close();
+    co_return std::unexpected(ready.error());
+  }
+
+  void close_host(uint64_t host) override {
+    if (const auto found = hosts_.find(host); found != hosts_.end()) found->second.host->close();
+  }
+
+  rt::Task<Result<RunResult>> run(rt::Cx& cx, Bytes code, Bytes input, RunOptions options) override {
+    ASPEN_CO_CHECK(check_pool(options.pool));
+    RunRequest request{{}, options.entry.empty() ? "run" : options.entry, {}, std::move(input)};
+    ASPEN_CO_CHECK(module::check_name("the guest's function", request.entry));
+    ASPEN_CO_TRY(request.terms, check_terms(terms_of(options)));
+    if (request.input.size() > kDataBytesMax)
+      co_return fail(Code::LIMIT_EXCEEDED, "the input is {} bytes; at most {}", request.input.size(),
+                     kDataBytesMax);
+    const std::shared_ptr<Host> here = find_host(options.pool);
+    if (options.local && !here)
+      co_return fail(Code::NOT_FOUND, "this node does not host the pool {}; start a host first",
+                     options.pool);
+
+    if (names_blob(code)) {
+      request.digest = *blob::parse_digest(std::move(code));
+      if (!options.local) ASPEN_CO_CHECK(co_await blobs_.stat(cx, request.digest));
+    } else {
+      ASPEN_CO_TRY(const Outline outline, read_outline(code));
+      ASPEN_CO_CHECK(check_export(outline, request.entry));
+      ASPEN_CO_TRY(const blob::Info stored,
+                   co_await blobs_.put(cx, std::move(code), {.pin = options.pool, .ttl = kRunPinTime}));
+      request.digest = stored.digest;
+    }
+    if (options.local) co_return co_await here->run_here(cx, std::move(request));
+    co_return co_await run_as_job(cx, options.pool, request);
+  }
+
+  rt::Task<Result<DeploymentInfo>> deploy(rt::Cx& cx, std::string name, Bytes code, std::string role,
+                                          DeployOptions options) override {
+    ASPEN_CO_CHECK(check_deployment_name(name));
+    ASPEN_CO_CHECK(check_pool(options.pool));
+    const auto* known = std::ranges::find(kRoleNames, role);
+    if (known == kRoleNames.end())
+      co_return fail(Code::INVALID_ARGUMENT, "the role {} is unknown; use job, service or daemon",
+                     quoted(role, 32));
+    Deployment deployment{options.pool, static_cast<Role>(known - kRoleNames.begin())};
+    if (deployment.role == Role::job && name == options.pool)
+      co_return fail(Code::INVALID_ARGUMENT, "the job kind {} is the pool's own; choose another name", name);
+    if (options.version != 0 && deployment.role != Role::daemon)
+      co_return fail(Code::INVALID_ARGUMENT, "only a daemon kind has a version; deploy the {} without one",
+                     role);
+    deployment.version = options.version;
+    ASPEN_CO_TRY(deployment.terms, check_terms(terms_of(options)));
+    if (names_blob(code)) {
+      ASPEN_CO_TRY(code, co_await blobs_.get(cx, code, 0, kModuleBytesMax + 1));
+    }
+    ASPEN_CO_TRY(const Outline outline, read_outline(code));
+    ASPEN_CO_CHECK(fit_role(deployment, outline));
+
+    deployment.pin = fmt::format("{}/{:016x}", options.pool, cx.env().random_u64());
+    ASPEN_CO_TRY(const blob::Info stored, co_await blobs_.put(cx, std::move(code), {.pin = deployment.pin}));
+    deployment.digest = stored.digest;
+    const Result<uint64_t> revision = co_await record(cx, name, deployment);
+    if (!revision && revision.error().applied == Applied::NO) co_await unpin(cx, deployment);
+    ASPEN_CO_CHECK(revision);
+    co_return describe(name, deployment, co_await await_rollout(cx, deployment, *revision));
+  }
+
+  rt::Task<Result<Removed>> remove(rt::Cx& cx, std::string name) override {
+    ASPEN_CO_CHECK(check_deployment_name(name));
+    ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
+    if (catalog.deployments.contains(name) && catalog.deployments.at(name).role == Role::daemon)
+      ASPEN_CO_CHECK(co_await require_no_daemons(cx, name));
+    kv::Transaction erase;
+    erase.then.push_back({.kind = kv::Op::Kind::erase, .key = deployment_key(name), .previous = true});
+    ASPEN_CO_TRY(const kv::WriteReply written, co_await context_.store->write(cx, std::move(erase)));
+    const std::optional<kv::Record>& row = written.results.at(0).record;
+    if (!row) co_return Removed{false};
+    ASPEN_CO_TRY(const Deployment removed, decode_deployment(row->value));
+    co_await await_rollout(cx, removed, written.revision);
+    co_await unpin(cx, removed);
+    co_return Removed{true};
+  }
+
+  rt::Task<Result<std::vector<DeploymentInfo>>> deployments(rt::Cx& cx) override {
+    ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
+    ASPEN_CO_CHECK(co_await mesh_.sync(cx));
+    std::vector<DeploymentInfo> all;
+    for (const auto& [name, deployment] : catalog.deployments)
+      all.push_back(
+          describe(name, deployment, rollout(mesh_, deployment, catalog.changed_at.at(name)).current));
+    co_return all;
+  }
+
+ private:
+  struct Hosting {
+    std::shared_ptr<Host> host;
+    rt::Join<> task;
+  };
+
+  static DeploymentInfo describe(const std::string& name, const Deployment& deployment, uint32_t hosts) {
+    const Terms& terms = deployment.terms;
+    return {name,
+            std::string(kRoleNames[std::to_underlying(deployment.role)]),
+            deployment.digest,
+            deployment.pool,
+            terms.allow,
+            terms.memory_bytes,
+            terms.fuel,
+            terms.children,
+            terms.time_limit,
+            deployment.methods,
+            hosts,
+            deployment.version};
+  }
+
+  std::shared_ptr<Host> find_host(std::string_view pool) const {
+    for (const auto& [id, hosting] : hosts_) {
+      if (hosting.host->serves(pool)) return hosting.host;
+    }
+    return nullptr;
+  }
+
+  Result<> check_deployment_name(std::string_view name) const {
+    ASPEN_CHECK(module::check_name("deployment name", name));
+    return context_.identity.membership.require(crypto::Permission::admin, {});
+  }
+
+  // Fills in the defaults, and returns the most that a guest can be granted.
+  Result<Grant> check_host(HostOptions& options) const {
+    ASPEN_CHECK(check_pool(options.pool));
+    ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, options.pool));
+    ASPEN_TRY(Grant ceiling, parse_grant(terms_of(options)));
+    const auto or_default = []<typename T>(T& value, T usual) { value = value != 0 ? value : usual; };
+    or_default(ceiling.memory_bytes, kHostMemoryBytesDefault);
+    or_default(ceiling.fuel, kHostFuelDefault);
+    or_default(ceiling.children, kHostChildrenDefault);
+    or_default(ceiling.time_limit, kHostTimeLimitDefault);
+    or_default(options.concurrency, kConcurrencyDefault);
+    or_default(options.instances, kInstancesDefault);
+    if (options.concurrency > kConcurrencyMax || options.instances > kInstancesMax) {
+      return fail(Code::LIMIT_EXCEEDED, "a host has a concurrency of at most {}, and at most {} instances",
+                  kConcurrencyMax, kInstancesMax);
+    }
+    if (loop_ == nullptr) return fail(Code::UNSUPPORTED, "a simulated node cannot run WebAssembly");
+    if (find_host(options.pool))
+      return fail(Code::ALREADY_EXISTS, "this node hosts the pool {} already; close that host first",
+                  options.pool);
+    if (hosts_.size() >= kHostsMax)
+      return fail(Code::LIMIT_EXCEEDED, "a node hosts at most {} pools", kHostsMax);
+    return ceiling;
+  }
+
+  rt::Task<Result<RunResult>> run_as_job(rt::Cx& cx, const std::string& pool, const RunRequest& request) {
+    jobs::Jobs& jobs = modules_.get<jobs::Jobs>();
+    auto submitted = jobs.submit(pool, {codec::encode(request)}, false, {.retention = kRunRetention});
+    ASPEN_CO_TRY(const std::vector<jobs::Submitted> accepted, co_await submitted(cx));
+    const std::string id = accepted.at(0).id;
+    const Result<jobs::Value> value = co_await jobs.result(cx, id);
+    if (!value && (cx.cancelled() || value.error().code == Code::DEADLINE_EXCEEDED)) {
+      context_.background.spawn(
+          "wasm cancel", [&jobs, id](rt::Cx& own) { return jobs.cancel(own, id); }, cx.after(kTidyTimeMax));
+    }
+    if (!value && value.error().code == Code::DEADLINE_EXCEEDED) {
+      co_return fail(
+          Code::DEADLINE_EXCEEDED,
+          "job {} did not finish before the deadline, and is cancelled; check that the pool {} has a host, "
+          "or allow more time",
+          id, pool);
+    }
+    ASPEN_CO_CHECK(value);
+    ASPEN_CO_TRY(RunResult result, codec::decode<RunResult>(value->data, "the result of a pool's job"));
+    result.job = id;
+    co_return result;
+  }
+
+  // A daemon without a checkpoint is only its events, which another module or grant would replay differently.
+  rt::Task<Result<>> require_no_daemons(rt::Cx& cx, const std::string& kind) {
+    for (std::string after;;) {
+      ASPEN_CO_TRY(const std::vector<daemon::Info> page,
+                   co_await modules_.get<daemon::Daemons>().list(cx, after));
+      if (page.empty()) co_return Result<>();
+      if (const auto found = std::ranges::find(page, kind, &daemon::Info::kind); found != page.end()) {
+        co_return fail(Code::ALREADY_EXISTS,
+                       "the daemon {} is of the kind {}, and its state depends on that code; "
+                       "stop the kind's daemons first",
+                       found->name, kind);
+      }
+      after = page.back().name;
+    }
+  }
+
+  // Returns the revision.
+  rt::Task<Result<uint64_t>> record(rt::Cx& cx, const std::string& name, Deployment& deployment) {
+    for (;;) {
+      ASPEN_CO_TRY(Catalog catalog, co_await read_catalog(cx, *context_.store));
+      const auto before = catalog.deployments.extract(name);
+      if (catalog.deployments.size() >= kDeploymentsMax)
+        co_return fail(Code::LIMIT_EXCEEDED, "there are {} deployments; remove some", kDeploymentsMax);
+      if (before && before.mapped().role == Role::daemon) {
+        const Deployment& kind = before.mapped();
+        // An earlier release kept images, whatever the module exported.
+        if (kind.digest == deployment.digest && !kind.portable) deployment.portable = false;
+        if (!kind.same_as(deployment)) ASPEN_CO_CHECK(check_successor(name, kind, deployment));
+      } else if (deployment.role == Role::daemon) {
+        ASPEN_CO_CHECK(co_await require_no_daemons(cx, name));
+      }
+      kv::Transaction change{
+          .compares = {kv::mod_revision_is(deployment_key(name), catalog.changed_at[name])}};
+      change.then.push_back({.key = deployment_key(name), .value = encode_deployment(deployment)});
+      ASPEN_CO_TRY(const kv::WriteReply written, co_await context_.store->write(cx, std::move(change)));
+      if (!written.succeeded) continue;
+      if (before) co_await unpin(cx, before.mapped());
+      co_return written.revision;
+    }
+  }
+
+  // A blob outlasts its last pin by a day, so hosts that are behind can still fetch it.
+  rt::Task<void> unpin(rt::Cx& cx, const Deployment& deployment) {
+    std::ignore = co_await rt::timeout(cx, kTidyTimeMax, [&](rt::Cx& task) {
+      return blobs_.unpin(task, deployment.digest, deployment.pin);
+    });
+  }
+
+  // Returns how many hosts are at the revision. A slow host is no error: it catches up by itself.
+  rt::Task<uint32_t> await_rollout(rt::Cx& cx, const Deployment& deployment, uint64_t revision) {
+    std::ignore = co_await rt::timeout(cx, kRolloutTimeMax, [&](rt::Cx& task) -> rt::Task<Result<>> {
+      ASPEN_CO_CHECK(co_await mesh_.sync(task));
+      for (Rollout counts; counts = rollout(mesh_, deployment, revision), counts.current < counts.hosts;)
+        ASPEN_CO_CHECK(co_await task.sleep(kRolloutPollPeriod));
+      co_return Result<>();
+    });
+    co_return rollout(mesh_, deployment, revision).current;
+  }
+
+  const module::Context context_;
+  module::ModuleSet& modules_;
+  blob::Blobs& blobs_;
+  mesh::Mesh& mesh_;
+  const UserStore store_;
+  rt::Loop* const loop_;
+  std::optional<Machine> machine_;  // from the first host on
+  std::map<uint64_t, Hosting> hosts_;
+  uint64_t last_host_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<Wasm> Wasm::make(const module::Context& context, module::ModuleSet& modules, UserStore store,
+                                 rt::Loop* loop) {
+  return std::make_unique<WasmModule>(context, modules, std::move(store), loop);
+}
+
+}  // namespace aspen::wasm

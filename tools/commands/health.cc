@@ -1,0 +1,148 @@
+// aspen health, aspen doctor and aspen metrics.
+#include "tools/support/metrics_server.h"
+#include "tools/support/node_ids.h"
+
+namespace aspen::tools {
+namespace {
+
+constexpr const char* kHealthHelp =
+    R"(Asks every member to confirm the quorum, and prints one of these with the causes:
+  healthy     every member works (exit 0)
+  degraded    the store works, but a member needs attention (exit 0; with --strict, 1)
+  unhealthy   there is no quorum, or it cannot store data (exit 1)
+
+Examples:
+  aspen health
+  aspen health --strict && systemctl restart aspen)";
+
+constexpr const char* kDoctorHelp =
+    R"(Checks the quorum, reachability, replication, copies, daemons, the paths between members and their MTU,
+clock skew, sync latency, free space, versions and ticket expiry. Each problem comes with a remedy.
+Exits with 1 if a check fails. It changes nothing.
+
+Examples:
+  aspen doctor
+  aspen doctor -o json | jq '.findings[] | select(.verdict != "ok")')";
+
+constexpr const char* kMetricsHelp =
+    R"(Prints the metrics of every member and live peer, each with a node_id label. aspen_up is 0 for a node
+that did not answer. For Prometheus to scrape a member, use `aspen node --metrics-listen`.
+
+Examples:
+  aspen metrics | grep aspen_raft_has_leader
+  aspen metrics --node wv5jlkpq)";
+
+bool nobody_answered(const Result<Op>& op) {
+  return !op && (op.error().code == ASPEN_DEADLINE_EXCEEDED || op.error().code == ASPEN_UNAVAILABLE);
+}
+
+std::string silence(const Failure& failure) {
+  return "no member that the ticket names is reachable: " + safe_message(failure.message);
+}
+
+Result<int> check_health(const Common& common, bool strict) {
+  constexpr const char* kStates[] = {"healthy", "degraded", "unhealthy"};
+  MeshClient client(common);
+  const Result<Op> op = client.run(Kind::READ, aspen_health_check, client.options(aspen_health_options_init));
+  if (!op && !nobody_answered(op)) return std::unexpected(op.error());
+  const aspen_health_t* health = op ? aspen_op_health(op->get()) : nullptr;
+  const int32_t state = op ? health->state : ASPEN_HEALTH_STATE_UNHEALTHY;
+  const std::vector<std::string> problems =
+      op ? texts(health->problems, health->problems_count) : std::vector{silence(op.error())};
+  if (common.format == Format::JSON) {
+    print_json({{"state", kStates[state]}, {"problems", problems}});
+  } else {
+    fmt::print("{}\n", kStates[state]);
+    for (const std::string& problem : problems) fmt::print("  {}\n", problem);
+  }
+  if (state == ASPEN_HEALTH_STATE_HEALTHY || (state == ASPEN_HEALTH_STATE_DEGRADED && !strict))
+    return kExitOk;
+  return fail_hint(ASPEN_UNAVAILABLE, problems.front(), "`aspen doctor` suggests remedies");
+}
+
+Result<int> run_doctor(const Common& common, bool strict) {
+  constexpr const char* kVerdicts[] = {"ok", "warning", "failure"};
+  MeshClient client(common);
+  const Result<Op> op =
+      client.run(Kind::READ, aspen_health_diagnose, client.options(aspen_health_options_init));
+  if (!op && !nobody_answered(op)) return std::unexpected(op.error());
+  Json rows = Json::array();
+  int problems = 0;
+  const auto add = [&](const char* check, int32_t verdict, const char* node, const std::string& detail,
+                       const char* remedy) {
+    if (verdict >= (strict ? ASPEN_VERDICT_WARNING : ASPEN_VERDICT_FAILURE)) ++problems;
+    rows.push_back({{"check", check},
+                    {"verdict", kVerdicts[verdict]},
+                    {"node_id", node},
+                    {"detail", detail},
+                    {"remedy", remedy}});
+    if (common.format == Format::JSON) return;
+    fmt::print("{:<9}{:<15}{}\n", kVerdicts[verdict], check, detail);
+    if (*remedy != '\0') fmt::print("{:24}remedy: {}\n", "", remedy);
+  };
+  if (op) {
+    for (const aspen_finding_t* one : records(aspen_op_finding_list, *op))
+      add(one->check, one->verdict, one->node, one->detail, one->remedy);
+  } else {
+    add("reachability", ASPEN_VERDICT_FAILURE, "", silence(op.error()),
+        "start the members and open their UDP ports, or use a ticket that names a running member");
+  }
+  if (common.format == Format::JSON) print_json({{"findings", rows}});
+  if (problems == 0) return kExitOk;
+  return fail_hint(ASPEN_UNAVAILABLE, fmt::format("found {} problem{}", problems, problems == 1 ? "" : "s"),
+                   "each is listed with its remedy");
+}
+
+Result<int> print_metrics(const Common& common, const std::string& node, bool members) {
+  MeshClient client(common);
+  TOOLS_TRY(std::string of, peer_id(client, node));
+  uint8_t id[32];
+  if (of.empty()) {
+    of = members ? "members" : "peers";
+  } else if (aspen_node_id_parse(of.c_str(), id) != ASPEN_OK) {
+    return fail(kUsage, "--node takes a node id, or at least its first 4 characters");
+  }
+  aspen_metrics_options_t options = client.options(aspen_metrics_options_init);
+  options.of = of.c_str();
+  const bool json = common.format == Format::JSON;
+  TOOLS_TRY(const Op op, client.run(Kind::READ, json ? aspen_metrics_samples : aspen_metrics_text, options));
+  if (!json) {
+    fmt::print("{}", reply_text(op));
+    return kExitOk;
+  }
+  Json rows = Json::array();
+  for (const aspen_metric_sample_t* sample : records(aspen_op_metric_sample_list, op)) {
+    Json labels = Json::object();
+    if (*sample->label != '\0') labels[sample->label] = sample->label_value;
+    rows.push_back(
+        {{"node_id", sample->node}, {"name", sample->name}, {"labels", labels}, {"value", sample->value}});
+  }
+  print_json({{"samples", rows}});
+  return kExitOk;
+}
+
+}  // namespace
+
+void add_health(Program& program) {
+  struct Arguments {
+    bool strict = false, members = false;
+    std::string node;
+  };
+  auto given = std::make_shared<Arguments>();
+  CLI::App* health =
+      program.command(program.root(), "health", "check that the cluster works", kHealthHelp,
+                      [&program, given] { return check_health(program.common(), given->strict); });
+  health->add_flag("--strict", given->strict, "also exit with 1 if the cluster is degraded");
+  CLI::App* doctor =
+      program.command(program.root(), "doctor", "find problems and suggest remedies", kDoctorHelp,
+                      [&program, given] { return run_doctor(program.common(), given->strict); });
+  doctor->add_flag("--strict", given->strict, "also exit with 1 on a warning");
+  CLI::App* metrics = program.command(
+      program.root(), "metrics", "print metrics in Prometheus's format", kMetricsHelp,
+      [&program, given] { return print_metrics(program.common(), given->node, given->members); });
+  metrics->add_option("--node", given->node, "only this node")->option_text("NODE_ID");
+  metrics->add_flag("--members", given->members, "only the members")->excludes("--node")->option_text(" ");
+  for (CLI::App* command : {health, doctor, metrics}) program.add_network(command);
+}
+
+}  // namespace aspen::tools

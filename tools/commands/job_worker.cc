@@ -1,0 +1,186 @@
+// aspen worker: runs a command in a sandbox for each job.
+#include <sys/eventfd.h>
+
+#include <atomic>
+#include <csignal>
+#include <filesystem>
+#include <thread>
+
+#include "tools/support/job_options.h"
+#include "tools/support/sandbox.h"
+
+namespace aspen::tools {
+namespace {
+
+constexpr const char* kWorkerHelp =
+    R"(The command reads the payload from standard input. Its standard output is the result, its standard
+error is the log, and an exit code other than 0 fails the attempt. With --shell the payload itself is
+the script, so whoever may submit to KIND may run anything in the sandbox.
+
+The sandbox needs bubblewrap. It has the system's programs, a private /tmp, ASPEN_JOB_ID and
+ASPEN_JOB_ATTEMPT. No process outlives its job or the worker. A signal lets running jobs finish; a
+second Ctrl-C kills them.
+
+Examples:
+  aspen worker checksum --concurrency 4 -- sha256sum
+  aspen worker build --shell --read /srv/src --write /srv/out --memory 4GiB --network)";
+
+constexpr uint64_t kSandboxMemoryMin = 16U << 20;
+
+struct WorkerArguments {
+  std::string kind;
+  std::vector<std::string> words;
+  bool shell = false;
+  uint32_t concurrency = 1;
+  int64_t lease_ns = 0;
+  std::vector<std::string> tags;
+  std::vector<std::string> environment;
+  SandboxPermissions permissions;
+};
+
+// One attempt on a thread of its own. Destroying it kills the command.
+class ShellAttempt {
+ public:
+  ShellAttempt(aspen_jobs_worker_t* worker, const WorkerArguments& arguments,
+               const aspen_jobs_request_t& request) {
+    SandboxCommand command{arguments.words,
+                           arguments.environment,
+                           {static_cast<const char*>(request.payload), request.payload_size},
+                           stop_.get(),
+                           {}};
+    command.environment.push_back(fmt::format("ASPEN_JOB_ID={}", request.id));
+    command.environment.push_back(fmt::format("ASPEN_JOB_ATTEMPT={}", request.attempt));
+    command.on_error_line = [worker, token = request.token](const std::string& line) {
+      aspen_jobs_worker_log(worker, token, line.c_str());
+    };
+    thread_ = std::jthread([this, worker, &arguments, command = std::move(command), token = request.token,
+                            quoted = arguments.shell && request.json != 0]() mutable {
+      const Result<std::string> output = run(arguments.permissions, command, quoted);
+      output ? aspen_jobs_worker_succeed(worker, token, output->data(), output->size(), 0)
+             : aspen_jobs_worker_fail(worker, token, output.error().message.c_str(),
+                                      output.error().code == ASPEN_BAD_REQUEST);
+      done_ = true;
+    });
+  }
+  ~ShellAttempt() { stop(); }
+
+  void stop() { eventfd_write(stop_.get(), 1); }
+  bool done() const { return done_; }
+
+ private:
+  Result<std::string> run(const SandboxPermissions& permissions, SandboxCommand& command, bool quoted) const {
+    if (stop_.get() < 0) return fail(ASPEN_IO, "the worker is out of file descriptors; lower --concurrency");
+    if (quoted) {
+      const Json script =
+          trimmed(command.input).starts_with('"') ? Json::parse(command.input, nullptr, false) : Json();
+      if (!script.is_string())
+        return fail(ASPEN_BAD_REQUEST, "the payload must be a script, as bytes or a JSON string");
+      command.input = script.get<std::string>();
+    }
+    return run_sandboxed(permissions, command);
+  }
+
+  Descriptor stop_{eventfd(0, EFD_CLOEXEC)};
+  std::atomic<bool> done_ = false;
+  std::jthread thread_;
+};
+
+Result<> prepare_sandbox(WorkerArguments& arguments) {
+  if (arguments.shell == !arguments.words.empty())
+    return fail(kUsage, "give either a command after --, or --shell");
+  if (arguments.permissions.memory_bytes < kSandboxMemoryMin)
+    return fail(kUsage, "--memory must be at least 16MiB");
+  for (auto* paths : {&arguments.permissions.readable, &arguments.permissions.writable}) {
+    for (std::string& path : *paths) {
+      std::error_code error;
+      if (!std::filesystem::exists(path, error))
+        return fail(kUsage, "the path {} does not exist", display(path, 0));
+      path = (std::filesystem::absolute(path) / "").lexically_normal().parent_path();
+    }
+  }
+  for (const std::string& variable : arguments.environment) {
+    if (variable.starts_with('=') || !variable.contains('='))
+      return fail(kUsage, "--env {} needs the form NAME=VALUE", display(variable, 0));
+  }
+  for (const std::string_view variable : {"PATH=/usr/local/bin:/usr/bin:/bin", "HOME=/tmp"}) {
+    const auto sets_it = [variable](const std::string& given) {
+      return given.starts_with(variable.substr(0, 5));
+    };
+    if (std::ranges::none_of(arguments.environment, sets_it)) arguments.environment.emplace_back(variable);
+  }
+  std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, exit codes are lost
+  const std::string program = arguments.shell ? "sh" : arguments.words.front();
+  const Result<std::string> probe =
+      run_sandboxed(arguments.permissions,
+                    {{"/bin/sh", "-c", R"(command -v "$0")", program}, arguments.environment, {}, -1, {}});
+  if (probe) return {};
+  if (probe.error().code != ASPEN_REMOTE_ERROR) return std::unexpected(probe.error());
+  return fail_hint(ASPEN_INVALID_ARGUMENT,
+                   fmt::format("the sandbox has no program `{}`", display(program, 80)),
+                   "give its absolute path, and grant it with --read");
+}
+
+Result<int> run_shell_worker(const Common& common, WorkerArguments& arguments) {
+  TOOLS_CHECK(prepare_sandbox(arguments));
+  MeshClient client(common);
+  const std::vector<const char*> tags = c_strings(arguments.tags);
+  aspen_jobs_work_options_t options = client.options(aspen_jobs_work_options_init);
+  options.concurrency = arguments.concurrency;
+  options.lease_ns = arguments.lease_ns;
+  options.tags = tags.data();
+  options.tags_count = tags.size();
+  TOOLS_TRY(const Op opened, client.run(Kind::READ, aspen_jobs_work, options, arguments.kind.c_str()));
+  const auto worker = owned(aspen_op_take_jobs_worker(opened.get()), aspen_jobs_worker_free);
+  common.format == Format::JSON ? print_json({{"kind", arguments.kind}, {"node", client.id()}})
+                                : print_reply("working on " + arguments.kind, true);
+  for (std::map<uint64_t, ShellAttempt> attempts;;) {
+    if (client.interrupted()) aspen_jobs_worker_close(worker.get());
+    const Result<Op> op = client.next(aspen_jobs_worker_next, worker.get());
+    if (!op && op.error().code == ASPEN_CANCELLED && client.interrupted()) continue;
+    if (!op) return std::unexpected(op.error());
+    const auto requests = records(aspen_op_jobs_request_list, *op);
+    if (requests.empty()) return kExitOk;
+    std::erase_if(attempts, [](const auto& attempt) { return attempt.second.done(); });
+    for (const aspen_jobs_request_t* request : requests) {
+      if (request->cancel == 0) {
+        attempts.try_emplace(request->token, worker.get(), arguments, *request);
+      } else if (attempts.contains(request->token)) {
+        attempts.at(request->token).stop();
+      }
+    }
+  }
+}
+
+}  // namespace
+
+void add_job_worker(Program& program) {
+  auto arguments = std::make_shared<WorkerArguments>();
+  CLI::App* command =
+      program.command(program.root(), "worker", "run a sandboxed command for each job of a kind", kWorkerHelp,
+                      [&program, arguments] { return run_shell_worker(program.common(), *arguments); });
+  const auto repeated = [command](const char* name, auto& values, const char* text, const char* description) {
+    command->add_option(name, values, description)->option_text(text)->allow_extra_args(false);
+  };
+  command->add_option("KIND", arguments->kind, "the kind of job")->option_text(" ")->required();
+  program.add_trailing_command(command, arguments->words);
+  command->add_flag("--shell", arguments->shell, "run each payload as a shell script");
+  command->add_option("--concurrency", arguments->concurrency, "jobs at a time; default: 1")
+      ->option_text("N")
+      ->transform(Program::whole_number());
+  Program::add_time(command, "--lease", arguments->lease_ns,
+                    "until its jobs are retried if it dies; default: 10s");
+  repeated("--tag", arguments->tags, "TAG", "a tag that jobs may require");
+  command
+      ->add_option("--memory", arguments->permissions.memory_bytes,
+                   "address space of each process, and size of /tmp; default: 2GiB")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
+  repeated("--read", arguments->permissions.readable, "PATH", "a path that jobs may read");
+  repeated("--write", arguments->permissions.writable, "PATH", "a path that jobs may read and write");
+  command->add_flag("--network", arguments->permissions.network, "let jobs use this host's network");
+  repeated("--env", arguments->environment, "NAME=VALUE", "an environment variable");
+  program.add_network(command, "for starting");
+  program.add_log(command);
+}
+
+}  // namespace aspen::tools

@@ -1,0 +1,176 @@
+// aspen call and aspen services.
+#include "tools/support/headers.h"
+#include "tools/support/json_input.h"
+#include "tools/support/mesh_client.h"
+#include "tools/support/request_sender.h"
+
+namespace aspen::tools {
+namespace {
+
+constexpr const char* kCallHelp =
+    R"(Waits for a provider until --timeout. Prints a JSON reply as a line and a raw reply as it is; with
+-o json a raw reply is {"data","data_base64"}.
+
+Examples:
+  aspen call math.add '{"numbers": [1, 2]}'
+  aspen call files.digest --raw @photo.jpg
+  aspen call files.read '{"path": "a"}' --stream
+  aspen call files.write --raw --stream-input -H path=a < photo.jpg
+  aspen call shop.buy 7 --idempotency-key order-7 --attempts 3)";
+
+constexpr const char* kServicesHelp = R"(Examples:
+  aspen services
+  aspen services -o json | jq -r '.services[].name')";
+
+struct CallArguments {
+  std::string target;
+  std::string request;
+  bool raw = false;
+  bool stream = false;
+  bool stream_input = false;
+  bool nearest = false;
+  std::vector<std::string> headers;
+  std::vector<std::string> tags;
+  std::string where;
+  std::string key;
+  std::string provider;
+  std::string idempotency_key;
+  aspen_rpc_call_options_t options = {};
+};
+
+void print_body(const aspen_rpc_body_t& body, Format format) {
+  if (body.encoding == ASPEN_ENCODING_JSON) {
+    // The engine has validated it. It is not parsed here, which would round large numbers.
+    std::puts(json_line(data_of(body)).c_str());
+    std::fflush(stdout);
+  } else if (format == Format::JSON) {
+    Json document;
+    add_bytes(document, "data", data_of(body));
+    print_json(document);
+  } else {
+    print_reply(data_of(body), false);
+  }
+}
+
+Result<std::string> read_request(const CallArguments& arguments) {
+  if (arguments.raw) return read_value(arguments.request);
+  if (arguments.request.empty()) return "null";
+  TOOLS_TRY(std::string request, read_value(arguments.request));
+  TOOLS_TRY(request, decode_text_file(request));
+  const Result<> valid = check_json(request);
+  if (valid) return request;
+  return std::unexpected(Failure{ASPEN_INVALID_ARGUMENT,
+                                 "the request is not valid JSON: " + valid.error().message, false,
+                                 "correct it, or send it as bytes with --raw"});
+}
+
+Result<Op> start_call(MeshClient& client, CallArguments arguments) {
+  TOOLS_TRY(const std::string request, read_request(arguments));
+  client.restart_deadline();
+  TOOLS_TRY(const std::vector<aspen_header_t> headers, split_headers(arguments.headers));
+  std::vector<const char*> tags(arguments.tags.size());
+  std::ranges::transform(arguments.tags, tags.begin(), &std::string::c_str);
+  aspen_rpc_call_options_t& options = arguments.options;
+  options.headers = headers.data();
+  options.headers_count = headers.size();
+  options.tags = tags.data();
+  options.tags_count = tags.size();
+  options.routing = arguments.nearest ? ASPEN_ROUTING_NEAREST : ASPEN_ROUTING_ROUND_ROBIN;
+  options.where = arguments.where.c_str();
+  options.key = arguments.key.c_str();
+  options.provider = arguments.provider.c_str();
+  options.idempotency_key = arguments.idempotency_key.c_str();
+  const char* target = arguments.target.c_str();
+  if (arguments.stream_input)
+    return client.run(Kind::WRITE, aspen_rpc_open, options, target, arguments.stream);
+  return client.run(Kind::WRITE, arguments.stream ? aspen_rpc_call_stream : aspen_rpc_call, options, target,
+                    request.data(), request.size(), arguments.raw ? ASPEN_ENCODING_RAW : ASPEN_ENCODING_JSON);
+}
+
+Result<int> print_parts(MeshClient& client, aspen_rpc_stream_t* stream, Format format) {
+  while (std::ferror(stdout) == 0) {
+    if (client.interrupted()) return fail(ASPEN_CANCELLED, "the stream was ended by a signal");
+    TOOLS_TRY(const Op op, client.next(aspen_rpc_stream_next, stream));
+    const auto parts = records(aspen_op_rpc_body_list, op);
+    if (parts.empty()) break;
+    for (const aspen_rpc_body_t* part : parts) print_body(*part, format);
+  }
+  return kExitOk;
+}
+
+Result<int> call_method(const Common& common, const CallArguments& arguments) {
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, start_call(client, arguments));
+  const auto stream = owned(aspen_op_take_rpc_stream(op.get()), aspen_rpc_stream_free);
+  if (!stream) {
+    print_body(*aspen_op_rpc_body(op.get()), common.format);
+    return kExitOk;
+  }
+  if (!arguments.stream_input) return print_parts(client, stream.get(), common.format);
+  RequestSender sender(stream.get(), arguments.raw);
+  Result<int> printed = print_parts(client, stream.get(), common.format);
+  TOOLS_CHECK(sender.stop());
+  return printed;
+}
+
+void add_call_options(CLI::App* command, CallArguments& arguments) {
+  const auto add = [command](const char* name, auto& value, const char* text, const char* description) {
+    return command->add_option(name, value, description)->option_text(text)->allow_extra_args(false);
+  };
+  aspen_rpc_call_options_t& options = arguments.options;
+  aspen_rpc_call_options_init(&options, sizeof options);
+  add("-H,--header", arguments.headers, "NAME=VALUE", "a header for the handler; repeatable");
+  add("--provider", arguments.provider, "NODE", "use only the node with this id");
+  add("--tag", arguments.tags, "TAG", "use only nodes with this tag; repeatable");
+  add("--where", arguments.where, "PREDICATE", "use only nodes that match; see `aspen find`");
+  add("--key", arguments.key, "KEY", "calls with the same key go to the same provider");
+  command->add_flag("--nearest", arguments.nearest, "prefer the shortest round-trip time");
+  add("--idempotency-key", arguments.idempotency_key, "KEY", "allow repeating a call that may have run");
+  add("--attempts", options.attempts_max, "N", "attempts, including the first; default: 1")
+      ->transform(Program::whole_number());
+  Program::add_time(command, "--attempt-timeout", options.attempt_timeout_ns, "limit of each attempt");
+  Program::add_time(command, "--backoff", options.backoff_ns,
+                    "longest wait before the first retry; default: 50ms");
+  Program::add_time(command, "--hedge-after", options.hedge_after_ns, "when to ask a second provider");
+}
+
+Result<int> list_services(const Common& common) {
+  MeshClient client(common);
+  TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_rpc_services, client.options(aspen_rpc_options_init)));
+  Json rows = Json::array();
+  for (const aspen_service_info_t* service : records(aspen_op_service_info_list, op)) {
+    rows.push_back({{"name", service->name},
+                    {"methods", texts(service->methods, service->methods_count)},
+                    {"providers", texts(service->providers, service->providers_count)}});
+  }
+  print_rows(common.format, "services", rows, {"name", "methods", "providers"});
+  return kExitOk;
+}
+
+}  // namespace
+
+void add_rpc(Program& program) {
+  auto arguments = std::make_shared<CallArguments>();
+  CLI::App* command =
+      program.command(program.root(), "call", "call a method of a service", kCallHelp,
+                      [&program, arguments] { return call_method(program.common(), *arguments); });
+  command->add_option("TARGET", arguments->target, "SERVICE.METHOD")->option_text(" ")->required();
+  command
+      ->add_option("JSON", arguments->request,
+                   "the request: text, @FILE, or - for standard input; default: null")
+      ->option_text(" ");
+  command->add_flag("--raw", arguments->raw, "send the request as bytes, not as JSON");
+  command->add_flag("--stream", arguments->stream, "the method replies in parts; print each");
+  command
+      ->add_flag("--stream-input", arguments->stream_input,
+                 "send standard input in parts: lines, or --raw chunks")
+      ->excludes("JSON");
+  add_call_options(command, *arguments);
+  program.add_network(command, "until the reply or a stream's start");
+
+  program.add_network(program.command(program.root(), "services",
+                                      "list services, their methods and providers", kServicesHelp,
+                                      [&program] { return list_services(program.common()); }));
+}
+
+}  // namespace aspen::tools
