@@ -39,7 +39,7 @@ include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
 include(cmake/release.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm admin discovery group kv_service copies backup eventlog projection node lab)
+foreach(folder base rt actor crypto net store journal raft kv module group kv_service backup modules node lab)
   add_subdirectory(core/${folder})
 endforeach()
 add_subdirectory(capi)

@@ -122,7 +122,7 @@ endfunction()
 
 # aspen_module(NAME LINKS...): the folder's *.cc as library aspen_NAME, its *_test.cc as NAME_test, each
 # X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses. Options:
-#   TEST_LINKS LIBRARY...  linked by NAME_test only, such as aspen_node for tests that start whole nodes
+#   TEST_LINKS LIBRARY...  linked by NAME_test and the fuzz targets only, such as aspen_node for tests that start whole nodes
 #   LONG_TESTS FILTER      a GoogleTest filter: these cases run in `make test-long` instead of `make test`
 #   OPTIMIZE_TESTS         compiles NAME_test like the library
 #
@@ -162,7 +162,7 @@ function(aspen_module name)
   endif()
   if(ASPEN_TESTS)
     foreach(source ${fuzzers})
-      aspen_fuzzer(${source} aspen_${name})
+      aspen_fuzzer(${source} "aspen_${name};${arg_TEST_LINKS}")
     endforeach()
   endif()
 endfunction()

@@ -10,7 +10,7 @@ from pathlib import Path
 FAULTS = {
     "core/half.h": ("#pragma once\ninline double half(int n) { return 1.0 * (n / 2); }\n", "integer-division"),
     "core/same_test.cc": ("bool same(int n) { return n == n; }\n", "redundant-expression"),
-    "tools/tests/unused_test.py": ("import os\n", "F401"),
+    "tools/unused_test.py": ("import os\n", "F401"),
     "tools/untyped": ("#!/usr/bin/env python3\ndef same(n):\n    return n\n", "no-untyped-def"),
     "tools/unquoted": ("#!/bin/sh\nls $1\n", "SC2086"),
     "lib/unused.test.mjs": ("const unused = 1;\n", "no-unused-vars"),
@@ -22,7 +22,7 @@ CLEAN = {
     "core/a.cc": '#include "core/half.h"\nstatic int clash;\n',
     "core/b.cc": "static int clash;\n",
     "lib/user.js": "require('./untyped.js').same(1);\n",
-    "tools/tests/plain_test.py": "def same(n):\n    return n\n",
+    "tools/plain_test.py": "def same(n):\n    return n\n",
     "go/go.mod": "module p\n\ngo 1.19\n",
     "go/user.go": "package p\n\nfunc User() bool { return Same(1) }\n",
 }

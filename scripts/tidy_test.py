@@ -86,6 +86,7 @@ class TidyTest(unittest.TestCase):
 
     def test_only_the_tests_of_a_module_may_include_the_node(self):
         self.plant("core/node/node.h", "#pragma once\n")
+        self.plant("core/modules/rpc/CMakeLists.txt", "aspen_module(rpc aspen_module TEST_LINKS aspen_node)\n")
         for name in ("rpc.cc", "rpc_test.cc", "test_nodes.h"):
             self.plant(f"core/modules/rpc/{name}", '#include "core/node/node.h"\n')
         _, lines = self.tidy("--only", "dependencies")

@@ -1,20 +1,20 @@
-# The `aspen` command: one file per command, over aspen.h only.
+# The `aspen` command: one file per command in commands/, over aspen.h only. support/ has what they share.
 
 if(NOT ASPEN_TOOLS)
   # The fuzz preset: only the parsers. The linker drops the unused functions that call the engine.
-  add_library(aspen_parsers STATIC bytes_text.cc json_input.cc output.cc quantity.cc)
+  add_library(aspen_parsers STATIC support/bytes_text.cc support/json_input.cc support/output.cc support/quantity.cc)
   target_link_libraries(aspen_parsers PUBLIC aspen_base nlohmann_json::nlohmann_json -Wl,--gc-sections)
   target_compile_options(aspen_parsers PRIVATE -ffunction-sections)
-  aspen_fuzzer(json_input_fuzz.cc aspen_parsers)
+  aspen_fuzzer(tests/json_input_fuzz.cc aspen_parsers)
   return()
 endif()
 
 find_package(CLI11 REQUIRED)
 pkg_check_modules(operator_libraries REQUIRED IMPORTED_TARGET libmicrohttpd tomlplusplus)
 
-file(GLOB sources CONFIGURE_DEPENDS *.cc operator/*.cc)
-file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-list(FILTER sources EXCLUDE REGEX "(_test|_fuzz|/main|/sim|/sim_main)\\.cc$")
+file(GLOB sources CONFIGURE_DEPENDS commands/*.cc support/*.cc)
+file(GLOB tests CONFIGURE_DEPENDS tests/*_test.cc)
+list(FILTER sources EXCLUDE REGEX "/sim\\.cc$")
 
 add_library(aspen_tools STATIC ${sources})
 target_link_libraries(aspen_tools PUBLIC aspen aspen_options fmt::fmt nlohmann_json::nlohmann_json CLI11::CLI11)
@@ -36,7 +36,7 @@ endfunction()
 
 aspen_program(aspen_command aspen main.cc)
 # The lab is a separate program, which `aspen sim` runs.
-aspen_program(aspen_sim aspen-sim sim_main.cc sim.cc)
+aspen_program(aspen_sim aspen-sim sim_main.cc commands/sim.cc)
 target_link_libraries(aspen_sim PRIVATE aspen_lab)
 add_dependencies(aspen_sim aspen_command)
 
@@ -45,17 +45,17 @@ if(ASPEN_TESTS)
   target_link_libraries(tools_test PRIVATE aspen_tools GTest::gtest GTest::gtest_main)
   aspen_test_options(tools_test)
   add_test(NAME tools COMMAND tools_test --gtest_brief=1)
-  aspen_fuzzer(json_input_fuzz.cc aspen_tools)
+  aspen_fuzzer(tests/json_input_fuzz.cc aspen_tools)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli find_cli input_cli job_cli member_cli node_cli process_cli sim_cli)
     add_test(NAME ${cli}
-      COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${cli}_test.py $<TARGET_FILE:aspen_command>)
+      COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
   endforeach()
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
-    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/blob_cli_test.py $<TARGET_FILE:aspen_command>)
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(full_disk
-    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/full_disk_test.py $<TARGET_FILE:aspen_command>)
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
   add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..300 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
@@ -64,7 +64,7 @@ if(ASPEN_TESTS)
     aspen_long_test(sim_${scenario} aspen_command sim --scenario ${scenario} --seeds 1..500 --faults all)
   endforeach()
   aspen_long_test(revoke_cli
-    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/revoke_cli_test.py $<TARGET_FILE:aspen_command>)
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/revoke_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(upgrade
     ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/scripts/upgrade_test --new $<TARGET_FILE:aspen_command>)
 endif()

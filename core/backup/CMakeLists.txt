@@ -1,1 +1,1 @@
-aspen_module(backup aspen_kv_service aspen_copies)
+aspen_module(backup aspen_kv_service)

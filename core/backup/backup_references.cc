@@ -4,8 +4,10 @@
 
 namespace aspen::node {
 
-void BackupReferences::add(std::string part, std::unique_ptr<module::References> references) {
-  parts_.emplace(std::move(part), std::move(references));
+BackupReferences::BackupReferences(const module::Schema& schema) {
+  for (const module::Descriptor* one : schema.modules()) {
+    if (one->references != nullptr) parts_.emplace(one->name, one->references());
+  }
 }
 
 void BackupReferences::follow(kv::SnapshotScan& scan) {

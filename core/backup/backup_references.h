@@ -4,13 +4,14 @@
 #pragma once
 
 #include "core/backup/backup_manifest.h"
+#include "core/module/schema.h"
 
 namespace aspen::node {
 
 class BackupReferences {
  public:
-  // `part` is the module's name.
-  void add(std::string part, std::unique_ptr<module::References> references);
+  BackupReferences() = default;
+  explicit BackupReferences(const module::Schema& schema);
 
   // Has the scan of the store feed this, which must then outlive it and stay in place.
   void follow(kv::SnapshotScan& scan);

@@ -9,6 +9,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
+#include "core/module/roles.h"
 #include "core/rt/oneshot.h"
 #include "core/rt/timeout.h"
 
@@ -65,7 +66,7 @@ struct Backups::Copy {
 
   std::shared_ptr<Source> source;  // the store, from this member or from another
   std::optional<Offer> offer;
-  std::unique_ptr<copies::Cut> cut;
+  std::unique_ptr<module::Cut> cut;
   bool complete = false;  // the cut has every group
   bool consistent = true;
   BackupReferences references;
@@ -84,8 +85,8 @@ rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, BackupOptions options
     co_return cancelled;
   });
   if (modules != nullptr) {
-    copy->cut = modules->get<copies::Copies>().make_cut();
-    copy->references = make_references();
+    copy->cut = modules->get<module::CopyKeeper>().make_cut();
+    copy->references = BackupReferences(modules->schema());
     listening.spawn("keep the backup's sessions", [copy](rt::Cx& task) { return copy->cut->keep(task); });
   }
   auto made = co_await make(cx, copy, options);
@@ -182,7 +183,7 @@ rt::Task<Result<>> Backups::open_store(rt::Cx& cx, Copy& copy, bool stale) {
 }
 
 rt::Task<Result<>> Backups::fix_moment(rt::Cx& cx, Copy& copy, bool stale) {
-  copies::Cut& cut = *copy.cut;
+  module::Cut& cut = *copy.cut;
   for (const TimeNs until = cx.after(stale ? kStalePatience : kCutPatience);; copy.drop_store()) {
     ASPEN_CO_CHECK(co_await cut.open(cx));
     ASPEN_CO_CHECK(co_await cut.hold(cx));

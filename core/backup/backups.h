@@ -9,7 +9,7 @@
 //
 // The state is copied from a snapshot of the database, a chunk at a time, on a lane of its own: the engine
 // goes on, a slow target delays nothing but the backup, and memory is that of some chunks. What is written
-// during the backup is not in it. The other Raft groups are captured at the same moment (core/modules/copies/cut.h).
+// during the backup is not in it. The other Raft groups are captured at the same moment (module::Cut).
 //
 // Limits: kBackupsMax at a time at a member, more are refused OVERLOADED: each keeps the database from giving
 // up what was overwritten since.
@@ -63,7 +63,6 @@ class Backups {
   std::function<void(const Caller&)> on_begun = [](const Caller&) {};
   // Their records follow the store's in a backup. Null: none.
   module::ModuleSet* modules = nullptr;
-  std::function<BackupReferences()> make_references = [] { return BackupReferences(); };
 
  private:
   struct Source;

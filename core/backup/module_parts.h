@@ -6,7 +6,6 @@
 #include "core/backup/backup_references.h"
 #include "core/backup/backup_writer.h"
 #include "core/module/module_set.h"
-#include "core/modules/copies/cut.h"
 #include "core/rt/offload.h"
 
 namespace aspen::node {
@@ -14,7 +13,7 @@ namespace aspen::node {
 class ModuleParts final : private module::Backup {
  public:
   // `complete`: the cut has every group.
-  ModuleParts(rt::Lane& lane, BackupWriter& writer, BackupReferences& references, copies::Cut& cut,
+  ModuleParts(rt::Lane& lane, BackupWriter& writer, BackupReferences& references, module::Cut& cut,
               bool stale, bool complete)
       : lane_(lane),
         writer_(writer),
@@ -40,7 +39,7 @@ class ModuleParts final : private module::Backup {
   rt::Lane& lane_;
   BackupWriter& writer_;
   BackupReferences& references_;
-  copies::Cut& cut_;
+  module::Cut& cut_;
   const bool stale_;
   const bool complete_;
   std::string part_;  // that is being written

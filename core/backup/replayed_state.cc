@@ -1,6 +1,5 @@
 #include "core/backup/replayed_state.h"
 
-#include "core/module/steps/extension.h"
 #include "core/store/scratch.h"
 
 namespace aspen::node {
@@ -8,8 +7,9 @@ namespace {
 
 class ReplayedState final : public raft::SnapshotSource {
  public:
-  ReplayedState(std::unique_ptr<store::Reader> state, std::vector<raft::EntryPtr> rest)
-      : state_(std::move(state)), rest_(std::move(rest)) {}
+  ReplayedState(std::unique_ptr<store::Reader> state, const kv::Extension* extension,
+                std::vector<raft::EntryPtr> rest)
+      : state_(std::move(state)), extension_(extension), rest_(std::move(rest)) {}
 
   Result<Bytes> next() override {
     ASPEN_CHECK(replay());
@@ -24,7 +24,7 @@ class ReplayedState final : public raft::SnapshotSource {
   Result<> replay() {
     constexpr size_t kStepEntries = 256;
     if (chunks_ != nullptr) return {};
-    ASPEN_TRY(machine_, kv::StateMachine::open(store::open_scratch(state_), &coord::extension()));
+    ASPEN_TRY(machine_, kv::StateMachine::open(store::open_scratch(state_), extension_));
     for (size_t at = 0; at < rest_.size(); at += kStepEntries)
       ASPEN_CHECK(machine_->apply(std::span(rest_).subspan(at, std::min(kStepEntries, rest_.size() - at))));
     ASPEN_TRY(chunks_, machine_->snapshot());
@@ -32,6 +32,7 @@ class ReplayedState final : public raft::SnapshotSource {
   }
 
   const std::shared_ptr<const store::Reader> state_;
+  const kv::Extension* const extension_;
   const std::vector<raft::EntryPtr> rest_;
   std::unique_ptr<kv::StateMachine> machine_;
   std::unique_ptr<raft::SnapshotSource> chunks_;
@@ -40,7 +41,7 @@ class ReplayedState final : public raft::SnapshotSource {
 }  // namespace
 
 std::unique_ptr<raft::SnapshotSource> replayed_state(const kv::StateMachine& machine, const raft::Log& log) {
-  return std::make_unique<ReplayedState>(machine.store().snapshot(),
+  return std::make_unique<ReplayedState>(machine.store().snapshot(), machine.extension(),
                                          log.slice(machine.applied() + 1, log.last_index(), SIZE_MAX));
 }
 

@@ -11,9 +11,6 @@
 namespace aspen::crypto {
 namespace {
 
-constexpr std::array<std::string_view, kPermissionCount> kPermissionNames = {
-    "kv-read", "kv-write", "publish",  "subscribe", "call",      "serve",      "daemon", "coordinate",
-    "admin",   "invite",   "log-read", "log-write", "blob-read", "blob-write", "job"};
 constexpr size_t kEntryShownBytes = 32;
 
 AllowList canonical(AllowList list) {
@@ -28,7 +25,7 @@ AllowList canonical(AllowList list) {
 Result<Allow> parse_entry(std::string_view text) {
   const std::string_view name = text.substr(0, text.find(':'));
   const auto* known = std::ranges::find(kPermissionNames, name);
-  if (known == kPermissionNames.end()) {
+  if (known == std::end(kPermissionNames)) {
     return fail(Code::INVALID_ARGUMENT,
                 "unknown permission {}; write PERMISSION or PERMISSION:PREFIX with one of {}",
                 quoted(name, kEntryShownBytes), fmt::join(kPermissionNames, ", "));
@@ -44,13 +41,13 @@ Result<Allow> parse_entry(std::string_view text) {
     return fail(Code::INVALID_ARGUMENT, "{} holds several permissions; give each one separately",
                 quoted(text, kEntryShownBytes));
   }
-  return Allow{static_cast<Permission>(known - kPermissionNames.begin() + 1), Bytes(prefix)};
+  return Allow{static_cast<Permission>(known - kPermissionNames + 1), Bytes(prefix)};
 }
 
 }  // namespace
 
 std::string_view permission_name(Permission permission) {
-  return kPermissionNames.at(static_cast<size_t>(permission) - 1);
+  return kPermissionNames[static_cast<size_t>(permission) - 1];
 }
 
 std::string format_allow(const Allow& allow) {

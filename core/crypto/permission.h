@@ -7,25 +7,15 @@
 
 namespace aspen::crypto {
 
-// Part of signed grants: values never change.
 enum class Permission : uint8_t {
-  kv_read = 1,
-  kv_write = 2,
-  publish = 3,
-  subscribe = 4,
-  call = 5,
-  serve = 6,
-  daemon = 7,
-  coordinate = 8,
-  admin = 9,
-  invite = 10,
-  log_read = 11,
-  log_write = 12,
-  blob_read = 13,
-  blob_write = 14,
-  job = 15,
+#define ASPEN_PERMISSION(id, number, name) id = (number),
+#include "core/base/numbers.def"
 };
-inline constexpr uint8_t kPermissionCount = 15;
+inline constexpr std::string_view kPermissionNames[] = {
+#define ASPEN_PERMISSION(id, number, name) name,
+#include "core/base/numbers.def"
+};
+inline constexpr uint8_t kPermissionCount = std::size(kPermissionNames);
 
 // With these, a ticket that was delegated twice still has room for a member's address.
 inline constexpr size_t kAllowEntriesMax = 32;

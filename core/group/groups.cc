@@ -4,8 +4,8 @@
 
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/group/member_access.h"
 #include "core/group/protocol.h"
-#include "core/kv_service/router.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::node {
@@ -63,7 +63,8 @@ Result<> seize(raft::LogJournal& logs, raft::GroupId id, const raft::Durable& lo
 
 }  // namespace
 
-Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, Router& router, GroupOptions defaults)
+Groups::Groups(Platform& platform, GroupLinks& links, LogHost& logs, MemberAccess& router,
+               GroupOptions defaults)
     : platform_(platform),
       links_(links),
       logs_(logs),
@@ -276,11 +277,11 @@ rt::Task<Result<>> Groups::ask_to_join(rt::Cx& cx, Request request) {
   Error last(Code::UNAVAILABLE, "no other node of the network is known");
   const std::vector<NodeId> nodes = router_.reachable();
   for (const NodeId& node : nodes) {
-    Response response = co_await router_.ask(cx, node, request);
+    Response response = co_await router_.ask(cx, node, request, nullptr);
     if (!response.body && response.leader && response.leader->node != node &&
         response.body.error().code != Code::NOT_A_MEMBER) {
       router_.learn(response.leader->node, response.leader->address);
-      response = co_await router_.ask(cx, response.leader->node, request);
+      response = co_await router_.ask(cx, response.leader->node, request, nullptr);
     }
     if (response.body) co_return Result<>();
     last = response.body.error();
@@ -384,7 +385,7 @@ rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes comm
     } else if (leader != nullptr) {
       router_.learn(leader->node, leader->address);
       const Request request{.kind = RequestKind::group_command, .body = encode(GroupCommand{id, command})};
-      reply = (co_await router_.ask(cx, leader->node, request)).body;
+      reply = (co_await router_.ask(cx, leader->node, request, nullptr)).body;
     }
     const bool twice = ASPEN_MUTANT("node-group-command-sent-again");
     bool again = !reply && (reply.error().applied == Applied::NO || twice) &&
@@ -448,7 +449,7 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
     Error last(Code::NOT_LEADER, Applied::NO, "nobody leads the group");
     if (const raft::Member* leader = group->leader()) {
       router_.learn(leader->node, leader->address);
-      Response response = co_await router_.ask(cx, leader->node, request);
+      Response response = co_await router_.ask(cx, leader->node, request, nullptr);
       if (response.body) co_return std::move(response.body);
       last = response.body.error();
       if (last.applied == Applied::MAYBE) applied = Applied::MAYBE;

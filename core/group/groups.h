@@ -37,7 +37,7 @@
 
 namespace aspen::node {
 
-class Router;
+class MemberAccess;
 
 // The numbers from here on are taken by the engine's own groups, which are those of event logs.
 inline constexpr raft::GroupId kEngineGroupsAfter = uint64_t{1} << 61;
@@ -77,7 +77,7 @@ struct GroupSpec {
 class Groups {
  public:
   // All outlive it. `defaults` are those of every group.
-  Groups(Platform& platform, GroupLinks& links, LogHost& logs, Router& router, GroupOptions defaults);
+  Groups(Platform& platform, GroupLinks& links, LogHost& logs, MemberAccess& router, GroupOptions defaults);
   // Requires: close_all() was awaited.
   ~Groups();
 
@@ -177,7 +177,7 @@ class Groups {
   Platform& platform_;
   GroupLinks& links_;
   LogHost& logs_;
-  Router& router_;
+  MemberAccess& router_;
   rt::Region ending_;  // of closes, which outlast the tasks that asked for them
   GroupOptions defaults_;
   rt::Notify changed_;

@@ -5,7 +5,7 @@
 
 #include "core/base/mutant.h"
 #include "core/module/object_name.h"
-#include "core/module/system_store.h"
+#include "core/module/steps/step_kind.h"
 
 namespace aspen::node {
 namespace {
@@ -73,59 +73,17 @@ constexpr PermissionRow kPermissions[] = {
     {kv::Command::Kind::leases_expire, kv::Keyspace::system, Need::leader},
 };
 
-// Who may use keys: Need::ticket, Need::admin, Need::leader (nobody), or Need::named_keys with `permission`
-// on the key's name.
-struct KeyRule {
-  Need need;
-  Permission permission = Permission::admin;
-};
-
-struct AreaRow {
-  module::Area area;
-  KeyRule read;
-  KeyRule write;
-};
-
-constexpr KeyRule kCoordinateRule{Need::named_keys, Permission::coordinate};
-constexpr KeyRule kJobRule{Need::named_keys, Permission::job};
-constexpr KeyRule kDaemonRule{Need::named_keys, Permission::daemon};
-
-// The system keyspace. An area without a row is denied.
-constexpr AreaRow kAreas[] = {
-    {module::Area::coord, kCoordinateRule, {Need::leader}},
-    {module::Area::queue, kCoordinateRule, {Need::leader}},
-    {module::Area::collection, kCoordinateRule, {Need::leader}},
-    {module::Area::registry, kCoordinateRule, {Need::leader}},
-    {module::Area::job, kJobRule, {Need::leader}},
-    {module::Area::job_schedule, kJobRule, {Need::leader}},
-    {module::Area::job_hook, {Need::admin}, {Need::admin}},
-    {module::Area::channel_policy, {Need::ticket}, {Need::admin}},
-    {module::Area::daemon_record, kDaemonRule, kDaemonRule},
-    {module::Area::daemon_owner, kDaemonRule, kDaemonRule},
-    {module::Area::daemon_input, kDaemonRule, kDaemonRule},
-    {module::Area::daemon_quarantine, kDaemonRule, kDaemonRule},
-    {module::Area::daemon_checkpoint, kDaemonRule, kDaemonRule},
-    {module::Area::daemon_group, kDaemonRule, kDaemonRule},
-    {module::Area::event_log, {Need::admin}, {Need::admin}},
-    {module::Area::group, {Need::admin}, {Need::admin}},
-    {module::Area::fold, {Need::named_keys, Permission::log_read}, {Need::named_keys, Permission::log_write}},
-    {module::Area::placement, {Need::ticket}, {Need::admin}},
-    {module::Area::wasm, {Need::ticket}, {Need::admin}},
-    {module::Area::blob, {Need::admin}, {Need::admin}},  // other clients ask a member (core/modules/blob/server.h)
-    {module::Area::blob_index, {Need::admin}, {Need::admin}},
-    {module::Area::audit, {Need::admin}, {Need::leader}},
-    {module::Area::revocation, {Need::leader}, {Need::leader}},
-};
-
 enum class KeyUse : uint8_t { read, write };
 
-Result<KeyRule> key_rule(KeyUse use, BytesView area, kv::Keyspace keyspace) {
-  if (keyspace == kv::Keyspace::user) {
-    return KeyRule{Need::named_keys, use == KeyUse::read ? Permission::kv_read : Permission::kv_write};
-  }
-  for (const AreaRow& row : kAreas) {
-    const KeyRule& rule = use == KeyUse::read ? row.read : row.write;
-    if (area == module::system_key(row.area, {}) && rule.need != Need::leader) return rule;
+using module::KeyRule;
+using module::Schema;
+
+Result<KeyRule> key_rule(const Schema& schema, KeyUse use, BytesView area, kv::Keyspace keyspace) {
+  if (keyspace == kv::Keyspace::user)
+    return module::by_name(use == KeyUse::read ? Permission::kv_read : Permission::kv_write);
+  if (const module::AreaRule* row = schema.area_of(area)) {
+    const KeyRule& rule = use == KeyUse::read ? row->read : row->write;
+    if (rule.who != KeyRule::Who::leader) return rule;
   }
   return fail(Code::PERMISSION_DENIED, "no ticket allows that in this area of the system keyspace");
 }
@@ -136,20 +94,20 @@ bool range_under(BytesView prefix, BytesView start, BytesView end) {
 }
 
 // One key, or with `end` a range, which one of the ticket's prefixes must cover.
-Result<> check_keys(const crypto::Membership& who, KeyUse use, BytesView start, std::optional<BytesView> end,
-                    kv::Keyspace keyspace) {
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, KeyUse use, BytesView start,
+                    std::optional<BytesView> end, kv::Keyspace keyspace) {
   BytesView area = start.substr(0, keyspace == kv::Keyspace::system ? 1 : 0);
-  ASPEN_TRY(KeyRule rule, key_rule(use, area, keyspace));
+  ASPEN_TRY(KeyRule rule, key_rule(schema, use, area, keyspace));
   if (area == module::system_key(module::Area::coord, {}) &&
       module::ObjectName(start.substr(1)).is_job_kind()) {
     area = start.substr(0, 1 + module::kJobKindMark.size());
-    rule = kJobRule;
+    rule = module::by_name(Permission::job);
   }
   if (end && !range_under(area, start, *end)) {
     return fail(Code::PERMISSION_DENIED, "a range of the system keyspace must stay within one area");
   }
-  if (rule.need == Need::ticket) return {};
-  if (rule.need != Need::named_keys) return who.require(Permission::admin, {});
+  if (rule.who == KeyRule::Who::any_ticket) return {};
+  if (rule.who != KeyRule::Who::by_name) return who.require(Permission::admin, {});
   if (!end) return who.require(rule.permission, start.substr(area.size()));
   for (const Bytes& prefix : who.prefixes(rule.permission)) {
     if (range_under(Bytes(area) + prefix, start, *end)) return {};
@@ -157,16 +115,20 @@ Result<> check_keys(const crypto::Membership& who, KeyUse use, BytesView start, 
   return std::unexpected(who.denial(rule.permission));
 }
 
-Result<> check_keys(const crypto::Membership& who, const kv::Transaction& transaction, kv::Keyspace keyspace);
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Transaction& transaction,
+                    kv::Keyspace keyspace);
 
-Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspace keyspace) {
-  auto key = [&](KeyUse use) { return check_keys(who, use, op.key, std::nullopt, keyspace); };
-  auto range = [&](KeyUse use) { return check_keys(who, use, op.range.start, op.range.end, keyspace); };
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Op& op,
+                    kv::Keyspace keyspace) {
+  auto key = [&](KeyUse use) { return check_keys(schema, who, use, op.key, std::nullopt, keyspace); };
+  auto range = [&](KeyUse use) {
+    return check_keys(schema, who, use, op.range.start, op.range.end, keyspace);
+  };
   switch (op.kind) {
     case kv::Op::Kind::transaction:
-      return check_keys(who, op.nested.at(0), keyspace);
+      return check_keys(schema, who, op.nested.at(0), keyspace);
     case kv::Op::Kind::step:
-      return module::ObjectName(op.key).authorize(who);
+      return coord::authorize_step(schema, who, op);
     case kv::Op::Kind::get:
       return key(KeyUse::read);
     case kv::Op::Kind::range:
@@ -185,27 +147,27 @@ Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspac
 }
 
 // A compare is a read: its outcome describes the key, and a failed one returns the record.
-Result<> check_keys(const crypto::Membership& who, const kv::Transaction& transaction,
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Transaction& transaction,
                     kv::Keyspace keyspace) {
   for (const kv::Compare& compare : transaction.compares) {
-    ASPEN_CHECK(check_keys(who, KeyUse::read, compare.key, compare.end, keyspace));
+    ASPEN_CHECK(check_keys(schema, who, KeyUse::read, compare.key, compare.end, keyspace));
   }
-  for (const kv::Op& op : transaction.then) ASPEN_CHECK(check_keys(who, op, keyspace));
-  for (const kv::Op& op : transaction.otherwise) ASPEN_CHECK(check_keys(who, op, keyspace));
+  for (const kv::Op& op : transaction.then) ASPEN_CHECK(check_keys(schema, who, op, keyspace));
+  for (const kv::Op& op : transaction.otherwise) ASPEN_CHECK(check_keys(schema, who, op, keyspace));
   return {};
 }
 
-Result<> check_keys(const crypto::Membership& who, const kv::Command& command) {
-  return check_keys(who, command.transaction, command.keyspace);
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Command& command) {
+  return check_keys(schema, who, command.transaction, command.keyspace);
 }
 
-Result<> check_keys(const crypto::Membership& who, const Request& request) {
+Result<> check_keys(const Schema& schema, const crypto::Membership& who, const Request& request) {
   if (request.kind == RequestKind::get) {
     ASPEN_TRY(const kv::GetRequest get, kv::decode_get_request(BytesView(request.body)));
-    return check_keys(who, KeyUse::read, get.key, std::nullopt, request.keyspace);
+    return check_keys(schema, who, KeyUse::read, get.key, std::nullopt, request.keyspace);
   }
   ASPEN_TRY(const kv::RangeRequest range, kv::decode_range_request(BytesView(request.body)));
-  return check_keys(who, KeyUse::read, range.start, range.end, request.keyspace);
+  return check_keys(schema, who, KeyUse::read, range.start, range.end, request.keyspace);
 }
 
 std::vector<Bytes> step_lease_scope(const Caller& caller) {
@@ -220,7 +182,8 @@ std::vector<Bytes> step_lease_scope(const Caller& caller) {
 }
 
 template <typename Asked>
-Result<> check_permission(const Caller& caller, const Asked& asked, BytesView prefix = {}) {
+Result<> check_permission(const Schema& schema, const Caller& caller, const Asked& asked,
+                          BytesView prefix = {}) {
   const PermissionRow* row = std::ranges::find_if(kPermissions, [&](const PermissionRow& one) {
     return one.kind == PermissionRow::Kind(asked.kind) && one.keyspace == asked.keyspace;
   });
@@ -233,7 +196,7 @@ Result<> check_permission(const Caller& caller, const Asked& asked, BytesView pr
       return {};
     case Need::named_keys:
       if (asked.keyspace == kv::Keyspace::user && who.is_member()) return {};
-      return check_keys(who, asked);
+      return check_keys(schema, who, asked);
     case Need::observer:
       if (!who.prefixes(Permission::admin).empty()) return {};
       [[fallthrough]];
@@ -289,16 +252,30 @@ std::vector<Bytes> renewal_scope(const Caller& caller, kv::Keyspace keyspace) {
   return scope;
 }
 
-Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace) {
-  return check_keys(*caller.ticket, KeyUse::read, start, end, keyspace);
+Result<> authorize_read(const Schema& schema, const Caller& caller, BytesView start, BytesView end,
+                        kv::Keyspace keyspace) {
+  return check_keys(schema, *caller.ticket, KeyUse::read, start, end, keyspace);
 }
 
-Result<> authorize(const Caller& caller, const Request& request) {
-  return check_permission(caller, request);
+Result<> authorize(const Schema& schema, const Caller& caller, const Request& request) {
+  return check_permission(schema, caller, request);
 }
 
-Result<> authorize(const Caller& caller, const kv::Command& command) {
-  return check_permission(caller, command, command.prefix);
+Result<> authorize(const Schema& schema, const Caller& caller, const kv::Command& command) {
+  return check_permission(schema, caller, command, command.prefix);
+}
+
+Result<> authorize_values(const Schema& schema, const crypto::Membership& who,
+                          const kv::Transaction& transaction) {
+  for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
+    for (const kv::Op& op : *ops) {
+      for (const kv::Transaction& nested : op.nested) ASPEN_CHECK(authorize_values(schema, who, nested));
+      const module::AreaRule* rule = op.kind == kv::Op::Kind::put ? schema.area_of(op.key) : nullptr;
+      if (rule != nullptr && rule->authorize_value != nullptr)
+        ASPEN_CHECK(rule->authorize_value(who, op.value));
+    }
+  }
+  return {};
 }
 
 }  // namespace aspen::node

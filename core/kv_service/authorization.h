@@ -1,5 +1,5 @@
 // Who may ask what of the store: a table from request and command kind to permission (authorization.cc).
-// A kind without a row is denied.
+// A kind without a row is denied. Modules declare the rules of their system keys (core/module/area.h).
 #pragma once
 
 #include <memory>
@@ -7,6 +7,7 @@
 #include "core/crypto/grant.h"
 #include "core/group/protocol.h"
 #include "core/kv/command.h"
+#include "core/module/schema.h"
 
 namespace aspen::node {
 
@@ -27,10 +28,14 @@ std::vector<Bytes> lease_scope(const Caller& caller, const kv::Command& command)
 std::vector<Bytes> renewal_scope(const Caller& caller, kv::Keyspace keyspace);
 
 // For reading or watching [start, end). An empty `end` is no end. Errors: PERMISSION_DENIED.
-Result<> authorize_read(const Caller& caller, BytesView start, BytesView end, kv::Keyspace keyspace);
+Result<> authorize_read(const module::Schema& schema, const Caller& caller, BytesView start, BytesView end,
+                        kv::Keyspace keyspace);
 
 // The command of a write request is authorized separately, once decoded. Errors: PERMISSION_DENIED, PROTOCOL.
-Result<> authorize(const Caller& caller, const Request& request);
-Result<> authorize(const Caller& caller, const kv::Command& command);
+Result<> authorize(const module::Schema& schema, const Caller& caller, const Request& request);
+Result<> authorize(const module::Schema& schema, const Caller& caller, const kv::Command& command);
+// The modules' checks of what a transaction of the system keyspace puts.
+Result<> authorize_values(const module::Schema& schema, const crypto::Membership& who,
+                          const kv::Transaction& transaction);
 
 }  // namespace aspen::node

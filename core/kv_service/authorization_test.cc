@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "core/modules/list.h"
+
 namespace aspen::node {
 namespace {
 
@@ -12,7 +14,7 @@ std::vector<int> allowed_kinds(const crypto::Membership& ticket, Asked asked) {
   for (int kind = 0; kind < 128; ++kind) {
     asked.kind = static_cast<decltype(asked.kind)>(kind % 64);
     asked.keyspace = kind < 64 ? kv::Keyspace::user : kv::Keyspace::system;
-    if (authorize(Caller::peer({}, ticket), asked)) kinds.push_back(kind);
+    if (authorize(module::schema(), Caller::peer({}, ticket), asked)) kinds.push_back(kind);
   }
   return kinds;
 }
@@ -39,8 +41,8 @@ TEST(Authorization, OnlyListedCommandsAreAllowed) {
 
 TEST(Authorization, ASystemRangeStaysWithinOneAreaAndThePrefix) {
   auto covered = [](BytesView start, BytesView end) {
-    return authorize_read(Caller::peer({}, {.roles = crypto::kRoleClient, .scope = "b"}), start, end,
-                          kv::Keyspace::system)
+    return authorize_read(module::schema(), Caller::peer({}, {.roles = crypto::kRoleClient, .scope = "b"}),
+                          start, end, kv::Keyspace::system)
         .has_value();
   };
   EXPECT_TRUE(covered("\1b", "\1c"));

@@ -7,16 +7,15 @@
 
 #include "core/kv/command.h"
 #include "core/kv/state_machine.h"
+#include "core/module/schema.h"
 
 namespace aspen::node {
 
 // By so much a rewritten row may grow: a timestamp, or another replica.
 inline constexpr size_t kRewriteGrowthBytesMax = 128;
-// A daemon's checkpoint, notes or outcomes of up to this size may be new.
-inline constexpr size_t kSmallRowBytesMax = 64U << 10;
 
 // Whether the command is of the system keyspace and its puts only manage what is stored already. Steps are
 // not considered. May read the disk.
-bool only_manages(const kv::Command& command, const kv::StateMachine& machine);
+bool only_manages(const module::Schema& schema, const kv::Command& command, const kv::StateMachine& machine);
 
 }  // namespace aspen::node

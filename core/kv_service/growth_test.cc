@@ -3,11 +3,13 @@
 #include <gtest/gtest.h>
 
 #include "core/module/system_store.h"
+#include "core/modules/daemon/row_access.h"
 #include "core/node/test_machine.h"
 
 namespace aspen::node {
 namespace {
 
+using daemon::kSmallRowBytesMax;
 using module::Area;
 
 class Growth : public testing::Test, protected coord::TestMachine {
@@ -16,7 +18,8 @@ class Growth : public testing::Test, protected coord::TestMachine {
     return {.key = module::system_key(area, name), .value = Bytes(bytes, 'v')};
   }
   bool manages(kv::Transaction transaction, kv::Keyspace keyspace = kv::Keyspace::system) {
-    return only_manages({.transaction = std::move(transaction), .keyspace = keyspace}, *machine);
+    return only_manages(module::schema(), {.transaction = std::move(transaction), .keyspace = keyspace},
+                        *machine);
   }
 };
 

@@ -6,7 +6,6 @@
 
 #include <memory>
 
-#include "core/backup/backup_reader.h"
 #include "core/group/group.h"
 #include "core/group/log_host.h"
 #include "core/group/platform.h"
@@ -14,6 +13,7 @@
 #include "core/kv/state_machine.h"
 #include "core/kv_service/cluster_version.h"
 #include "core/kv_service/replica_leases.h"
+#include "core/module/schema.h"
 
 namespace aspen::node {
 
@@ -22,7 +22,7 @@ struct ReplicaOptions {
   size_t cache_bytes = 0;  // as NodeOptions::cache_bytes
   bool member_reads = false;
   kv::CompactionPolicy::Options history = {};
-  const kv::Extension* extension = nullptr;
+  const module::Schema* schema = nullptr;
 };
 
 class Replica {
@@ -31,12 +31,6 @@ class Replica {
   // before it goes. Blocks on the disk.
   static Result<std::unique_ptr<Replica>> open(Platform& platform, rt::Region& region, Home& home,
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options);
-
-  // Before it is opened for the first time: its state is that of a backup, which was checked, at the backup's
-  // revision and kRestoreLeap, and it is the first member of a new group. May be done again. Errors: those of
-  // the backup, IO; LIMIT_EXCEEDED.
-  static rt::Task<Result<>> begin_with(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
-                                       BackupReader& backup, NodeId node, std::string address);
 
   // The leader's housekeeping; runs until cancelled.
   rt::Task<Result<>> keep(rt::Cx& cx);
@@ -50,6 +44,7 @@ class Replica {
   // Whether the command, if it is proposed now, should say that it forgets.
   bool forgets(const kv::Command& command) const;
 
+  const module::Schema& schema() const { return *options_.schema; }
   Group& group() { return *group_; }
   raft::Driver& driver() { return group_->driver(); }
   kv::StateMachine& machine() { return *machine_; }

@@ -5,8 +5,8 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/kv/extension.h"
 #include "core/module/disk.h"
-#include "core/module/steps/extension.h"
 #include "core/module/steps/step_version.h"
 
 namespace aspen::node {
@@ -48,11 +48,6 @@ bool only_the_leader_answers(RequestKind kind) {
 }
 
 }  // namespace
-
-bool worth_retrying(Code code) {
-  return code == Code::NOT_LEADER || code == Code::CONNECTION_LOST || code == Code::UNAVAILABLE ||
-         code == Code::OVERLOADED || code == Code::SHUTDOWN;
-}
 
 // A sequence number in use. While it lives the cluster keeps the reply for it.
 class Router::Outstanding {
@@ -242,10 +237,11 @@ rt::Task<Result<NodeId>> Router::race(rt::Cx& cx, NodeId preferred) {
 
 std::vector<NodeId> Router::reachable() const {
   std::vector<NodeId> nodes;
-  for (const NodeId& node : order_) {
-    if (!avoided(node)) nodes.push_back(node);
+  for (const bool connected : {true, false}) {
+    for (const NodeId& node : order_) {
+      if (!avoided(node) && is_connected(node) == connected) nodes.push_back(node);
+    }
   }
-  std::ranges::stable_partition(nodes, [this](const NodeId& node) { return is_connected(node); });
   return nodes.empty() ? order_ : nodes;
 }
 
@@ -362,7 +358,7 @@ bool Router::gives_up_on_full_disk(const rt::Cx& cx, const Request& request, Dur
   if (cx.deadline() != kNever) return cx.deadline() - cx.now() < backoff + kReportTime;
   if (request.keyspace != kv::Keyspace::system || cx.now() - full_since_ < kFullDiskPatience) return false;
   const Result<kv::Command> command = kv::decode_command(request.body);
-  const auto adds = [](const kv::Op* step) { return coord::extension().adds_data(*step); };
+  const auto adds = [this](const kv::Op* step) { return schema_.extension().adds_data(*step); };
   return command &&
          (kv::adds_data(*command) || std::ranges::any_of(kv::steps_of(command->transaction), adds));
 }
@@ -584,7 +580,7 @@ template <typename Reply>
 rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, const Outstanding& number,
                                               Result<Reply> (*decode)(BytesView), bool& maybe_applied) {
   // The leader refuses a step that cannot be decoded.
-  const uint32_t version = coord::version_with_steps(command).value_or(kv::kClusterVersionSteps);
+  const uint32_t version = coord::version_with_steps(schema_, command).value_or(kv::kClusterVersionSteps);
   for (;;) {
     command.acknowledged_below = number.acknowledged_below();
     if (ASPEN_MUTANT("node-acknowledges-all")) command.acknowledged_below = session_.next_sequence;

@@ -23,26 +23,26 @@
 #include <set>
 #include <unordered_map>
 
+#include "core/group/member_access.h"
 #include "core/group/protocol.h"
 #include "core/kv/command.h"
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
 #include "core/kv_service/member_releases.h"
 #include "core/kv_service/service.h"
+#include "core/module/schema.h"
 #include "core/net/endpoint.h"
 #include "core/rt/event.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::node {
 
-// Whether asking again, maybe elsewhere, can succeed.
-bool worth_retrying(Code code);
-
-class Router {
+class Router final : public MemberAccess {
  public:
   // `endpoint` is null on an embedded node, `local` on a node without a replica; `self` is this node.
-  Router(rt::Executor& executor, const NodeId& self) : executor_(executor), self_(self) {}
-  ~Router();
+  Router(rt::Executor& executor, const NodeId& self, const module::Schema& schema)
+      : executor_(executor), self_(self), schema_(schema) {}
+  ~Router() override;
 
   void attach(net::Endpoint* endpoint, Service* local);
   // Asked before a retry. An error, such as that this node's ticket was revoked, ends the call.
@@ -52,7 +52,7 @@ class Router {
   // Linearizable reads try the local replica first, whoever leads.
   void read_here() { reads_here_ = true; }
   // Adds or updates where a member is reached; a member long idle makes room for one too many.
-  void learn(const NodeId& node, const std::string& address);
+  void learn(const NodeId& node, const std::string& address) override;
   // The leader, as the local replica knows it, if it is a member that was learnt; requests that wait at
   // another member move.
   void set_leader(const NodeId& leader);
@@ -84,13 +84,13 @@ class Router {
   rt::Task<Result<LeaseList>> leases(rt::Cx& cx, LeaseListRequest request);
   // For other subprotocols: the members that were learnt and can probably be reached, the connected ones
   // first; and the connection to one of them, which may end at any time.
-  std::vector<NodeId> reachable() const;
+  std::vector<NodeId> reachable() const override;
   rt::Task<Result<net::Connection*>> connection(rt::Cx& cx, NodeId node);
   // Dials all members and returns a connected one. Errors: those of the dial to `preferred`.
   rt::Task<Result<NodeId>> race(rt::Cx& cx, NodeId preferred);
   // One question to one member, sent once. Errors: any of the table; of what did not leave this node, with
   // Applied::NO, and `reached` is false.
-  rt::Task<Response> ask(rt::Cx& cx, NodeId node, Request request, bool* reached = nullptr);
+  rt::Task<Response> ask(rt::Cx& cx, NodeId node, Request request, bool* reached = nullptr) override;
   // Watches for a leader that went silent; runs until cancelled.
   rt::Task<Result<>> watch_leader(rt::Cx& cx);
   // Keeps up with who the members are, on a node that is none; runs until cancelled.
@@ -147,6 +147,7 @@ class Router {
 
   rt::Executor& executor_;
   NodeId self_;
+  const module::Schema& schema_;
   net::Endpoint* endpoint_ = nullptr;
   Service* local_ = nullptr;
   bool reads_here_ = false;

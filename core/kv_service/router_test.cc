@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/modules/list.h"
 #include "core/rt/test_world.h"
 #include "core/rt/timeout.h"
 
@@ -17,14 +18,14 @@ NodeId id_of(uint64_t number) {
 
 TEST(Router, WhoeverNamesMembersCannotMakeItRememberWithoutBound) {
   rt::TestWorld world;
-  Router router(world.executor, id_of(1));
+  Router router(world.executor, id_of(1), module::schema());
   for (uint64_t i = 1; i < 10'000; ++i) router.learn(id_of(i), "10.0.0.1:4000");
   EXPECT_EQ(router.known(), limits::kMembersMax + limits::kTicketPeersMax);
 }
 
 TEST(Router, TheLeaderIsNotForgottenForANewcomer) {
   rt::TestWorld world;
-  Router router(world.executor, id_of(1));
+  Router router(world.executor, id_of(1), module::schema());
   router.attach(nullptr, nullptr);
   router.learn(id_of(2), "10.0.0.2:4000");
   router.set_leader(id_of(2));
@@ -42,7 +43,7 @@ TEST(Router, TheLeaderIsNotForgottenForANewcomer) {
 
 TEST(Router, WithoutAnyMemberItSaysSo) {
   rt::TestWorld world;
-  Router router(world.executor, id_of(1));
+  Router router(world.executor, id_of(1), module::schema());
   auto outcome = rt::run_task(world, [&](rt::Cx& cx) { return router.call(cx, {}); });
   auto result = std::move(outcome).result();
   ASSERT_FALSE(result);

@@ -97,7 +97,8 @@ Response Service::elsewhere(const Error& stopped) {
 
 void Service::handle(const Caller& caller, Request request, Respond respond) {
   if (Result<> serves = check_store(request.kind); !serves) return respond(elsewhere(serves.error()));
-  if (auto allowed = authorize(caller, request); !allowed) return respond(failure(allowed.error()));
+  if (auto allowed = authorize(replica_.schema(), caller, request); !allowed)
+    return respond(failure(allowed.error()));
   size_t& in_flight = in_flight_[caller.node];
   if (in_flight >= limits::kRequestsPerPeerMax || ASPEN_BUGGIFY("node-service-overloaded")) {
     return respond(
@@ -168,15 +169,17 @@ Result<> Service::attribute(const Caller& caller, kv::Command& command) {
 void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond) {
   // Checked before it is replicated: what a peer sends must not cost every member a log entry.
   auto decoded = kv::decode_command(command);
-  Result<> valid = decoded ? authorize(caller, *decoded) : std::unexpected(decoded.error());
+  Result<> valid =
+      decoded ? authorize(replica_.schema(), caller, *decoded) : std::unexpected(decoded.error());
   if (valid && decoded->keyspace != keyspace) {
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
   if (valid) valid = kv::validate(*decoded);
   if (valid) valid = steps_.check(decoded->transaction);
-  if (valid && keyspace == kv::Keyspace::system) valid = check_rows_(*caller.ticket, decoded->transaction);
+  if (valid && keyspace == kv::Keyspace::system)
+    valid = authorize_values(replica_.schema(), *caller.ticket, decoded->transaction);
   if (valid) {
-    const Result<uint32_t> version = coord::version_with_steps(*decoded);
+    const Result<uint32_t> version = coord::version_with_steps(replica_.schema(), *decoded);
     valid = version ? replica_.version().require(*version) : std::unexpected(version.error());
   }
   if (valid && decoded->kind != kv::Command::Kind::write) {
@@ -256,7 +259,7 @@ void Service::propose(const kv::Command& decoded, Bytes command, Respond respond
   bool puts = kv::adds_data(decoded);
   // It costs a read, so only when it may matter.
   if (puts && (driver.little_room() || !driver.trouble().empty()) && !driver.replacing())
-    puts = !only_manages(decoded, replica_.machine());
+    puts = !only_manages(replica_.schema(), decoded, replica_.machine());
   const Adds adds = puts || steps_.adds_data(decoded.transaction) ? Adds::data : Adds::nothing;
   steps_.propose(decoded.transaction, std::move(command), std::move(answer), adds);
 }

@@ -45,18 +45,15 @@ class Auditor {
 class Service {
  public:
   using Respond = std::move_only_function<void(Response)>;
-  // The modules' check of the values that a caller writes to the system keyspace.
-  using CheckRows = Result<> (*)(const crypto::Membership&, const kv::Transaction&);
 
   // `status` makes the member's status document. The replica and the groups outlive the service.
   Service(rt::Executor& executor, Replica& replica, Groups& groups, std::function<std::string()> status,
-          CheckRows check_rows, std::unique_ptr<Auditor> auditor)
+          std::unique_ptr<Auditor> auditor)
       : executor_(executor),
         replica_(replica),
         groups_(groups),
         leases_{{replica, kv::Keyspace::user}, {replica, kv::Keyspace::system}},
         status_(std::move(status)),
-        check_rows_(check_rows),
         auditor_(std::move(auditor)),
         alive_(std::make_shared<bool>(true)) {}
 
@@ -121,7 +118,6 @@ class Service {
   kv::PerKeyspace<LeaseService> leases_;
   StepService steps_{executor_, replica_};
   std::function<std::string()> status_;
-  CheckRows check_rows_;
   std::unique_ptr<Auditor> auditor_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;

@@ -53,7 +53,8 @@ void StepService::wait(const Caller& caller, BytesView body, Answer answer) {
   const auto begin = [&]() -> Result<> {
     ASPEN_TRY(kv::GetRequest request, kv::decode_get_request(body));
     if (is_job_row(request.key)) {
-      ASPEN_CHECK(authorize_read(caller, request.key, request.key + '\0', kv::Keyspace::system));
+      ASPEN_CHECK(
+          authorize_read(replica_.schema(), caller, request.key, request.key + '\0', kv::Keyspace::system));
     } else {
       ASPEN_TRY(const BytesView name, replica_.machine().extension()->awaited_name(request.key));
       ASPEN_CHECK(module::ObjectName(name).authorize(*caller.ticket));

@@ -100,7 +100,7 @@ Result<> WatchService::usable() const {
 Result<WatchService::Opened> WatchService::open(kv::WatchRequest request, size_t credit, Sink sink) {
   ASPEN_CHECK(usable());
   ASPEN_CHECK(kv::validate(request));
-  ASPEN_CHECK(authorize_read(Caller::member({}), request.start, request.end, keyspace_));
+  ASPEN_CHECK(authorize_read(replica_.schema(), Caller::member({}), request.start, request.end, keyspace_));
   listen();
   const uint64_t watcher = last_watcher_ + 1;
   ASPEN_TRY(uint64_t first, hub_.add(watcher, std::move(request), credit, executor_.now()));
@@ -186,7 +186,7 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
   ASPEN_CHECK(kv::validate(open.request));
   const Caller& caller = peer->caller;
   if (!ASPEN_MUTANT("node-watch-out-of-scope")) {
-    ASPEN_CHECK(authorize_read(caller, open.request.start, open.request.end, keyspace_));
+    ASPEN_CHECK(authorize_read(replica_.schema(), caller, open.request.start, open.request.end, keyspace_));
   }
   const Share share = caller.ticket->share;
   ASPEN_CHECK(check_share(share, {shares_.held(share), routes_.size(), limits::kWatchersMax}, "watches"));

@@ -36,6 +36,41 @@ class Backup {
   virtual void mark_inconsistent() = 0;
 };
 
+// Fixes one moment for a backup, across the store and all other Raft groups.
+//
+//   ASPEN_CO_CHECK(co_await cut.open(cx));
+//   ASPEN_CO_CHECK(co_await cut.hold(cx));      // each group's leader holds writes back and captures
+//   ... take the store's snapshot ...
+//   ASPEN_CO_CHECK(co_await cut.release(cx));   // a capture counts if its group has not changed since
+//   if (!cut.missing().empty()) ... try again ...
+//
+// The groups stood still while the store's snapshot was taken, so together they are a state that the cluster
+// was in. The store itself is never held. Until close(), members keep the captures and the blobs in use.
+class Cut {
+ public:
+  virtual ~Cut() = default;
+
+  // Begins or renews the sessions.
+  virtual rt::Task<Result<>> open(rt::Cx& cx) = 0;
+  // Renews them until it is cancelled.
+  virtual rt::Task<Result<>> keep(rt::Cx& cx) = 0;
+  virtual rt::Task<Result<>> hold(rt::Cx& cx) = 0;
+  virtual rt::Task<Result<>> release(rt::Cx& cx) = 0;
+  // Ends the sessions. Without this they end after kSessionTime.
+  virtual rt::Task<Result<>> close(rt::Cx& cx) = 0;
+
+  // A member answered that cannot take part.
+  virtual bool has_outdated_member() const = 0;
+  // The titles of the groups that lack a valid capture.
+  virtual const std::vector<std::string>& missing() const = 0;
+  // Takes whatever was captured of those too. Returns whether there was any.
+  virtual bool settle_for_less() = 0;
+  virtual std::vector<uint64_t> captured() const = 0;
+  // Hands the group's records to `sink`. Errors: UNAVAILABLE if its member has failed; CORRUPT; the sink's.
+  using Sink = std::function<rt::Task<Result<>>(rt::Cx&, Bytes)>;
+  virtual rt::Task<Result<>> copy(rt::Cx& cx, uint64_t group, Sink sink) = 0;
+};
+
 // Compares a module's rows in the store of a backup with its records there. Blocks; on one thread at a time.
 class References {
  public:

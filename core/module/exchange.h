@@ -11,11 +11,6 @@ namespace aspen::module {
 rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Connection& connection, SubprotocolId subprotocol,
                                  Bytes request, DurationNs time);
 
-struct Caller {
-  NodeId node;
-  crypto::Membership ticket;
-};
-
 // Runs `handler` as a background task for each request. Its error resets the stream.
 class Responder {
  public:

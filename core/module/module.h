@@ -2,7 +2,7 @@
 //
 // Life cycle: constructed, asked for its subprotocols, started once the node serves, stopped after all
 // operations have ended, destroyed after all streams have closed. Modules start in the order of
-// core/node/modules.cc and stop in reverse. One that was never started is not stopped.
+// core/modules/list.def and stop in reverse. One that was never started is not stopped.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -11,6 +11,7 @@
 #include <memory>
 #include <vector>
 
+#include "core/crypto/ticket.h"
 #include "core/net/endpoint.h"
 #include "core/rt/region.h"
 
@@ -22,21 +23,9 @@ class Disk;
 class PeerTable;
 class SystemStore;
 
-// Continues node::SubprotocolId, which also has 10; docs/wire.md is the registry.
 enum SubprotocolId : uint8_t {
-  kMesh = 6,
-  kChannel = 7,
-  kRpc = 8,
-  kDaemon = 9,
-  kRevocation = 11,
-  kCoord = 12,
-  kMonitor = 13,
-  kAdmin = 14,
-  kEventLog = 15,
-  kBlob = 16,
-  kRelay = 17,
-  kNat = 18,
-  kCopies = 19,
+#define ASPEN_SUBPROTOCOL(id, number) id = (number),
+#include "core/base/numbers.def"
 };
 
 struct Identity {
@@ -47,6 +36,11 @@ struct Identity {
   uint64_t session = 0;           // random; differs after a restart with the same key
 
   const NodeId& id() const { return key.id(); }
+};
+
+struct Caller {
+  NodeId node;
+  crypto::Membership ticket;
 };
 
 // What a node provides to its modules. All of it outlives them. `peers` and `store` work from start() on.
@@ -78,6 +72,17 @@ using Counters = std::map<std::string, uint64_t>;
 inline constexpr size_t kBackupRecordBytesMax = 8u << 20;
 using BackupSource = std::function<rt::Task<Result<Bytes>>(rt::Cx&)>;  // empty after the last record
 
+// One line or more of `aspen doctor`.
+struct Diagnosis {
+  struct Problem {
+    bool failure = false;  // else a warning
+    std::string detail, remedy;
+  };
+  std::string check;
+  std::string summary;  // shown if there are no problems
+  std::vector<Problem> problems = {};
+};
+
 class Module {
  public:
   Module() = default;
@@ -85,15 +90,32 @@ class Module {
   Module(const Module&) = delete;
   Module& operator=(const Module&) = delete;
 
-  virtual const char* name() const = 0;
+  // Its descriptor's. Requires: it is in a ModuleSet.
+  const char* name() const { return name_; }
   // Streams and peer events arrive only between start() and the end of stop(). Streams that are open then
   // still get their callbacks until they close.
-  virtual std::vector<net::Subprotocol> subprotocols() = 0;
+  virtual std::vector<net::Subprotocol> subprotocols() { return {}; }
+  // Before start(), once the node can dial, for a module that opening depends on. `endpoint` is null on an
+  // embedded node; `address` is the one that the node advertises, if any.
+  virtual Result<> attach(net::Endpoint* /*endpoint*/, const std::string& /*address*/,
+                          const std::vector<crypto::TicketPeer>& /*ticket_peers*/) {
+    return {};
+  }
   virtual rt::Task<Result<>> start(rt::Cx& /*cx*/) { co_return Result<>(); }
+  // On a member that is about to close, while it still leads and all modules run. Must be brief.
+  virtual rt::Task<Result<>> prepare_stop(rt::Cx& /*cx*/) { co_return Result<>(); }
   // The network, the store and earlier modules still work. Cancelled after kStopTimeMax (module_set.cc).
   virtual rt::Task<Result<>> stop(rt::Cx& /*cx*/) { co_return Result<>(); }
   // Shown in the node's status document, under "modules".
   virtual Counters status() const = 0;
+  // Before metrics are read: brings status() up to date and returns further metrics, within `patience`.
+  virtual rt::Task<Counters> measure(rt::Cx& /*cx*/, DurationNs /*patience*/) { co_return Counters(); }
+  // Checks the whole network, with this node's ticket. `patience` is 0 without a quorum.
+  virtual rt::Task<std::vector<Diagnosis>> find_problems(rt::Cx& /*cx*/, DurationNs /*patience*/) {
+    co_return std::vector<Diagnosis>();
+  }
+  // May add other addresses of the members that a new ticket names.
+  virtual void add_addresses(std::vector<crypto::TicketPeer>& /*members*/) const {}
 
   // Null unless the module keeps copies outside the store. Asked on a member, after start().
   virtual Custodian* custodian() { return nullptr; }
@@ -102,13 +124,18 @@ class Module {
   // store has been copied.
   virtual rt::Task<Result<>> back_up(rt::Cx& /*cx*/, Backup& /*backup*/) { co_return Result<>(); }
   // Makes those records durable on a new node, before start(): only Context::disk works. An interrupted
-  // restore is repeated from its beginning. Not called if the backup has no records of the module. Both
-  // require a name() of lower-case letters and underscores.
+  // restore is repeated from its beginning. Not called if the backup has no records of the module.
   virtual rt::Task<Result<>> restore(rt::Cx& /*cx*/, const BackupSource& /*source*/) { co_return Result<>(); }
 
+  // For every connection from attach() on, before the store hears of it. May close it.
+  virtual void connection_began(net::Connection& /*connection*/) {}
   virtual void on_connected(net::Connection& /*connection*/) {}
   // Also when a dial failed. A newer connection to the same peer may exist already.
   virtual void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) {}
+
+ private:
+  friend class ModuleSet;
+  const char* name_ = "";
 };
 
 }  // namespace aspen::module

@@ -1,5 +1,6 @@
 #include "core/module/module_set.h"
 
+#include "core/module/wiring.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::module {
@@ -12,6 +13,14 @@ constexpr DurationNs kStopTimeMax = 30 * kSecond;
 
 ModuleSet::~ModuleSet() {
   while (!modules_.empty()) modules_.pop_back();
+}
+
+Result<> ModuleSet::make(const Context& context, Host& node) {
+  for (const Descriptor* descriptor : schema_.modules()) {
+    ASPEN_TRY(std::unique_ptr<Module> made, descriptor->make({*descriptor, context, node}));
+    if (made != nullptr) modules_.emplace_back(std::move(made))->name_ = descriptor->name;
+  }
+  return {};
 }
 
 std::vector<net::Subprotocol> ModuleSet::subprotocols() {
@@ -48,6 +57,13 @@ std::map<std::string, Counters> ModuleSet::status() const {
   std::map<std::string, Counters> all;
   for (const auto& one : modules_) all[one->name()] = one->status();
   return all;
+}
+
+bool ModuleSet::connection_began(net::Connection& connection) {
+  return std::ranges::all_of(modules_, [&connection](const auto& one) {
+    one->connection_began(connection);
+    return connection.connected();
+  });
 }
 
 void ModuleSet::on_connected(net::Connection& connection) {

@@ -9,19 +9,22 @@
 
 namespace aspen::module {
 
+class Host;
+class Schema;
+
 class ModuleSet {
  public:
-  ModuleSet() = default;
+  explicit ModuleSet(const Schema& schema) : schema_(schema) {}
   // Destroys the modules, last first.
   ~ModuleSet();
   ModuleSet(const ModuleSet&) = delete;
   ModuleSet& operator=(const ModuleSet&) = delete;
 
-  template <typename M>
-  M& add(std::unique_ptr<M> module) {
-    return static_cast<M&>(*modules_.emplace_back(std::move(module)));
-  }
-  // Requires: a module of that type was added.
+  // Makes the schema's modules for this node. Errors: those of Descriptor::make.
+  Result<> make(const Context& context, Host& node);
+  const Schema& schema() const { return schema_; }
+
+  // Requires: a module of that type, or with that role (roles.h), was made.
   template <typename M>
   M& get() {
     for (const auto& [type, known] : found_) {
@@ -40,10 +43,13 @@ class ModuleSet {
   rt::Task<void> stop(rt::Cx& cx);
   std::map<std::string, Counters> status() const;
 
+  // False if a module has closed the connection.
+  bool connection_began(net::Connection& connection);
   void on_connected(net::Connection& connection);
   void on_disconnected(net::Connection& connection, const Error& why);
 
  private:
+  const Schema& schema_;
   std::vector<std::unique_ptr<Module>> modules_;
   std::vector<std::pair<const std::type_info*, void*>> found_;  // by get(), which every operation calls
   size_t running_ = 0;                                          // the first so many

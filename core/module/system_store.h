@@ -16,46 +16,10 @@
 #include "core/kv/change.h"
 #include "core/kv/reply.h"
 #include "core/kv/transaction.h"
+#include "core/module/area.h"
 #include "core/rt/cx.h"
 
 namespace aspen::module {
-
-// Stored on disk: values never change.
-enum class Area : uint8_t {
-  daemon_record = 1,
-  daemon_owner = 2,
-  daemon_input = 3,
-  daemon_checkpoint = 4,
-  revocation = 5,
-  coord = 6,
-  coord_lease = 7,
-  coord_timer = 8,
-  coord_line = 24,
-  queue = 9,
-  collection = 10,
-  registry = 11,
-  daemon_quarantine = 12,
-  daemon_group = 13,
-  placement = 14,
-  audit = 15,
-  admin = 16,
-  channel_policy = 17,
-  event_log = 18,
-  fold = 19,
-  blob = 20,
-  blob_index = 21,
-  job = 22,
-  job_schedule = 23,
-  job_hook = 25,
-  subnet_policy = 26,
-  bus = 27,
-  wasm = 28,
-  group = 29,
-};
-
-inline Bytes system_key(Area area, BytesView rest) {
-  return Bytes(1, static_cast<char>(area)).append(rest);
-}
 
 class SystemWatch {
  public:

@@ -2,32 +2,14 @@
 
 #include <algorithm>
 
+#include "core/backup/restore.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
-#include "core/base/printable.h"
 #include "core/kv_service/system_client.h"
 #include "core/module/peer_table.h"
-#include "core/module/steps/extension.h"
-#include "core/modules/admin/admin.h"
-#include "core/modules/admin/audit_log.h"
-#include "core/modules/admin/auditor.h"
-#include "core/modules/copies/program_groups.h"
-#include "core/modules/daemon/row_access.h"
-#include "core/modules/discovery/discovery.h"
-#include "core/modules/eventlog/hosting.h"
-#include "core/modules/fleet/fleet.h"
-#include "core/modules/group_reads/group_reads.h"
-#include "core/modules/monitor/monitor.h"
-#include "core/modules/monitor/monitor_host.h"
-#include "core/modules/relay/relays.h"
-#include "core/modules/revocation/revocation_host.h"
-#include "core/modules/wasm/wasm.h"
+#include "core/modules/list.h"
 #include "core/net/address.h"
-#include "core/node/discovery_host.h"
-#include "core/node/job_hook_host.h"
 #include "core/node/module_disk.h"
-#include "core/node/modules.h"
-#include "core/node/references.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::node {
@@ -44,18 +26,6 @@ constexpr DurationNs kAskAgain = 20 * kMillisecond;
 
 bool any_address(const std::string& address) {
   return address.starts_with("0.0.0.0:") || address.starts_with("[::]:");
-}
-
-wasm::UserStore make_user_store(Router& router) {
-  const auto get = [&router](rt::Cx& cx, kv::GetRequest request) -> rt::Task<Result<kv::GetReply>> {
-    ASPEN_CO_CHECK(kv::validate_key(request.key));
-    co_return co_await router.get(cx, std::move(request));
-  };
-  const auto write = [&router](rt::Cx& cx, kv::Transaction changes) -> rt::Task<Result<kv::WriteReply>> {
-    ASPEN_CO_CHECK(kv::validate(changes));
-    co_return co_await router.write(cx, {.transaction = std::move(changes)});
-  };
-  return {get, write};
 }
 
 }  // namespace
@@ -180,7 +150,7 @@ rt::Task<Result<>> Engine::check_backup(rt::Cx& cx) {
 
 rt::Task<Result<>> Engine::restore(rt::Cx& cx) {
   ASPEN_CO_CHECK(
-      co_await Replica::begin_with(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(), address_));
+      co_await restore_replica(cx, *backup_lane_, *home_, *logs_, *restored_from_, key_->id(), address_));
   const module::BackupSource source = [this](rt::Cx& task) {
     return backup_lane_->run(task, [this] { return restored_from_->next(); });
   };
@@ -219,60 +189,28 @@ std::vector<crypto::TicketPeer> Engine::members() const {
   return all;
 }
 
-copies::Hosting Engine::host_copies() {
-  const auto audit = [this](rt::Cx& cx, module::Caller caller, std::string action, std::string target,
-                            std::string detail) -> rt::Task<Result<>> {
-    const auto noted = std::make_shared<rt::Oneshot<bool>>();
-    detail = printable_message(detail.substr(0, admin::kDetailBytesMax / 2));
-    modules_->get<admin::Admin>().audit_log().note(
-        caller, {std::move(action), std::move(target), std::move(detail)}, 0, [noted] { noted->set(true); });
-    ASPEN_CO_CHECK(co_await noted->recv(cx));
-    co_return Result<>();
-  };
-  return {.modules = *modules_,
-          .remove_from_store = [this](rt::Cx& cx,
-                                      NodeId node) { return remove_from_group(cx, {kStoreGroup, node}); },
-          .learn_member = [this](const NodeId& node,
-                                 const std::string& address) { router_->learn(node, address); },
-          .groups = [this]() -> Groups& { return *groups_; },
-          .store = [this]() -> Group& { return replica_->group(); },
-          .journal = [this]() -> raft::LogJournal& { return logs_->writer().logs(); },
-          .open_group_files = [this] { return home_->open_groups(); },
-          .self = [this] { return raft::Member{.node = key_->id(), .address = address_}; },
-          .audit = audit};
-}
-
 Result<> Engine::make_modules() {
   peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
                                                [this] { return members(); });
   system_store_ = make_system_client(*router_, *watch_client_.system);
   module_disk_ = std::make_unique<ModuleDisk>(platform_, home_.get());
-  modules_ = std::make_unique<module::ModuleSet>();
-  const module::Context context{platform_.executor(), background_,       *module_identity_, *peers_,
-                                system_store_.get(),  module_disk_.get()};
-  revocations_ = &modules_->add(revocation::Revocations::make(context, make_revocation_host(*this)));
-  modules_->add(std::make_unique<GroupReads>([this] { return need_groups(); }));
-  modules_->add(eventlog::make_event_logs(
-      context,
-      {.groups = [this]() -> Groups& { return *groups_; },
-       .journal_groups = [this] { return logs_->writer().logs().groups(); },
-       .members = [this]() -> const raft::Config& { return replica_->driver().core().config(); },
-       .incarnation = [this] { return replica_->group().peer(); },
-       .log_entries_max = options_.log_entries_max,
-       .small_files = options_.journal_segment_bytes > 0 && options_.journal_segment_bytes < (1u << 20)}));
+  modules_ = std::make_unique<module::ModuleSet>(module::schema());
+  ASPEN_CHECK(modules_->make({platform_.executor(), background_, *module_identity_, *peers_,
+                              system_store_.get(), module_disk_.get()},
+                             *this));
+  gate_ = &modules_->get<module::Gate>();
   router_->may_retry = [this] { return check_grant(); };
-  ASPEN_CHECK(add_modules(*modules_, context, options_, identity_->has_log));
-  modules_->add(discovery::Discovery::make(context, options_.network,
-                                           make_discovery_host(*this, platform_.loop(), options_)));
-  modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
-                                               modules_->get<daemon::Fleet>().orders()));
-  modules_->add(wasm::Wasm::make(context, *modules_, make_user_store(*router_), platform_.loop()));
-  if (has_replica()) modules_->add(jobs::make_hook_runner(context, make_job_hook_host(*this)));
-  modules_->add(std::make_unique<copies::ProgramGroups>(context, host_copies()));
-  modules_->add(copies::Copies::make(context, host_copies()));
-  // Last, so that it reports only on modules that run.
-  modules_->add(monitor::Monitor::make(context, modules_->get<mesh::Mesh>(), make_monitor_host(*this)));
   return {};
+}
+
+module::Counters Engine::store_counters() const {
+  return {{"requests_total", service_->requests()}, {"watches", watch_service_.user->watchers()}};
+}
+
+void Engine::cancel_operations() {
+  std::set<uint64_t> in_order;
+  for (const auto& [id, task] : cancels) in_order.insert(id);
+  for (const uint64_t id : in_order) cancel(id);
 }
 
 Result<> Engine::open_endpoint() {
@@ -306,11 +244,9 @@ Result<> Engine::open_endpoint() {
     options.subprotocols = {store, watch, backup, system_watch};
   }
   std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
-  options.admit = std::bind_front(&revocation::Revocations::admit, revocations_);
+  options.admit = std::bind_front(&module::Gate::admit, gate_);
   options.on_connected = [this](net::Connection& connection) {
-    revocations_->connection_began(connection);
-    if (!connection.connected()) return;
-    modules_->get<discovery::Discovery>().connection_began(connection);
+    if (!modules_->connection_began(connection)) return;
     router_->on_connected(connection);
     peers_->on_connected(connection);
     modules_->on_connected(connection);
@@ -321,7 +257,7 @@ Result<> Engine::open_endpoint() {
                          std::ranges::count(members(), connection.peer(), &crypto::TicketPeer::node) > 0;
     log(notable ? LogLevel::info : LogLevel::debug, "connection to {} ended: {}",
         connection.peer().short_string(), why.to_string());
-    revocations_->connection_ended(connection.peer(), why);
+    gate_->connection_ended(connection.peer(), why);
     router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);
@@ -371,12 +307,12 @@ Result<> Engine::open_replica() {
     }
   };
   ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history,
-                         &coord::extension()};
+                         &module::schema()};
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
   service_ = std::make_unique<Service>(
-      platform_.executor(), *replica_, *groups_, [this] { return member_status(); }, daemon::authorize_rows,
-      make_auditor(modules_->get<admin::Admin>().audit_log(), *replica_));
+      platform_.executor(), *replica_, *groups_, [this] { return member_status(); },
+      modules_->get<module::Audit>().make_auditor());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_service_[keyspace] = std::make_unique<WatchService>(platform_.executor(), *replica_, keyspace);
   }
@@ -408,18 +344,16 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   backup_lane_ = platform_.open_lane(LaneUse::background);
   const bool restores = !options_.restore_from.empty();
   if (restores) ASPEN_CO_CHECK(co_await check_backup(cx));
-  router_ = std::make_unique<Router>(platform_.executor(), key_->id());
+  router_ = std::make_unique<Router>(platform_.executor(), key_->id(), module::schema());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_client_[keyspace] =
         std::make_unique<WatchClient>(*router_, key_->id(), keyspace, [this] { return check_grant(); });
   }
   ASPEN_CO_CHECK(make_modules());
   ASPEN_CO_CHECK(open_endpoint());
-  modules_->get<relay::Relays>().attach(endpoint_.get());
-  discovery::Discovery& finder = modules_->get<discovery::Discovery>();
-  ASPEN_CO_CHECK(
-      finder.attach(endpoint_.get(), address_, identity_->invitation.value_or(crypto::Ticket()).peers));
-  router_->members_are_searched = finder.can_search();
+  const std::vector<crypto::TicketPeer> ticket_peers = identity_->invitation.value_or(crypto::Ticket()).peers;
+  for (const auto& one : modules_->all())
+    ASPEN_CO_CHECK(one->attach(endpoint_.get(), address_, ticket_peers));
   identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
   if (has_replica()) ASPEN_CO_CHECK(open_logs());
@@ -428,14 +362,12 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
                                        identity_->network, key_->id());
   backups_->modules = modules_.get();
-  backups_->make_references = make_backup_references;
   backups_->on_begun = [this](const Caller& caller) {
-    modules_->get<admin::Admin>().audit_log().note({caller.node, *caller.ticket},
-                                                   {"backup", id().to_string()}, 0, [] {});
+    modules_->get<module::Audit>().note({caller.node, *caller.ticket}, {"backup", id().to_string()}, [] {});
   };
   router_->attach(endpoint_.get(), service_.get());
   peers_->attach(endpoint_.get(), address_, modules_->subprotocols());
-  ASPEN_CO_CHECK(revocations_->activate());
+  ASPEN_CO_CHECK(gate_->activate());
   for (kv::Keyspace keyspace : kv::kKeyspaces) {
     watch_client_[keyspace]->attach(watch_service_[keyspace].get());
   }
@@ -549,7 +481,8 @@ rt::Task<Result<>> Engine::end_expired(rt::Cx& cx) {
 rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   rt::CancelReason reason{rt::CancelKind::shutdown, "the node is closing"};
   if (replica_) {
-    if (serving_) (void)co_await modules_->get<copies::ProgramGroups>().try_update_rows(cx);
+    for (size_t i = 0; serving_ && i < modules_->all().size(); ++i)
+      (void)co_await modules_->all()[i]->prepare_stop(cx);
     (void)co_await groups_->hand_over(cx);
     (void)co_await replica_->group().hand_over(cx);
   }
@@ -596,12 +529,6 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   co_return Result<>();
 }
 
-Result<Groups*> Engine::need_groups() {
-  if (groups_ != nullptr) return groups_.get();
-  return std::unexpected(
-      Error(Code::UNSUPPORTED, Applied::NO, "a client has no part in groups; join as a member"));
-}
-
 // --- groups and members ---
 
 rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, ProgramMachine::Ways ways) {
@@ -626,9 +553,8 @@ rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, 
   // So that the group is missed if this member dies right away. Without the store's quorum it is listed
   // later.
   if (replica_->group().leader() != nullptr)
-    (void)co_await rt::timeout(cx, kSecond, [this](rt::Cx& task) {
-      return modules_->get<copies::ProgramGroups>().update_rows(task);
-    });
+    (void)co_await rt::timeout(
+        cx, kSecond, [this](rt::Cx& task) { return modules_->get<module::CopyKeeper>().group_opened(task); });
   co_return Result<>();
 }
 
@@ -641,7 +567,7 @@ rt::Task<Result<>> Engine::leave_group(rt::Cx& cx, raft::GroupId id) {
   ASPEN_CO_CHECK(co_await groups->leave(cx, id, std::move(erase)));
   // If this fails, it is repeated in the background.
   (void)co_await rt::timeout(
-      cx, kSecond, [&](rt::Cx& task) { return modules_->get<copies::ProgramGroups>().unlist(task, id); });
+      cx, kSecond, [&](rt::Cx& task) { return modules_->get<module::CopyKeeper>().group_left(task, id); });
   co_return Result<>();
 }
 
@@ -652,13 +578,12 @@ rt::Task<Result<Bytes>> Engine::change_members(rt::Cx& cx, raft::GroupId group, 
 }
 
 rt::Task<Result<bool>> Engine::remove_member(rt::Cx& cx, MemberRequest member) {
-  if (member.group != kStoreGroup) co_return co_await remove_from_group(cx, member);
-  ASPEN_CO_TRY(const copies::Removal removal,
-               co_await modules_->get<copies::Copies>().remove_member(cx, member.node, false));
-  co_return removal.was_member;
+  if (member.group != kStoreGroup) return remove_from_group(cx, member.group, member.node);
+  return modules_->get<module::CopyKeeper>().retire(cx, member.node);
 }
 
-rt::Task<Result<bool>> Engine::remove_from_group(rt::Cx& cx, MemberRequest member) {
+rt::Task<Result<bool>> Engine::remove_from_group(rt::Cx& cx, raft::GroupId group, NodeId node) {
+  const MemberRequest member{group, node};
   Request request{.kind = RequestKind::remove_member, .body = encode(member)};
   ASPEN_CO_TRY(Bytes reply, co_await change_members(cx, member.group, std::move(request)));
   ASPEN_CO_TRY(MemberRemoved removed, decode_member_removed(reply));

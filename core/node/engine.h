@@ -16,6 +16,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "core/backup/backup_reader.h"
 #include "core/backup/backups.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
@@ -25,17 +26,17 @@
 #include "core/kv_service/router.h"
 #include "core/kv_service/service.h"
 #include "core/module/disk.h"
-#include "core/modules/copies/copies.h"
-#include "core/modules/revocation/revocations.h"
+#include "core/module/roles.h"
+#include "core/module/wiring.h"
 #include "core/node/node.h"
 #include "core/rt/cached_allocator.h"
 
 namespace aspen::node {
 
-class Engine {
+class Engine final : public module::Host {
  public:
   Engine(Platform& platform, const NodeOptions& options);
-  ~Engine();
+  ~Engine() override;
 
   rt::Task<Result<NodeFacts>> open(rt::Cx& cx);
   // Ends everything; after a failed open too.
@@ -44,27 +45,26 @@ class Engine {
   // Between a successful open and the end of operations. Requires, of all that follow: serving().
   bool serving() const { return serving_; }
   // Fails when this node is revoked, or is a client whose ticket has expired.
-  const Result<>& access() const { return revocations_->check(); }
-  Router& router() { return *router_; }
-  WatchClient& watches() { return *watch_client_.user; }
+  const Result<>& access() const { return gate_->check(); }
+  Router& router() override { return *router_; }
+  WatchClient& watches() override { return *watch_client_.user; }
   OpenWatches& open_watches() { return *open_watches_; }
   LeaseRenewer& renewer() { return *renewer_; }
   const NodeId& id() const { return key_->id(); }
-  module::ModuleSet& modules() { return *modules_; }
+  module::ModuleSet& modules() override { return *modules_; }
   module::SystemStore& system_store() { return *system_store_; }
   Backups& backups() { return *backups_; }
   // Null on a client.
-  Groups* groups() { return groups_.get(); }
-  Result<Groups*> need_groups();
+  Groups* groups() override { return groups_.get(); }
   // As Node says.
   rt::Task<Result<bool>> remove_member(rt::Cx& cx, MemberRequest member);
   rt::Task<Result<NodeId>> transfer_leadership(rt::Cx& cx, raft::GroupId group, NodeId to);
-  rt::Task<Result<NodeId>> leader_of(rt::Cx& cx, raft::GroupId group);
+  rt::Task<Result<NodeId>> leader_of(rt::Cx& cx, raft::GroupId group) override;
   rt::Task<Result<>> open_program_group(rt::Cx& cx, ProgramGroup program, ProgramMachine::Ways ways);
   rt::Task<Result<>> leave_group(rt::Cx& cx, raft::GroupId id);
   rt::Region& operations() { return operations_; }
   // Null on a client. For who looks inside: the lab.
-  Replica* replica() { return replica_.get(); }
+  Replica* replica() override { return replica_.get(); }
   rt::Task<Result<std::string>> status(rt::Cx& cx);
   // Names who the members are. The first is a member's own; a client asks one.
   Result<std::string> ticket(const TicketOptions& wanted) const;
@@ -79,10 +79,17 @@ class Engine {
   }
 
  private:
-  friend class MonitorHost;
+  const NodeOptions& options() const override { return options_; }
+  Platform& platform() override { return platform_; }
+  bool reopened() const override { return identity_->has_log; }
+  const std::string& address() const override { return address_; }
+  Home* home() override { return home_.get(); }
+  LogHost* logs() override { return logs_.get(); }
+  module::Counters store_counters() const override;
+  void cancel_operations() override;
+  rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, raft::GroupId group, NodeId node) override;
 
   rt::Task<Result<Bytes>> change_members(rt::Cx& cx, raft::GroupId group, Request request);
-  rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, MemberRequest member);
   Result<> identify();
   Result<> identify_by_dir();
   Result<> renew_membership();
@@ -94,7 +101,6 @@ class Engine {
   rt::Task<Result<>> check_backup(rt::Cx& cx);
   rt::Task<Result<>> restore(rt::Cx& cx);
   Result<> make_modules();
-  copies::Hosting host_copies();
   std::vector<crypto::TicketPeer> members() const;
   Result<> open_endpoint();
   std::function<void(net::Stream&)> when_up(std::function<void(net::Stream&)> accept);
@@ -145,7 +151,7 @@ class Engine {
   std::unique_ptr<module::SystemStore> system_store_;
   std::unique_ptr<module::Disk> module_disk_;
   std::unique_ptr<module::ModuleSet> modules_;
-  revocation::Revocations* revocations_ = nullptr;  // one of modules_
+  module::Gate* gate_ = nullptr;  // one of modules_
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

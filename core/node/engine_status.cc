@@ -4,8 +4,6 @@
 
 #include "core/base/release.h"
 #include "core/crypto/tag_rules.h"
-#include "core/modules/discovery/discovery.h"
-#include "core/modules/mesh/mesh.h"
 #include "core/node/engine.h"
 
 namespace aspen::node {
@@ -54,18 +52,6 @@ std::map<std::string, module::Counters> unlabelled(const module::ModuleSet& modu
   return all;
 }
 
-// They go first: of a member's addresses, older releases use the last.
-void add_other_addresses(std::vector<crypto::TicketPeer>& peers, const mesh::Mesh& mesh) {
-  for (const crypto::TicketPeer& member : std::vector(peers)) {
-    const mesh::Peer* peer = mesh.peer(member.node);
-    if (peer == nullptr) continue;
-    for (const std::string& address : peer->record.addresses) {
-      if (address == member.address || peers.size() >= limits::kTicketPeersMax) continue;
-      peers.insert(peers.begin(), {member.node, address});
-    }
-  }
-}
-
 const char* mode_name(Mode mode) {
   switch (mode) {
     case Mode::embedded:
@@ -96,7 +82,7 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
     lag = status.commit - std::min(progress->second.match, status.commit);
     if (progress->second.reluctant) trouble = "its disk is nearly full, or does not keep up; it knows more";
   }
-  if (trouble.empty()) trouble = revocations_->notice(member.node);
+  if (trouble.empty()) trouble = gate_->notice(member.node);
   const uint32_t version = replica_->version().reported(member.node);
   const std::optional<Release> release = member.node == key_->id()
                                              ? Release{release_version(), release_commit()}
@@ -117,7 +103,7 @@ std::string Engine::trouble() const {
   const auto& failure = replica_->driver().failure();
   if (failure) return failure->to_string();
   const std::string disk = replica_->driver().trouble();
-  const std::string ticket = revocations_->notice(key_->id());
+  const std::string ticket = gate_->notice(key_->id());
   return disk + (disk.empty() || ticket.empty() ? "" : "; ") + ticket;
 }
 
@@ -233,8 +219,7 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted) const {
     const bool here = member.node == key_->id();
     peers.push_back({member.node, here ? address_ : member.address});
   }
-  if (modules_->get<discovery::Discovery>().has_mapping())
-    add_other_addresses(peers, modules_->get<mesh::Mesh>());
+  for (const auto& one : modules_->all()) one->add_addresses(peers);
   return ticket(wanted, std::move(peers));
 }
 

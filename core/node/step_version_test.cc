@@ -8,6 +8,7 @@
 #include "core/modules/coord/lock_rules.h"
 #include "core/modules/coord/number_rules.h"
 #include "core/modules/jobs/board/protocol.h"
+#include "core/modules/list.h"
 #include "core/modules/queue/protocol.h"
 #include "core/node/test_cluster.h"
 
@@ -115,11 +116,12 @@ struct FutureRequest {
 };
 
 TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
-  EXPECT_EQ(version_with_steps(command_of({{.key = "key"}})).value(), kv::kClusterVersionFirst);
+  EXPECT_EQ(version_with_steps(module::schema(), command_of({{.key = "key"}})).value(),
+            kv::kClusterVersionFirst);
   const queue::Batch batch{.operations = {queue::Take{}, queue::Redrive{}}};
   for (const Step& step : {step_of(Kind::lock, codec::encode(LockRequest{})), fence_step("a", 1),
                            step_of(Kind::queue, codec::encode(batch))}) {
-    EXPECT_EQ(version_with_steps(command_of({{.key = "key"}}, {to_op(step)})).value(), 3U);
+    EXPECT_EQ(version_with_steps(module::schema(), command_of({{.key = "key"}}, {to_op(step)})).value(), 3U);
   }
 }
 
@@ -131,7 +133,7 @@ TEST(StepVersion, AnUnknownRequestHasNoVersionInAnyBranch) {
         to_op(kind == Kind::job_board ? Step{kind, board::make_step("a", board::Open{}).name, body}
                                       : step_of(kind, body));
     const kv::Op nested{.kind = kv::Op::Kind::transaction, .nested = {{.otherwise = {step}}}};
-    const Result<uint32_t> version = version_with_steps(command_of({nested}));
+    const Result<uint32_t> version = version_with_steps(module::schema(), command_of({nested}));
     ASSERT_FALSE(version) << to_string(kind);
     EXPECT_EQ(version.error().code, Code::INVALID_ARGUMENT);
     EXPECT_THAT(version.error().message, testing::HasSubstr("kind 99 is unknown"));

@@ -2,9 +2,10 @@
 #pragma once
 
 #include "core/base/assert.h"
+#include "core/kv/extension.h"
 #include "core/kv/state_machine.h"
-#include "core/module/steps/extension.h"
 #include "core/module/steps/step.h"
+#include "core/modules/list.h"
 
 namespace aspen::coord {
 
@@ -44,7 +45,8 @@ class TestMachine {
   // Logs the ticks that a leader would.
   void advance(DurationNs time = 0) {
     now += time;
-    while (machine->next_due().value() <= now) ASPEN_ASSERT(write({extension().tick()}).has_value());
+    while (machine->next_due().value() <= now)
+      ASPEN_ASSERT(write({module::schema().extension().tick()}).has_value());
   }
   std::optional<Claim> claim(ClaimId id, std::string_view name) const {
     const auto record = machine->get({.key = claim_key(id, name)}, kv::Keyspace::system).value().record;
@@ -55,7 +57,7 @@ class TestMachine {
 
   WallNs now = kSecond;
   std::unique_ptr<kv::StateMachine> machine =
-      kv::StateMachine::open(store::open_memory(), &extension()).value();
+      kv::StateMachine::open(store::open_memory(), &module::schema().extension()).value();
 };
 
 }  // namespace aspen::coord

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/backup/backup_reader.h"
+#include "core/backup/backup_references.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/group/program_machine.h"
@@ -13,8 +14,8 @@
 #include "core/journal/posix_directory.h"
 #include "core/modules/blob/files.h"
 #include "core/modules/eventlog/files.h"
+#include "core/modules/list.h"
 #include "core/node/data_dir.h"
-#include "core/node/references.h"
 #include "core/raft/log_journal.h"
 #include "core/rt/env.h"
 #include "core/store/rocks_process.h"
@@ -62,7 +63,7 @@ Result<> check_backup(const std::string& path, Json& found, const std::function<
   ASPEN_TRY(auto directory, journal::PosixDirectory::existing(path));
   ASPEN_TRY(auto reader, BackupReader::open(std::move(directory), path));
   found["backup"] = Json::parse(summary(reader->manifest()), nullptr, false);
-  BackupReferences references = make_backup_references();
+  BackupReferences references(module::schema());
   BackupCheck check(*reader, &references);
   for (bool more = true; more;) {
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");

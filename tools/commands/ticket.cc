@@ -8,6 +8,15 @@
 namespace aspen::tools {
 namespace {
 
+std::string permission_list() {
+  constexpr int kPerLine = 8;
+  std::string list;
+#define ASPEN_PERMISSION(id, number, name) \
+  list.append((number) == 1 ? "" : ",").append((number) % kPerLine == 1 ? "\n" : " ").append(name);
+#include "core/base/numbers.def"
+  return list;
+}
+
 constexpr const char* kExamples =
     R"(A ticket contains the network's id, some members' addresses and a key that admits new nodes. Anyone
 who has it can join, so treat it like a password.
@@ -158,10 +167,9 @@ void add_ticket(Program& program) {
       ->option_text("PREFIX")
       ->each([wanted](const std::string&) { wanted->has_prefix = true; });
   creation
-      ->add_option("--allow", wanted->allow,
-                   "only this permission, on names that start with PREFIX; repeatable. One of\nkv-read, "
-                   "kv-write, publish, subscribe, call, serve, daemon, coordinate,\nadmin, invite, log-read, "
-                   "log-write, blob-read, blob-write, job")
+      ->add_option(
+          "--allow", wanted->allow,
+          "only this permission, on names that start with PREFIX; repeatable. One of" + permission_list())
       ->option_text("PERMISSION[:PREFIX]")
       ->allow_extra_args(false)
       ->check([](const std::string& entry) {

@@ -5,12 +5,13 @@
 #include <algorithm>
 
 #include "core/base/assert.h"
-#include "core/module/steps/extension.h"
+#include "core/kv/extension.h"
+#include "core/modules/list.h"
 
 namespace aspen::lab {
 
 CommittedChanges::CommittedChanges() {
-  auto machine = kv::StateMachine::open(store::open_memory(), &coord::extension());
+  auto machine = kv::StateMachine::open(store::open_memory(), &module::schema().extension());
   ASPEN_ASSERT(machine);
   machine_ = std::move(*machine);
   machine_->on_changes([this](kv::Changes changes) {

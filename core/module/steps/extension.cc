@@ -2,47 +2,49 @@
 
 #include "core/kv/range_read.h"
 #include "core/kv/state_machine.h"
+#include "core/module/steps/limits.h"
 #include "core/module/steps/object.h"
+#include "core/module/steps/step_kind.h"
 #include "core/module/system_store.h"
-#include "core/modules/coord/limits.h"
-#include "core/modules/coord/lock_rules.h"
-#include "core/modules/jobs/board/rules.h"
 
 namespace aspen::coord {
 namespace {
+
+using module::Schema;
 
 // No object has this name, so no client can send a tick.
 constexpr BytesView kTickName = " ";
 constexpr uint32_t kTickScanRows = 256;
 constexpr size_t kTickRowsMax = (limits::kRevisionKeysMax - kHookRowsMax) / 2;
-constexpr uint64_t kLingerWaitersMin = 2;  // the first one's grant may be on its way
 constexpr size_t kLingerBytesMax = 1024;
 constexpr size_t kTimerPrefixBytes = 1 + sizeof(uint64_t);
 constexpr size_t kClaimPrefixBytes = 1 + (2 * sizeof(uint64_t));
 
-Result<const Rules*> require_rules(Kind kind) {
-  if (const Rules* rules = rules_of(kind)) return rules;
+Result<const Rules*> require_rules(const Schema& schema, Kind kind) {
+  if (const StepKind* found = find_kind(schema, kind)) return &found->rules;
   return fail(Code::UNSUPPORTED, "this build has no {}", to_string(kind));
 }
 
-Result<> abandon_claim(Object& object, const Claim& claim) {
+Result<> abandon_claim(const Schema& schema, Object& object, const Claim& claim) {
   ASPEN_CHECK(object.remove(claim.id));
-  ASPEN_TRY(const Rules* rules, require_rules(object.kind()));
+  ASPEN_TRY(const Rules* rules, require_rules(schema, object.kind()));
   return rules->abandoned != nullptr ? rules->abandoned(object, claim) : Result<>();
 }
 
-Result<StepReply> evaluate_step(Object& object, const Step& step) {
+Result<StepReply> evaluate_step(const Schema& schema, Object& object, const Step& step) {
   StepReply reply;
   if (step.action == Step::Action::fence) {
-    ASPEN_CHECK(check_fence(object, step.claim.number));
+    const StepKind* locks = find_kind(schema, Kind::lock);
+    if (locks == nullptr) return fail(Code::UNSUPPORTED, "this build has no locks");
+    ASPEN_CHECK(locks->fence(object, step.claim.number));
   } else if (step.action == Step::Action::drop) {
     ASPEN_TRY(const std::optional<Claim> claim, object.find(step.claim));
     ASPEN_TRY(const bool lives, object.alive(step.claim.lease));
-    if (claim) ASPEN_CHECK(abandon_claim(object, *claim));
+    if (claim) ASPEN_CHECK(abandon_claim(schema, object, *claim));
     if (claim && lives) reply.data = "\1";
   } else {
     ASPEN_CHECK(check_kind(step.name, object.kind(), step.kind));
-    ASPEN_TRY(const Rules* rules, require_rules(step.kind));
+    ASPEN_TRY(const Rules* rules, require_rules(schema, step.kind));
     ASPEN_TRY(reply.data, rules->apply(object, step));
     if (step.claim.lease == 0 || object.waiters() == 0) return reply;
     ASPEN_TRY(const std::optional<Claim> claim, object.find(step.claim));
@@ -51,32 +53,32 @@ Result<StepReply> evaluate_step(Object& object, const Step& step) {
   return reply;
 }
 
-bool step_adds_data(const Step& step) {
+bool step_adds_data(const Schema& schema, const Step& step) {
   if (step.action != Step::Action::apply) return false;
-  const Rules* rules = rules_of(step.kind);
-  return rules == nullptr || rules->adds_data == nullptr || rules->adds_data(step);
+  const StepKind* kind = find_kind(schema, step.kind);
+  return kind == nullptr || kind->rules.adds_data == nullptr || kind->rules.adds_data(step);
 }
 
-Result<> check_stored_bytes(Object::Stored stored, const Step& step) {
-  if (stored.own > kObjectBytesMax && step_adds_data(step)) {
+Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step) {
+  if (stored.own > kObjectBytesMax && step_adds_data(schema, step)) {
     return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it",
                 describe(step.kind, step.name), kObjectBytesMax >> 30U);
   }
   if (stored.all <= kAllObjectsBytesMax || step.action != Step::Action::apply) return {};
-  if (stored.all <= kAllObjectsBytesMax + kReserveBytes && !step_adds_data(step)) return {};
+  if (stored.all <= kAllObjectsBytesMax + kReserveBytes && !step_adds_data(schema, step)) return {};
   return fail(Code::LIMIT_EXCEEDED,
               "{} cannot grow: all queues, collections and other coordination objects together store at most "
               "{} GiB; drain, clear or delete some",
               describe(step.kind, step.name), kAllObjectsBytesMax >> 30U);
 }
 
-Result<Bytes> run_client_step(kv::StepContext& context, const kv::Op& op) {
+Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, const kv::Op& op) {
   ASPEN_TRY(const Step step, to_step(op));
   Object object(context, step.name);
   ASPEN_CHECK(object.load(step.kind));
-  ASPEN_TRY(const StepReply reply, evaluate_step(object, step));
+  ASPEN_TRY(const StepReply reply, evaluate_step(schema, object, step));
   ASPEN_CHECK(object.save());
-  ASPEN_CHECK(check_stored_bytes(object.grown_to(), step));
+  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step));
   return codec::encode(reply);
 }
 
@@ -90,7 +92,7 @@ bool tick_is_full(const kv::StepContext& context) {
 }
 
 // In a tick, a hook's error is ignored: refusing the tick would stop the timers of all objects.
-Result<> sweep_lease(kv::StepContext& context, kv::LeaseId lease) {
+Result<> sweep_lease(const Schema& schema, kv::StepContext& context, kv::LeaseId lease) {
   for (;;) {
     ASPEN_TRY(const auto rows, claims_of_lease(context, lease, kTickScanRows));
     if (rows.empty()) return Object(context, {}).erase(timer_key(0, sortable(lease)));
@@ -101,36 +103,38 @@ Result<> sweep_lease(kv::StepContext& context, kv::LeaseId lease) {
       // An earlier hook may have changed it.
       ASPEN_TRY(const auto claim,
                 object.find({lease, from_sortable(BytesView(row.key).substr(kTimerPrefixBytes))}));
-      if (claim) std::ignore = abandon_claim(object, *claim);
+      if (claim) std::ignore = abandon_claim(schema, object, *claim);
       ASPEN_CHECK(object.save());
     }
   }
 }
 
-Result<> fire_timer(kv::StepContext& context, std::string name) {
+Result<> fire_timer(const Schema& schema, kv::StepContext& context, std::string name) {
   Object object(context, std::move(name));
   ASPEN_CHECK(object.load(Kind::lock));
   if (object.due() == 0 || object.due() > context.now) return {};
   object.set_due(0);
-  ASPEN_TRY(const Rules* rules, require_rules(object.kind()));
+  ASPEN_TRY(const Rules* rules, require_rules(schema, object.kind()));
   if (rules->due != nullptr) std::ignore = rules->due(object);
   return object.save();
 }
 
-Result<Bytes> run_tick(kv::StepContext& context) {
+Result<Bytes> run_tick(const Schema& schema, kv::StepContext& context) {
   ASPEN_TRY(const auto timers,
             Object(context, {}).scan(timer_key(0, {}), timer_key(context.now + 1, {}), kTickScanRows));
   for (const kv::KeyRecord& timer : timers) {
     if (tick_is_full(context)) break;
     const Bytes rest = timer.key.substr(kTimerPrefixBytes);
-    ASPEN_CHECK(timer.key.starts_with(timer_key(0, {})) ? sweep_lease(context, from_sortable(rest))
-                                                        : fire_timer(context, rest));
+    ASPEN_CHECK(timer.key.starts_with(timer_key(0, {})) ? sweep_lease(schema, context, from_sortable(rest))
+                                                        : fire_timer(schema, context, rest));
   }
   return Bytes();
 }
 
 class ObjectExtension final : public kv::Extension {
  public:
+  explicit ObjectExtension(const Schema& schema) : schema_(schema) {}
+
   Result<> check(const kv::Op& op) const override {
     ASPEN_CHECK(to_step(op));
     return {};
@@ -138,21 +142,18 @@ class ObjectExtension final : public kv::Extension {
 
   bool adds_data(const kv::Op& op) const override {
     const Result<Step> step = to_step(op);
-    return step && step_adds_data(*step);
+    return step && step_adds_data(schema_, *step);
   }
 
   bool can_linger(const kv::StateMachine& machine, const kv::Op& op) const override {
     if (op.value.size() > kLingerBytesMax) return false;
     const Result<Step> step = to_step(op);
     if (!step || step->action != Step::Action::apply) return false;
-    const Rules* rules = rules_of(step->kind);
-    if (rules != &kLockRules && rules != &kJobBoardRules) return false;
+    const StepKind* kind = find_kind(schema_, step->kind);
+    if (kind == nullptr || kind->can_linger == nullptr) return false;
     const Result<kv::GetReply> row = machine.get({.key = header_key(step->name)}, kv::Keyspace::system);
     if (!row || !row->record) return false;
-    const Header header = codec::decode<Header>(row->record->value, "object").value_or(Header{});
-    if (rules == &kJobBoardRules) return is_idle_worker_step(*step, header);
-    const Result<LockRequest> request = codec::decode<LockRequest>(step->body, "lock request");
-    return request && request->waits && header.waiters >= kLingerWaitersMin;
+    return kind->can_linger(*step, codec::decode<Header>(row->record->value, "object").value_or(Header{}));
   }
 
   Result<BytesView> awaited_name(BytesView key) const override {
@@ -171,7 +172,8 @@ class ObjectExtension final : public kv::Extension {
   }
 
   Result<Bytes> run(kv::StepContext& context, const kv::Op& op) const override {
-    Result<Bytes> reply = op.key == kTickName ? run_tick(context) : run_client_step(context, op);
+    Result<Bytes> reply =
+        op.key == kTickName ? run_tick(schema_, context) : run_client_step(schema_, context, op);
     if (context.store_failure) return std::unexpected(*context.store_failure);
     if (reply) return reply;
     // To a client, PROTOCOL in a reply means that the outcome is unknown.
@@ -199,14 +201,15 @@ class ObjectExtension final : public kv::Extension {
   }
 
   kv::Op tick() const override { return {.kind = kv::Op::Kind::step, .key = Bytes(kTickName)}; }
+
+ private:
+  const Schema& schema_;
 };
 
 }  // namespace
 
-const kv::Extension& extension() {
-  // Never destroyed: engine threads may still run while the process exits.
-  static const kv::Extension* const one = new ObjectExtension();
-  return *one;
+std::unique_ptr<kv::Extension> make_extension(const module::Schema& schema) {
+  return std::make_unique<ObjectExtension>(schema);
 }
 
 }  // namespace aspen::coord

@@ -2,8 +2,8 @@
 
 #include "core/kv/extension.h"
 #include "core/kv/range_read.h"
+#include "core/module/steps/limits.h"
 #include "core/module/system_store.h"
-#include "core/modules/coord/limits.h"
 
 namespace aspen::coord {
 namespace {

@@ -90,7 +90,7 @@ class Object {
   Stored grown_to_;
 };
 
-// Listed in kinds.cc. The hooks may be null, must not refuse, and change at most kHookRowsMax rows; for more
+// Named by a StepKind. The hooks may be null, must not refuse, and change at most kHookRowsMax rows; for more
 // work, call set_due(now()).
 struct Rules {
   // Returns the reply. `step.body` is untrusted.
@@ -102,8 +102,5 @@ struct Rules {
   // Whether the step is refused on a full disk, or at the limits of stored bytes. Null: every step is.
   bool (*adds_data)(const Step& step) = nullptr;
 };
-
-// Null if the kind has none.
-const Rules* rules_of(Kind kind);
 
 }  // namespace aspen::coord

@@ -8,12 +8,7 @@
 namespace aspen::coord {
 
 const char* to_string(Kind kind) {
-  constexpr const char* kNames[] = {
-      "lock",    "semaphore", "election", "barrier", "counter", "sequence",        "rate limiter",
-      "queue",   "map",       "set",      "list",    "cell",    "write-once cell", "priority queue",
-      "service", "job kind"};
-  static_assert(std::size(kNames) == kKindBounds.max);
-  return kNames[static_cast<size_t>(kind) - 1];
+  return kKindNames[static_cast<size_t>(kind) - 1];
 }
 
 kv::Op to_op(const Step& step) {

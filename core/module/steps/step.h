@@ -18,26 +18,15 @@
 
 namespace aspen::coord {
 
-// Stored on disk: values never change.
 enum class Kind : uint8_t {
-  lock = 1,
-  semaphore = 2,
-  election = 3,
-  barrier = 4,
-  counter = 5,
-  sequence = 6,
-  rate_limiter = 7,
-  queue = 8,
-  map = 9,
-  set = 10,
-  list = 11,
-  cell = 12,
-  once = 13,
-  priority_queue = 14,
-  registry = 15,
-  job_board = 16,
+#define ASPEN_STEP_KIND(id, number, name) id = (number),
+#include "core/base/numbers.def"
 };
-inline constexpr codec::Bounds kKindBounds{.min = 1, .max = static_cast<uint64_t>(Kind::job_board)};
+inline constexpr const char* kKindNames[] = {
+#define ASPEN_STEP_KIND(id, number, name) name,
+#include "core/base/numbers.def"
+};
+inline constexpr codec::Bounds kKindBounds{.min = 1, .max = std::size(kKindNames)};
 const char* to_string(Kind kind);
 
 // Chosen by the client, so that it can withdraw a claim whose reply it never saw.

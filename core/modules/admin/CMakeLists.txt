@@ -1,1 +1,1 @@
-aspen_module(admin aspen_daemon aspen_revocation TEST_LINKS aspen_node LONG_TESTS "*.Long*")
+aspen_module(admin aspen_fleet aspen_revocation TEST_LINKS aspen_node LONG_TESTS "*.Long*")

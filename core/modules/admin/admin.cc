@@ -1,7 +1,11 @@
 #include "core/modules/admin/admin.h"
 
+#include "core/base/printable.h"
+#include "core/module/wiring.h"
+#include "core/modules/admin/auditor.h"
 #include "core/modules/admin/enforcer.h"
 #include "core/modules/daemon/placement/edit.h"
+#include "core/modules/revocation/revocation_host.h"
 
 namespace aspen::admin {
 namespace {
@@ -100,8 +104,8 @@ struct Admin::Parts {
       context, {kStreamsPerPeerMax, kRequestTime}, std::bind_front(&Parts::answer, this)};
 };
 
-Admin::Admin(const module::Context& context, std::unique_ptr<Host> host, daemon::Operator& orders)
-    : parts_(std::make_unique<Parts>(context, std::move(host), orders)) {}
+Admin::Admin(const module::Context& context, module::Host& node, daemon::Operator& orders)
+    : node_(node), parts_(std::make_unique<Parts>(context, node::make_revocation_host(node), orders)) {}
 
 Admin::~Admin() = default;
 
@@ -125,8 +129,18 @@ module::Counters Admin::status() const {
   return parts_->log.status();
 }
 
-AuditLog& Admin::audit_log() {
-  return parts_->log;
+void Admin::note(const module::Caller& caller, Event event, std::move_only_function<void()> done) {
+  const std::string detail = printable_message(event.detail.substr(0, kDetailBytesMax / 2));
+  parts_->log.note(caller, {std::move(event.action), std::move(event.target), detail}, 0, std::move(done));
+}
+
+Result<> Admin::attach_entry(const module::Caller& caller, Event event, kv::Transaction& transaction) {
+  return parts_->log.attach(
+      caller, {std::move(event.action), std::move(event.target), std::move(event.detail)}, transaction);
+}
+
+std::unique_ptr<node::Auditor> Admin::make_auditor() {
+  return node::make_auditor(parts_->log, *node_.replica());
 }
 
 rt::Task<Result<ForcedAction>> Admin::force(rt::Cx& cx, std::string action, std::string target,

@@ -7,26 +7,23 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/module.h"
+#include "core/module/roles.h"
 #include "core/modules/admin/types.h"
 
 namespace aspen::daemon {
 class Operator;
 }
-namespace aspen::revocation {
+namespace aspen::module {
 class Host;
 }
 
 namespace aspen::admin {
 
-class AuditLog;
-
-class Admin final : public module::Module {
+class Admin final : public module::Module, public module::Audit {
  public:
-  Admin(const module::Context& context, std::unique_ptr<revocation::Host> host, daemon::Operator& orders);
+  Admin(const module::Context& context, module::Host& node, daemon::Operator& orders);
   ~Admin() override;
 
-  const char* name() const override { return "admin"; }
   std::vector<net::Subprotocol> subprotocols() override;
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
@@ -45,11 +42,13 @@ class Admin final : public module::Module {
   module::Ordered<ForcedAction> inspect(const std::string& request);
   module::Ordered<OperatorSignature> sign(const std::string& request, const std::string& secret);
 
-  // Requires: the node is a member.
-  AuditLog& audit_log();
+  void note(const module::Caller& caller, Event event, std::move_only_function<void()> done) override;
+  Result<> attach_entry(const module::Caller& caller, Event event, kv::Transaction& transaction) override;
+  std::unique_ptr<node::Auditor> make_auditor() override;
 
  private:
   struct Parts;
+  module::Host& node_;
   std::unique_ptr<Parts> parts_;
 };
 

@@ -39,8 +39,6 @@ class BlobModule final : public Blobs {
         puts_(context.background, kPutsMax, "blob puts"),
         outside_lane_(context.disk->open_lane()) {}
 
-  const char* name() const override { return "blobs"; }
-
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol blob{.id = module::kBlob};
     blob.required_roles = crypto::kRoleClient;

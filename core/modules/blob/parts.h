@@ -11,7 +11,7 @@
 
 namespace aspen::blob {
 
-// core/modules/monitor/descriptions.cc describes each.
+// descriptor.cc describes each.
 struct Totals {
   uint64_t puts = 0;
   uint64_t written_bytes = 0;

@@ -19,8 +19,6 @@ class Buses final : public module::Module {
 
   Buses(const module::Context& context, eventlog::EventLogs& logs) : context_(context), logs_(logs) {}
 
-  const char* name() const override { return "bus"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
 

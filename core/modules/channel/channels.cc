@@ -34,7 +34,6 @@ class ChannelModule final : public Channels {
     });
   }
 
-  const char* name() const override { return "channels"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kChannel,
              .required_roles = crypto::kRoleClient,

@@ -17,8 +17,6 @@ class Collections final : public module::Module {
   Collections(const module::Context& context, coord::Client& client)
       : store_(*context.store), client_(client) {}
 
-  const char* name() const override { return "collections"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
 

@@ -14,8 +14,6 @@ class Registry final : public module::Module {
  public:
   Registry(const module::Context& context, coord::Client& client) : context_(context), client_(client) {}
 
-  const char* name() const override { return "registry"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
 

@@ -52,8 +52,6 @@ class StepClient final : public Client {
  public:
   explicit StepClient(const module::Context& context) : context_(context), leases_(context) {}
 
-  const char* name() const override { return "coord"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override { return leases_.close(cx); }
   module::Counters status() const override {
     return {{"leases", leases_.size()},

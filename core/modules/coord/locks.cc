@@ -15,8 +15,6 @@ class LockModule final : public Locks {
  public:
   LockModule(const module::Context& context, Client& client) : context_(context), client_(client) {}
 
-  const char* name() const override { return "locks"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   module::Counters status() const override {
     return {{"held", held_.size()},
             {"acquired", acquired_},

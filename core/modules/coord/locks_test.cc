@@ -1,7 +1,8 @@
 #include "core/modules/coord/locks.h"
 
-#include "core/module/steps/extension.h"
+#include "core/kv/extension.h"
 #include "core/modules/coord/lock_rules.h"
+#include "core/modules/list.h"
 #include "core/node/test_cluster.h"
 
 namespace aspen::coord {
@@ -94,7 +95,7 @@ TEST_F(LocksTest, TheLeaderEnforcesPermissions) {
   EXPECT_EQ(send({.key = header_key("app/a")}), Code::PERMISSION_DENIED);
   EXPECT_EQ(revoke(scoped, lease_of(members[0])), Code::NOT_FOUND);
   EXPECT_EQ(revoke(scoped, lease_of(members[0]), ""), Code::NOT_FOUND);
-  EXPECT_EQ(code_of(members[0].write({.transaction = {.then = {extension().tick()}}})),
+  EXPECT_EQ(code_of(members[0].write({.transaction = {.then = {module::schema().extension().tick()}}})),
             Code::INVALID_ARGUMENT);
   scoped.close();  // which revokes its lease
   EXPECT_EQ(code_of(lock(members[0])), Code::OK);

@@ -20,8 +20,6 @@ class Numbers final : public module::Module {
  public:
   explicit Numbers(Client& client) : client_(client) {}
 
-  const char* name() const override { return "numbers"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   module::Counters status() const override {
     return {{"sequences", blocks_.size()}, {"rate_limited", rate_limited_}};
   }

@@ -4,6 +4,7 @@
 #include "core/module/series.h"
 #include "core/modules/copies/cut.h"
 #include "core/modules/copies/inspector.h"
+#include "core/modules/copies/program_groups.h"
 #include "core/modules/copies/removal.h"
 #include "core/modules/copies/sessions.h"
 
@@ -23,8 +24,6 @@ class CopiesModule final : public Copies {
         sessions_(context, hosting_),
         responder_(context, {kRequestsPerPeerMax, kRequestTime},
                    std::bind_front(&CopiesModule::serve, this)) {}
-
-  const char* name() const override { return "copies"; }
 
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol copies{.id = module::kCopies, .required_roles = crypto::kRoleClient};
@@ -93,14 +92,24 @@ class CopiesModule final : public Copies {
     co_return std::move(report.shortfalls);
   }
 
-  rt::Task<Result<>> refresh(rt::Cx& cx, DurationNs patience) override {
+  rt::Task<module::Counters> measure(rt::Cx& cx, DurationNs patience) override {
     const std::optional<TimeNs> last = inspector_.checked_at();
-    if (!is_member() || (last && cx.now() - *last < kRecentTime)) co_return Result<>();
-    ASPEN_CO_CHECK(co_await asker_.ask(cx, context_.identity.id(), Check{patience / 2}, patience));
-    co_return Result<>();
+    if (is_member() && (!last || cx.now() - *last >= kRecentTime))
+      std::ignore = co_await asker_.ask(cx, context_.identity.id(), Check{patience / 2}, patience);
+    co_return module::Counters();
   }
 
-  std::unique_ptr<Cut> make_cut() override { return std::make_unique<Cut>(context_, hosting_); }
+  rt::Task<Result<bool>> retire(rt::Cx& cx, NodeId node) override {
+    ASPEN_CO_TRY(const Removal removal, co_await remove_member(cx, node, false));
+    co_return removal.was_member;
+  }
+  std::unique_ptr<module::Cut> make_cut() override { return std::make_unique<Cut>(context_, hosting_); }
+  rt::Task<Result<>> group_opened(rt::Cx& cx) override {
+    return hosting_.modules.get<ProgramGroups>().update_rows(cx);
+  }
+  rt::Task<Result<>> group_left(rt::Cx& cx, uint64_t group) override {
+    return hosting_.modules.get<ProgramGroups>().unlist(cx, group);
+  }
 
  private:
   bool is_member() const { return context_.disk->has_home(); }

@@ -9,10 +9,10 @@
 #pragma once
 
 #include "core/module/custodian.h"
+#include "core/module/roles.h"
 
 namespace aspen::copies {
 
-class Cut;
 struct Hosting;
 
 struct Removal {
@@ -29,7 +29,7 @@ struct Recovery {
   std::string warning = {};  // what may be missing, as a sentence
 };
 
-class Copies : public module::Module {
+class Copies : public module::Module, public module::CopyKeeper {
  public:
   static std::unique_ptr<Copies> make(const module::Context& context, Hosting hosting);
 
@@ -50,9 +50,6 @@ class Copies : public module::Module {
   // Waits for each member for about `patience`. Objects are named only to a ticket with the permission admin.
   // Errors: UNSUPPORTED if no member runs a release that can tell.
   virtual rt::Task<Result<module::Shortfalls>> check(rt::Cx& cx, DurationNs patience) = 0;
-  // On a member: brings the counts of status() up to date, unless they are recent.
-  virtual rt::Task<Result<>> refresh(rt::Cx& cx, DurationNs patience) = 0;
-  virtual std::unique_ptr<Cut> make_cut() = 0;
 };
 
 }  // namespace aspen::copies

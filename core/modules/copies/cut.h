@@ -1,18 +1,9 @@
-// Fixes one moment for a backup, across the store and all other Raft groups.
-//
-//   ASPEN_CO_CHECK(co_await cut.open(cx));
-//   ASPEN_CO_CHECK(co_await cut.hold(cx));      // each group's leader holds writes back, and captures its
-//   state
-//   ... take the store's snapshot ...
-//   ASPEN_CO_CHECK(co_await cut.release(cx));   // a capture counts if its group has not changed since
-//   if (!cut.missing().empty()) ... try again ...
-//
-// The groups stood still while the store's snapshot was taken, so together they are a state that the cluster
-// was in. The store itself is never held. Until close(), members keep the captures and the blobs in use.
+// Fixes a backup's moment by a session on every member.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/backup.h"
 #include "core/modules/copies/asker.h"
 
 namespace aspen::copies {
@@ -24,29 +15,21 @@ struct Hosting;
 std::map<uint64_t, NodeId> choose_captures(const std::map<NodeId, Captured>& captures,
                                            std::set<uint64_t>* lenient = nullptr);
 
-class Cut {
+class Cut final : public module::Cut {
  public:
   Cut(const module::Context& context, const Hosting& hosting);
 
-  // Begins or renews the sessions.
-  rt::Task<Result<>> open(rt::Cx& cx);
-  // Renews them until it is cancelled.
-  rt::Task<Result<>> keep(rt::Cx& cx);
-  rt::Task<Result<>> hold(rt::Cx& cx);
-  rt::Task<Result<>> release(rt::Cx& cx);
-  // Ends the sessions. Without this they end after kSessionTime.
-  rt::Task<Result<>> close(rt::Cx& cx);
+  rt::Task<Result<>> open(rt::Cx& cx) override;
+  rt::Task<Result<>> keep(rt::Cx& cx) override;
+  rt::Task<Result<>> hold(rt::Cx& cx) override;
+  rt::Task<Result<>> release(rt::Cx& cx) override;
+  rt::Task<Result<>> close(rt::Cx& cx) override;
 
-  // A member answered that cannot take part.
-  bool has_outdated_member() const { return outdated_; }
-  // The titles of the groups that lack a valid capture.
-  const std::vector<std::string>& missing() const { return missing_; }
-  // Takes whatever was captured of those too. Returns whether there was any.
-  bool settle_for_less();
-  std::vector<uint64_t> captured() const;
-  // Hands the group's records to `sink`. Errors: UNAVAILABLE if its member has failed; CORRUPT; the sink's.
-  using Sink = std::function<rt::Task<Result<>>(rt::Cx&, Bytes)>;
-  rt::Task<Result<>> copy(rt::Cx& cx, uint64_t group, Sink sink);
+  bool has_outdated_member() const override { return outdated_; }
+  const std::vector<std::string>& missing() const override { return missing_; }
+  bool settle_for_less() override;
+  std::vector<uint64_t> captured() const override;
+  rt::Task<Result<>> copy(rt::Cx& cx, uint64_t group, Sink sink) override;
 
  private:
   Session step(Session::Step step) const { return {id_, step, context_.executor.now() - began_}; }

@@ -31,9 +31,8 @@ class ProgramGroups final : public module::Module, private module::Custodian {
   ProgramGroups(const module::Context& context, Hosting hosting)
       : context_(context), hosting_(std::move(hosting)) {}
 
-  const char* name() const override { return "program_groups"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> start(rt::Cx& cx) override;
+  rt::Task<Result<>> prepare_stop(rt::Cx& cx) override { return try_update_rows(cx); }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override { return {}; }
   module::Custodian* custodian() override { return this; }

@@ -4,28 +4,30 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/modules/monitor/host.h"
+#include "core/modules/daemon/daemon_problems.h"
+#include "core/modules/daemon/daemons.h"
 #include "core/rt/notify.h"
 
-namespace aspen::monitor {
+namespace aspen::daemon {
+
+// Adds each daemon that this node's ticket may see, for at most `time`. After an error, `into` has the first.
+rt::Task<Result<>> list_problems(rt::Cx& cx, Daemons& daemons, DurationNs time, DaemonProblems& into);
 
 class DaemonGauges {
  public:
-  DaemonGauges(rt::Region& background, Host& host) : background_(background), host_(host) {}
+  DaemonGauges(rt::Region& background, Daemons& daemons) : background_(background), daemons_(daemons) {}
 
-  // Waits for at most `patience`.
-  rt::Task<void> refresh(rt::Cx& cx, DurationNs patience);
-  // Empty if the latest listing failed.
-  const module::Counters& values() const { return values_; }
+  // Waits for at most `patience`. Empty if the latest listing failed.
+  rt::Task<module::Counters> read(rt::Cx& cx, DurationNs patience);
 
  private:
   rt::Task<Result<>> list(rt::Cx& cx);
 
   rt::Region& background_;
-  Host& host_;
+  Daemons& daemons_;
   module::Counters values_;
   TimeNs due_ = 0;  // kNever during a listing
   rt::Notify listed_;
 };
 
-}  // namespace aspen::monitor
+}  // namespace aspen::daemon

@@ -1,25 +1,30 @@
 #include "core/modules/daemon/daemon_problems.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
-#include "core/modules/monitor/limits.h"
+#include "core/module/series.h"
 
-namespace aspen::monitor {
+namespace aspen::daemon {
 namespace {
 
 struct DaemonProblemNames {
   std::string_view phase;
   const char* gauge;
+  bool failure;
+  const char* remedy;
 };
 
 // By Kind. The last one is that of every other phase.
-constexpr std::array<DaemonProblemNames, 6> kDaemonProblemNames{{{"diverged", "diverged"},
-                                                                 {"failing", "failing"},
-                                                                 {"exited", "fatal"},
-                                                                 {"stuck", "stuck"},
-                                                                 {"recovering", "unhosted"},
-                                                                 {"running", "differed"}}};
+constexpr DaemonProblemNames kDaemonProblemNames[] = {
+    {"diverged", "diverged", true, "deploy the earlier code again, or run `aspen daemon accept`"},
+    {"failing", "failing", true, "correct its code, or start a host on which it works"},
+    {"exited", "fatal", true, "correct its code, then run `aspen daemon resume`"},
+    {"stuck", "stuck", false, "find out what it waits for, or run `aspen force restart`"},
+    {"recovering", "unhosted", false, "start a program that registers its kind"},
+    {"running", "differed", false, "it still serves; check its state and correct its code"},
+};
 
 }  // namespace
 
@@ -42,4 +47,25 @@ module::Counters DaemonProblems::gauges() const {
   return all;
 }
 
-}  // namespace aspen::monitor
+module::Diagnosis DaemonProblems::diagnosis(const std::optional<Result<>>& listed) const {
+  constexpr const char* kList = "run `aspen daemon list`";
+  if (!listed) return {"daemons", "not checked without a quorum"};
+  if (!*listed && listed->error().code == Code::PERMISSION_DENIED)
+    return {"daemons", "not checked: the ticket lacks the permission daemon"};
+  if (!*listed && listed->error().code == Code::UNSUPPORTED)
+    return {"daemons", "the members run a release without daemons"};
+  module::Diagnosis found{"daemons", fmt::format("{} checked, and none has a problem", checked)};
+  for (const Daemon& daemon : named) {
+    const DaemonProblemNames& kind = kDaemonProblemNames[std::to_underlying(daemon.kind)];
+    found.problems.push_back({kind.failure, daemon.problem, kind.remedy});
+  }
+  if (const uint64_t all = std::reduce(counts.begin(), counts.end()); all > named.size())
+    found.problems.push_back({false, fmt::format("more daemons have problems: {} in all", all), kList});
+  if (!*listed) {
+    found.problems.push_back(
+        {false, fmt::format("only {} daemons were checked: {}", checked, listed->error().message), kList});
+  }
+  return found;
+}
+
+}  // namespace aspen::daemon

@@ -5,7 +5,13 @@
 
 #include "core/module/module.h"
 
-namespace aspen::monitor {
+namespace aspen::daemon {
+
+inline constexpr size_t kDaemonsNamedMax = 20;  // of those with problems
+inline constexpr DurationNs kDaemonListingTimeMax = 10 * kSecond;
+// The gauges of daemons are kept this long, or for that multiple of the time that their listing took.
+inline constexpr DurationNs kDaemonGaugesTime = 5 * kSecond;
+inline constexpr int64_t kDaemonListingPauseFactor = 10;
 
 struct DaemonProblems {
   // The worst come first.
@@ -20,10 +26,12 @@ struct DaemonProblems {
   void add(std::string name, std::string_view phase, std::string problem);
   // As core/module/series.h describes them.
   module::Counters gauges() const;
+  // `listed` is how the listing ended; none: there was no quorum to try.
+  module::Diagnosis diagnosis(const std::optional<Result<>>& listed) const;
 
   uint64_t checked = 0;
   std::array<uint64_t, 6> counts = {};  // by Kind
   std::vector<Daemon> named = {};       // by Kind; at most kDaemonsNamedMax
 };
 
-}  // namespace aspen::monitor
+}  // namespace aspen::daemon

@@ -1,7 +1,9 @@
 #include "core/modules/daemon/daemons.h"
 
 #include "core/base/codes.h"
+#include "core/module/disk.h"
 #include "core/modules/daemon/control.h"
+#include "core/modules/daemon/daemon_gauges.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/daemon/sender.h"
@@ -21,8 +23,6 @@ class DaemonModule final : public Daemons {
       if (state == mesh::State::suspect || state == mesh::State::failed) host_.on_suspected(change.peer.id());
     });
   }
-
-  const char* name() const override { return "daemon"; }
 
   std::vector<net::Subprotocol> subprotocols() override {
     net::Subprotocol protocol;
@@ -55,6 +55,18 @@ class DaemonModule final : public Daemons {
     counters["migrations_total"] = totals.migrations;
     counters["migration_failures_total"] = totals.migration_failures;
     return counters;
+  }
+
+  rt::Task<module::Counters> measure(rt::Cx& cx, DurationNs patience) override {
+    if (!services_.node.disk->has_home() && host_.status().at("kinds") == 0) co_return module::Counters();
+    co_return co_await gauges_.read(cx, patience);
+  }
+
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {
+    DaemonProblems found;
+    std::optional<Result<>> listed;
+    if (patience > 0) listed = co_await list_problems(cx, *this, patience, found);
+    co_return std::vector{found.diagnosis(listed)};
   }
 
   rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
@@ -245,6 +257,7 @@ class DaemonModule final : public Daemons {
   Services services_;
   Host host_{services_};
   Server server_{services_, host_};
+  DaemonGauges gauges_{services_.node.background, *this};
 };
 
 }  // namespace

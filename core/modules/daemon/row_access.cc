@@ -21,17 +21,10 @@ Result<> authorize_record(const crypto::Membership& who, const Record& record) {
   return authorize_subscriptions(who, record.subscriptions);
 }
 
-Result<> authorize_rows(const crypto::Membership& who, const kv::Transaction& transaction) {
-  for (const auto* ops : {&transaction.then, &transaction.otherwise}) {
-    for (const kv::Op& op : *ops) {
-      for (const kv::Transaction& nested : op.nested) ASPEN_CHECK(authorize_rows(who, nested));
-      if (!op.key.starts_with(module::system_key(module::Area::daemon_record, {}))) continue;
-      // No host acts on a record that it cannot decode.
-      const Result<Record> record = codec::decode<Record>(op.value, "daemon record");
-      if (record) ASPEN_CHECK(authorize_record(who, *record));
-    }
-  }
-  return {};
+Result<> authorize_record_row(const crypto::Membership& who, BytesView value) {
+  // No host acts on a record that it cannot decode.
+  const Result<Record> record = codec::decode<Record>(value, "daemon record");
+  return record ? authorize_record(who, *record) : Result<>();
 }
 
 }  // namespace aspen::daemon

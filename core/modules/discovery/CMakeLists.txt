@@ -1,4 +1,4 @@
-aspen_module(discovery aspen_module PkgConfig::sodium ${CMAKE_DL_LIBS} TEST_LINKS aspen_node
+aspen_module(discovery aspen_relay aspen_kv_service PkgConfig::sodium ${CMAKE_DL_LIBS} TEST_LINKS aspen_node
   LONG_TESTS MovesTest.AClientBringsMovedMembersTogether)
 
 # The DHT plug-in. Its source ends in .cpp to stay out of the module.

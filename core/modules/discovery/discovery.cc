@@ -29,8 +29,6 @@ class DiscoveryDriver final : public Discovery {
     }
   }
 
-  const char* name() const override { return "discovery"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override {
@@ -40,12 +38,19 @@ class DiscoveryDriver final : public Discovery {
     return all;
   }
 
-  Result<> attach(net::Endpoint* endpoint, std::string address, const Members& ticket_peers) override;
+  Result<> attach(net::Endpoint* endpoint, const std::string& address, const Members& ticket_peers) override {
+    ASPEN_CHECK(begin(endpoint, address, ticket_peers));
+    host_.searches(can_search());
+    return {};
+  }
   void connection_began(net::Connection& connection) override;
-  bool can_search() const override { return !sources_.empty() || !remembered_.empty() || has_alternatives_; }
-  bool has_mapping() const override { return !mapped_.empty(); }
+  void add_addresses(Members& members) const override {
+    if (!mapped_.empty()) host_.add_addresses(members);
+  }
 
  private:
+  Result<> begin(net::Endpoint* endpoint, std::string address, const Members& ticket_peers);
+  bool can_search() const { return !sources_.empty() || !remembered_.empty() || has_alternatives_; }
   Result<> recall();
   Result<> open_sources();
   rt::Task<Result<>> run(rt::Cx& cx);
@@ -89,7 +94,7 @@ class DiscoveryDriver final : public Discovery {
   std::string mapped_;
 };
 
-Result<> DiscoveryDriver::attach(net::Endpoint* endpoint, std::string address, const Members& ticket_peers) {
+Result<> DiscoveryDriver::begin(net::Endpoint* endpoint, std::string address, const Members& ticket_peers) {
   if (endpoint == nullptr && (options_.mdns || options_.port_mapping || !options_.dht_bootstrap.empty() ||
                               !options_.peers_file.empty())) {
     return fail(Code::INVALID_ARGUMENT,

@@ -67,8 +67,6 @@ class Logs final : public EventLogs {
  public:
   Logs(const module::Context& context, Hosting hosting) : context_(context), hosting_(std::move(hosting)) {}
 
-  const char* name() const override { return "event_logs"; }
-
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kEventLog,
              .version_max = kGuardedWriteVersion,

@@ -37,8 +37,6 @@ class Fleet final : public module::Module {
   explicit Fleet(Daemons& daemons);
   ~Fleet() override;
 
-  const char* name() const override { return "fleet"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
 

@@ -22,8 +22,6 @@ class GroupReads final : public module::Module {
  public:
   explicit GroupReads(std::function<Result<Groups*>()> groups) : groups_(std::move(groups)) {}
 
-  const char* name() const override { return "group_reads"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   module::Counters status() const override { return {{"local_queries_total", local_queries_}}; }
 
   // Asks this node's machine without contacting another member.

@@ -1,1 +1,1 @@
-aspen_module(jobs aspen_coord aspen_blob)
+aspen_module(jobs aspen_queue aspen_blob aspen_kv_service TEST_LINKS aspen_modules)

@@ -136,8 +136,6 @@ class HookRunner final : public module::Module {
   HookRunner(const module::Context& context, std::unique_ptr<HookHost> host)
       : context_(context), host_(std::move(host)) {}
 
-  const char* name() const override { return "job_hooks"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   module::Counters status() const override {
     return {{"active", running_.size()}, {"submitted_total", submitted_}, {"errors_total", errors_}};
   }

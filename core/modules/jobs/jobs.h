@@ -1,5 +1,5 @@
-// A node's access to jobs. capi/api/jobs.toml documents the operations; core/modules/jobs/board has the rules that
-// the members apply, and engine_worker.h runs a handler inside the engine.
+// A node's access to jobs. capi/api/jobs.toml documents the operations; core/modules/jobs/board has the rules
+// that the members apply, and engine_worker.h runs a handler inside the engine.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -26,8 +26,6 @@ class Jobs final : public module::Module {
   Jobs(const module::Context& context, coord::Client& client, blob::Blobs& blobs, Options options);
   ~Jobs() override;
 
-  const char* name() const override { return "jobs"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;

@@ -36,7 +36,6 @@ class MeshDriver final : public Mesh {
           flush();
         }) {}
 
-  const char* name() const override { return "mesh"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kMesh,
              .version_max = kVersion,

@@ -2,8 +2,6 @@
 
 #include <fmt/ranges.h>
 
-#include <numeric>
-
 #include "core/base/printable.h"
 #include "core/modules/revocation/expiry.h"
 #include "core/store/reserve.h"
@@ -47,12 +45,17 @@ class Checks {
     const std::string summary = (this->*check)();
     if (findings.size() == before && !heard_.empty()) add(Verdict::ok, nullptr, summary, "");
   }
+  void take(const module::Diagnosis& found) {
+    name_ = found.check.c_str();
+    for (const module::Diagnosis::Problem& one : found.problems)
+      add(one.failure ? Verdict::failure : Verdict::warning, nullptr, one.detail, one.remedy.c_str());
+    if (found.problems.empty() && !heard_.empty()) add(Verdict::ok, nullptr, found.summary, "");
+  }
 
   std::string quorum();
   std::string reachability();
   std::string replication();
   std::string copies();
-  std::string daemons();
   std::string paths();
   std::string mtu();
   std::string clocks();
@@ -177,39 +180,6 @@ std::string Checks::copies() {
   }
   if (unchecked && !explained) add(Verdict::warning, nullptr, "the copies are still being checked", kWait);
   return unchecked ? "not checked on every member" : "every log, pinned blob and group has its copies";
-}
-
-std::string Checks::daemons() {
-  struct Advice {
-    Verdict verdict;
-    const char* remedy;
-  };
-  // By DaemonProblems::Kind.
-  constexpr Advice kAdvice[] = {
-      {Verdict::failure, "deploy the earlier code again, or run `aspen daemon accept`"},
-      {Verdict::failure, "correct its code, or start a host on which it works"},
-      {Verdict::failure, "correct its code, then run `aspen daemon resume`"},
-      {Verdict::warning, "find out what it waits for, or run `aspen force restart`"},
-      {Verdict::warning, "start a program that registers its kind"},
-      {Verdict::warning, "it still serves; check its state and correct its code"}};
-  constexpr const char* kList = "run `aspen daemon list`";
-  if (!survey_.daemons_listed) return "not checked without a quorum";
-  const Result<>& listed = *survey_.daemons_listed;
-  if (!listed && listed.error().code == Code::PERMISSION_DENIED)
-    return "not checked: the ticket lacks the permission daemon";
-  if (!listed && listed.error().code == Code::UNSUPPORTED) return "the members run a release without daemons";
-  const auto& [checked, counts, named] = survey_.daemons;
-  for (const DaemonProblems::Daemon& daemon : named) {
-    const Advice& advice = kAdvice[std::to_underlying(daemon.kind)];
-    add(advice.verdict, nullptr, daemon.problem, advice.remedy);
-  }
-  if (const uint64_t all = std::reduce(counts.begin(), counts.end()); all > named.size())
-    add(Verdict::warning, nullptr, fmt::format("more daemons have problems: {} in all", all), kList);
-  if (!listed) {
-    add(Verdict::warning, nullptr,
-        fmt::format("only {} daemons were checked: {}", checked, listed.error().message), kList);
-  }
-  return fmt::format("{} checked, and none has a problem", checked);
 }
 
 std::string Checks::paths() {
@@ -393,7 +363,7 @@ Health judge_health(const Survey& survey) {
 
 std::vector<Finding> run_checks(const Survey& survey) {
   Checks checks = check_availability(survey);
-  checks.run("daemons", &Checks::daemons);
+  for (const module::Diagnosis& diagnosis : survey.diagnoses) checks.take(diagnosis);
   checks.run("paths", &Checks::paths);
   checks.run("MTU", &Checks::mtu);
   checks.run("clock skew", &Checks::clocks);

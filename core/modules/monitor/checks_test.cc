@@ -67,44 +67,16 @@ TEST_F(ChecksTest, ALogThatLacksAReplicaDegradesTheCluster) {
   EXPECT_THAT(problems("replication"), HasSubstr("at b is still starting"));
 }
 
-TEST_F(ChecksTest, TheWorstDaemonsAreNamedAndHealthIsUnchanged) {
-  survey.daemons_listed.emplace();
-  survey.daemons.add("fine", "running", "");
-  survey.daemons.add("done", "exited", "");
+TEST_F(ChecksTest, AModulesProblemsAreShownAndHealthIsUnchanged) {
+  survey.diagnoses = {{"daemons", "fine"}};
   EXPECT_EQ(problems(), "");
-  for (int i = 0; i < 30; ++i)
-    survey.daemons.add(fmt::format("clock{}", i), "running", fmt::format("clock{} differed", i));
-  for (const char* phase : {"recovering", "stuck", "exited", "failing", "diverged"})
-    survey.daemons.add(phase, phase, fmt::format("it is {}\x1b", phase));
+  survey.diagnoses[0].problems = {{true, "it diverged\x1b", "deploy again"}, {false, "it differed", "look"}};
   EXPECT_EQ(state(), HealthState::healthy);
-  EXPECT_THAT(problems(), testing::StartsWith("it is diverged\\x1b\n"));
-  EXPECT_THAT(problems(), testing::EndsWith("clock14 differed\n"
-                                            "more daemons have problems: 35 in all\n"));
-  std::vector<Verdict> verdicts, expected(kDaemonsNamedMax + 1, Verdict::warning);
-  for (const Finding& finding : run_checks(survey)) {
-    if (finding.check == "daemons") verdicts.push_back(finding.verdict);
-  }
-  std::fill_n(expected.begin(), 3, Verdict::failure);
-  EXPECT_EQ(verdicts, expected);
-
-  const module::Counters gauges = survey.daemons.gauges();
-  EXPECT_EQ(gauges.size(), 6 + kDaemonsNamedMax);
-  EXPECT_EQ(gauges.at("differed"), 30U);
-  for (const char* key : {"diverged", "failing", "fatal", "stuck", "unhosted", "problem daemon=stuck"})
-    EXPECT_EQ(gauges.at(key), 1U) << key;
-}
-
-TEST_F(ChecksTest, DaemonsThatWereNotListedAreNotCalledFine) {
-  const auto detail = [this] {
-    const std::vector<Finding> findings = run_checks(survey);
-    return std::ranges::find(findings, "daemons", &Finding::check)->detail;
-  };
-  EXPECT_EQ(detail(), "not checked without a quorum");
-  survey.daemons_listed = fail(Code::PERMISSION_DENIED, "no");
-  EXPECT_THAT(detail(), HasSubstr("not checked: the ticket"));
-  EXPECT_EQ(problems(), "");
-  survey.daemons_listed = fail(Code::DEADLINE_EXCEEDED, "too slow");
-  EXPECT_EQ(problems(), "only 0 daemons were checked: too slow\n");
+  EXPECT_EQ(problems("daemons"), "it diverged\\x1b\nit differed\n");
+  const std::vector<Finding> findings = run_checks(survey);
+  const auto first = std::ranges::find(findings, "daemons", &Finding::check);
+  EXPECT_EQ(first[0].verdict, Verdict::failure);
+  EXPECT_EQ(first[1].verdict, Verdict::warning);
 }
 
 TEST_F(ChecksTest, DelayIsNotClockSkew) {

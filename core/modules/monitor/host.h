@@ -2,7 +2,7 @@
 #pragma once
 
 #include "core/module/custodian.h"
-#include "core/modules/daemon/daemon_problems.h"
+#include "core/module/module_set.h"
 #include "core/modules/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -18,10 +18,7 @@ class Host {
   virtual std::optional<Vitals> vitals() const = 0;
   // As copies::Copies says.
   virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
-  virtual rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) = 0;
-  virtual bool hosts_daemons() const = 0;
-  // Adds each daemon that this node's ticket may see. After an error, `into` has the first ones.
-  virtual rt::Task<Result<>> check_daemons(rt::Cx& cx, DaemonProblems& into) = 0;
+  virtual const module::ModuleSet& modules() const = 0;
 
   // The rest requires a replica. False on a member that has stopped.
   virtual bool lacks_leader() const = 0;

@@ -16,12 +16,6 @@ inline constexpr size_t kRequestsPerPeerMax = 32;
 // A node that is silent this long is unreachable. A member has half of it to confirm the quorum.
 inline constexpr DurationNs kAnswerTime = 3 * kSecond;
 
-inline constexpr size_t kDaemonsNamedMax = 20;  // of those with problems
-inline constexpr DurationNs kDaemonListingTimeMax = 10 * kSecond;
-// The gauges of daemons are kept this long, or for that multiple of the time that their listing took.
-inline constexpr DurationNs kDaemonGaugesTime = 5 * kSecond;
-inline constexpr int64_t kDaemonListingPauseFactor = 10;
-
 inline constexpr DurationNs kQuorumPollPeriod = 200 * kMillisecond;
 inline constexpr DurationNs kQuorumLogPeriod = 30 * kSecond;
 

@@ -27,7 +27,6 @@ class MonitorDriver final : public Monitor {
         responder_(context, {kRequestsPerPeerMax, 2 * kAnswerTime},
                    std::bind_front(&MonitorDriver::answer, this)) {}
 
-  const char* name() const override { return "monitor"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {
         {.id = module::kMonitor, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};
@@ -52,16 +51,16 @@ class MonitorDriver final : public Monitor {
   rt::Task<Result<>> ready(rt::Cx& cx) override;
   rt::Task<Result<std::vector<Finding>>> diagnose(rt::Cx& cx) override {
     ASPEN_CO_TRY(Survey survey, co_await survey_with_copies(cx, Topic::paths));
-    if (has_quorum(survey)) {
-      survey.daemons_listed = co_await rt::timeout(
-          cx, 2 * round_time(cx), [&](rt::Cx& task) { return host_->check_daemons(task, survey.daemons); });
+    for (const auto& one : host_->modules().all()) {
+      std::ranges::move(co_await one->find_problems(cx, has_quorum(survey) ? 2 * round_time(cx) : 0),
+                        std::back_inserter(survey.diagnoses));
     }
     co_return run_checks(survey);
   }
   rt::Task<Result<std::vector<Sample>>> samples(rt::Cx& cx, std::string of) override;
   rt::Task<Result<Bytes>> metrics(rt::Cx& cx, std::string of) override {
     ASPEN_CO_TRY(const std::vector<Sample> all, co_await samples(cx, std::move(of)));
-    co_return to_prometheus(all);
+    co_return to_prometheus(host_->modules().schema(), all);
   }
 
  private:

@@ -12,7 +12,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const Result<Report> report = codec::decode<Report>(bytes, "input");
   if (!report) return 0;
   for (const Sample& sample : bounded(report->samples)) {
-    if (std::ranges::count(to_prometheus({sample}), '\n') != 3) std::abort();
+    if (std::ranges::count(to_prometheus(aspen::module::Schema(), {sample}), '\n') != 3) std::abort();
   }
   Survey survey{.members = report->vitals.value_or(Vitals()).members};
   for (const MemberView& member : survey.members) survey.answers[member.node].report = report;

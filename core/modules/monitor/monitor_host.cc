@@ -1,53 +1,42 @@
 #include "core/modules/monitor/monitor_host.h"
 
+#include "core/group/groups.h"
+#include "core/kv_service/replica.h"
+#include "core/kv_service/router.h"
 #include "core/module/series.h"
-#include "core/modules/daemon/daemons.h"
+#include "core/module/wiring.h"
+#include "core/modules/copies/copies.h"
 #include "core/modules/eventlog/event_logs.h"
-#include "core/node/engine.h"
 
 namespace aspen::node {
 
 class MonitorHost final : public monitor::Host {
  public:
-  explicit MonitorHost(Engine& engine) : engine_(engine) {}
+  explicit MonitorHost(module::Host& node) : node_(node) {}
 
   std::map<std::string, module::Counters> counters() const override;
   void learn_member(const NodeId& node, const std::string& address) override {
-    engine_.router().learn(node, address);
+    node_.router().learn(node, address);
   }
   std::optional<monitor::Vitals> vitals() const override;
   rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) override {
-    return engine_.modules().get<copies::Copies>().check(cx, patience);
+    return node_.modules().get<copies::Copies>().check(cx, patience);
   }
-  rt::Task<Result<>> refresh_copies(rt::Cx& cx, DurationNs patience) override {
-    return engine_.modules().get<copies::Copies>().refresh(cx, patience);
-  }
-  bool hosts_daemons() const override {
-    return engine_.modules().get<daemon::Daemons>().status().at("kinds") > 0;
-  }
-  rt::Task<Result<>> check_daemons(rt::Cx& cx, monitor::DaemonProblems& into) override {
-    for (std::string after;;) {
-      ASPEN_CO_TRY(std::vector<daemon::Info> page,
-                   co_await engine_.modules().get<daemon::Daemons>().list(cx, after));
-      if (page.empty()) co_return Result<>();
-      after = page.back().name;
-      for (daemon::Info& info : page) into.add(std::move(info.name), info.phase, std::move(info.problem));
-    }
-  }
+  const module::ModuleSet& modules() const override { return node_.modules(); }
   bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
   std::optional<uint64_t> degraded_logs() const override {
-    const module::Counters logs = engine_.modules().get<eventlog::EventLogs>().status();
+    const module::Counters logs = node_.modules().get<eventlog::EventLogs>().status();
     return logs.contains("degraded") ? std::optional(logs.at("degraded")) : std::nullopt;
   }
   rt::Task<Result<>> read(rt::Cx& cx) override {
     const auto done = std::make_shared<rt::Oneshot<Result<>>>();
-    engine_.replica()->read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });
+    node_.replica()->read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });
     ASPEN_CO_TRY(Result<> ready, co_await done->recv(cx));
     co_return ready;
   }
 
  private:
-  const raft::Driver& driver() const { return engine_.replica()->driver(); }
+  const raft::Driver& driver() const { return node_.replica()->driver(); }
   const char* role() const;
   module::Counters raft_counters() const;
   module::Counters disk_counters() const;
@@ -57,28 +46,27 @@ class MonitorHost final : public monitor::Host {
     return status.commit - std::min(progress->second.match, status.commit);
   }
 
-  Engine& engine_;
+  module::Host& node_;
 };
 
 const char* MonitorHost::role() const {
-  if (engine_.replica() == nullptr) return "client";
+  if (node_.replica() == nullptr) return "client";
   if (driver().failure()) return "stopped";
-  if (engine_.replica()->group().leads()) return "leader";
-  if (!engine_.replica()->group().is_voter()) return "learner";
+  if (node_.replica()->group().leads()) return "leader";
+  if (!node_.replica()->group().is_voter()) return "learner";
   return lacks_leader() ? "candidate" : "follower";
 }
 
 std::map<std::string, module::Counters> MonitorHost::counters() const {
-  std::map<std::string, module::Counters> all = engine_.modules().status();
+  std::map<std::string, module::Counters> all = node_.modules().status();
   all["node"][module::series("role", "role", role())] = 1;
-  if (engine_.replica() == nullptr) return all;
+  if (node_.replica() == nullptr) return all;
   all["raft"] = raft_counters();
   all["disk"] = disk_counters();
-  all["store"] = {{"requests_total", engine_.service_->requests()},
-                  {"watches", engine_.watch_service_.user->watchers()}};
+  all["store"] = node_.store_counters();
   if (!driver().replacing()) {
-    all["store"]["compacted_revision"] = engine_.replica()->machine().compacted();
-    all["store"]["cluster_version"] = engine_.replica()->machine().cluster_version();
+    all["store"]["compacted_revision"] = node_.replica()->machine().compacted();
+    all["store"]["cluster_version"] = node_.replica()->machine().cluster_version();
   }
   return all;
 }
@@ -91,7 +79,7 @@ module::Counters MonitorHost::raft_counters() const {
                             {"term", status.term},
                             {"commit_index", status.commit},
                             {"applied_index", status.applied},
-                            {"groups", engine_.groups()->all().size()},
+                            {"groups", node_.groups()->all().size()},
                             {"voters", 0},
                             {"learners", 0}};
   for (const raft::Member& member : status.config.members) {
@@ -106,9 +94,9 @@ module::Counters MonitorHost::raft_counters() const {
 }
 
 module::Counters MonitorHost::disk_counters() const {
-  const raft::SyncTimes& syncs = engine_.logs_->writer().sync_times();
-  module::Counters counters{{"size_bytes", engine_.home_->disk_bytes()},
-                            {"free_bytes", engine_.home_->free_bytes()},
+  const raft::SyncTimes& syncs = node_.logs()->writer().sync_times();
+  module::Counters counters{{"size_bytes", node_.home()->disk_bytes()},
+                            {"free_bytes", node_.home()->free_bytes()},
                             {"trouble", !driver().trouble().empty()},
                             {"sync_ns_sum", syncs.total},
                             {"sync_ns_count", syncs.count}};
@@ -122,7 +110,7 @@ module::Counters MonitorHost::disk_counters() const {
 }
 
 std::optional<monitor::Vitals> MonitorHost::vitals() const {
-  if (engine_.replica() == nullptr) return std::nullopt;
+  if (node_.replica() == nullptr) return std::nullopt;
   const raft::Status status = driver().status();
   const std::optional<Error>& failure = driver().failure();
   monitor::Vitals vitals{
@@ -130,12 +118,12 @@ std::optional<monitor::Vitals> MonitorHost::vitals() const {
       .stopped = failure.has_value(),
       .trouble = (failure ? failure->to_string() : driver().trouble()).substr(0, monitor::kTroubleBytesMax),
       .commit = status.commit,
-      .cluster_version = driver().replacing() ? 0 : engine_.replica()->machine().cluster_version(),
+      .cluster_version = driver().replacing() ? 0 : node_.replica()->machine().cluster_version(),
       .cluster_version_max = kv::kClusterVersionMax,
-      .election = engine_.options_.election > 0 ? engine_.options_.election : raft::Options().election,
-      .disk_bytes = engine_.home_->disk_bytes(),
-      .free_bytes = engine_.home_->free_bytes()};
-  raft::SyncTimes syncs = engine_.logs_->writer().sync_times();
+      .election = node_.options().election > 0 ? node_.options().election : raft::Options().election,
+      .disk_bytes = node_.home()->disk_bytes(),
+      .free_bytes = node_.home()->free_bytes()};
+  raft::SyncTimes syncs = node_.logs()->writer().sync_times();
   const std::span recent(syncs.recent.data(), std::min<size_t>(syncs.count, syncs.recent.size()));
   if (!recent.empty()) {
     std::ranges::sort(recent);
@@ -151,8 +139,8 @@ std::optional<monitor::Vitals> MonitorHost::vitals() const {
   return vitals;
 }
 
-std::unique_ptr<monitor::Host> make_monitor_host(Engine& engine) {
-  return std::make_unique<MonitorHost>(engine);
+std::unique_ptr<monitor::Host> make_monitor_host(module::Host& node) {
+  return std::make_unique<MonitorHost>(node);
 }
 
 }  // namespace aspen::node

@@ -1,12 +1,10 @@
-// Gives the monitor module its view of an engine.
+// Gives the monitor module its view of the node.
 #pragma once
 
 #include "core/modules/monitor/host.h"
 
 namespace aspen::node {
 
-class Engine;
-
-std::unique_ptr<monitor::Host> make_monitor_host(Engine& engine);
+std::unique_ptr<monitor::Host> make_monitor_host(module::Host& node);
 
 }  // namespace aspen::node

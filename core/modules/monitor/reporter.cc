@@ -14,19 +14,22 @@ rt::Task<Result<Report>> Reporter::report(rt::Cx& cx, Ask ask, bool with_names) 
   Report made{.release = fmt::format("{}+{}", release_version(), release_commit()),
               .received_at = context_.executor.env().wall_now(),
               .ticket_expiry = context_.identity.membership.not_after};
+  const TimeNs until = cx.after(ask.wait);
+  std::map<std::string, module::Counters> further;
+  if (ask.topic == Topic::metrics) {
+    for (const auto& one : host_.modules().all()) {
+      const DurationNs left = std::clamp<DurationNs>(until - cx.now(), ask.wait / 8, ask.wait / 2);
+      further[one->name()] = co_await one->measure(cx, left);
+    }
+  }
   if (host_.vitals()) {
-    const TimeNs until = cx.after(ask.wait);
-    if (ask.topic == Topic::metrics) (void)co_await host_.refresh_copies(cx, ask.wait / 2);
     ASPEN_CO_TRY(made.vitals, co_await examine(cx, ask));
     // The creation of a log, or an election, is no degradation.
     while (made.vitals->confirmed && host_.degraded_logs() != 0u && cx.now() < until)
       ASPEN_CO_CHECK(co_await cx.sleep(50 * kMillisecond));
     made.vitals->degraded_logs = host_.degraded_logs();
   }
-  if (ask.topic == Topic::metrics) {
-    co_await daemons_.refresh(cx, ask.wait / 2);
-    made.samples = measure(with_names);
-  }
+  if (ask.topic == Topic::metrics) made.samples = measure(further, with_names);
   made.sent_at = context_.executor.env().wall_now();
   co_return made;
 }
@@ -70,16 +73,17 @@ rt::Task<Result<Vitals>> Reporter::examine(rt::Cx& cx, Ask ask) {
   co_return vitals;
 }
 
-std::vector<Sample> Reporter::measure(bool with_names) const {
+std::vector<Sample> Reporter::measure(const std::map<std::string, module::Counters>& further,
+                                      bool with_names) const {
   std::map<std::string, module::Counters> all = host_.counters();
   module::Counters& node = all["node"];
   node[module::series("build_info", "version", release_version())] = 1;
   node["uptime_ns"] = context_.executor.now() - opened_;
   if (const WallNs expiry = context_.identity.membership.not_after)
     node["ticket_expiry_timestamp_ns"] = expiry;
-  all["daemon"].insert(daemons_.values().begin(), daemons_.values().end());
+  for (const auto& [name, counters] : further) all[name].insert(counters.begin(), counters.end());
   all["net"]["connections"] = context_.peers.connections().size();
-  return to_samples(all, with_names);
+  return to_samples(host_.modules().schema(), all, with_names);
 }
 
 }  // namespace aspen::monitor

@@ -3,14 +3,14 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/modules/daemon/daemon_gauges.h"
+#include "core/modules/monitor/host.h"
 
 namespace aspen::monitor {
 
 class Reporter {
  public:
   Reporter(const module::Context& context, Host& host)
-      : context_(context), host_(host), daemons_(context.background, host), opened_(context.executor.now()) {}
+      : context_(context), host_(host), opened_(context.executor.now()) {}
 
   // `with_names`: the asker may see the names of channels, services, queues and daemons.
   rt::Task<Result<Report>> report(rt::Cx& cx, Ask ask, bool with_names);
@@ -19,11 +19,10 @@ class Reporter {
 
  private:
   rt::Task<Result<>> confirm_quorum(rt::Cx& cx);
-  std::vector<Sample> measure(bool with_names) const;
+  std::vector<Sample> measure(const std::map<std::string, module::Counters>& further, bool with_names) const;
 
   module::Context context_;
   Host& host_;
-  DaemonGauges daemons_;
   TimeNs opened_;
 };
 

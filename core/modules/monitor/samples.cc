@@ -5,7 +5,6 @@
 
 #include "core/base/printable.h"
 #include "core/module/series.h"
-#include "core/modules/monitor/descriptions.h"
 
 namespace aspen::monitor {
 namespace {
@@ -53,6 +52,13 @@ std::string exported_name(std::string name) {
   return "aspen_" + name;
 }
 
+// An undeclared metric is described by the words of its name.
+std::string help_of(const module::Schema& schema, std::string name) {
+  if (const std::string_view help = schema.help(name); !help.empty()) return std::string(help);
+  std::ranges::replace(name, '_', ' ');
+  return name;
+}
+
 std::string sample_line(const Sample& sample) {
   const std::string name = exported_name(sample.name);
   const bool time = name.contains("_seconds") && !name.ends_with("_bucket") && !name.ends_with("_count");
@@ -64,14 +70,15 @@ std::string sample_line(const Sample& sample) {
 
 }  // namespace
 
-std::vector<Sample> to_samples(const std::map<std::string, module::Counters>& modules, bool with_names) {
+std::vector<Sample> to_samples(const module::Schema& schema,
+                               const std::map<std::string, module::Counters>& modules, bool with_names) {
   std::vector<Sample> samples;
   for (const auto& [owner, counters] : modules) {
     const bool shown = with_names || owner == "node" || owner == "raft" || owner == "disk";
     for (const auto& [key, value] : counters) {
       const size_t space = key.find(' '), equals = key.find('=');
       Sample sample{.name = owner + "_" + key.substr(0, space), .value = value};
-      if (is_described(sample.name + "_total")) sample.name += "_total";
+      if (!schema.help(sample.name + "_total").empty()) sample.name += "_total";
       if (space != std::string::npos) {
         sample.label = key.substr(space + 1, equals - space - 1);
         sample.label_value = shown ? std::string_view(key).substr(equals + 1) : module::kOtherSeries;
@@ -112,7 +119,7 @@ std::vector<Sample> bounded(std::vector<Sample> samples) {
   return samples;
 }
 
-std::string to_prometheus(const std::vector<Sample>& samples) {
+std::string to_prometheus(const module::Schema& schema, const std::vector<Sample>& samples) {
   std::map<std::string, std::string> families;
   for (const Sample& sample : samples) {
     families[sample.name.starts_with(kHistogram) ? std::string(kHistogram) : sample.name] +=
@@ -121,8 +128,8 @@ std::string to_prometheus(const std::vector<Sample>& samples) {
   std::string text;
   for (const auto& [name, lines] : families) {
     const char* type = name == kHistogram ? "histogram" : name.ends_with("_total") ? "counter" : "gauge";
-    text +=
-        fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n{3}", exported_name(name), describe(name), type, lines);
+    text += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n{3}", exported_name(name), help_of(schema, name),
+                        type, lines);
   }
   return text;
 }

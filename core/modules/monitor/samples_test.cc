@@ -9,8 +9,9 @@ namespace aspen::monitor {
 TEST(Samples, KeysGiveTypesUnitsAndEscapedLabels) {
   const module::Counters counters{{"pause_ns_total", 1'500'000'000},
                                   {module::series("size", "name", "a=\"\\\n"), 2}};
-  EXPECT_EQ(to_prometheus(to_samples({{"m", counters}}, true)),
-            R"(# HELP aspen_m_pause_seconds_total m pause ns total
+  EXPECT_EQ(
+      to_prometheus(aspen::module::Schema(), to_samples(aspen::module::Schema(), {{"m", counters}}, true)),
+      R"(# HELP aspen_m_pause_seconds_total m pause ns total
 # TYPE aspen_m_pause_seconds_total counter
 aspen_m_pause_seconds_total{node_id="aaaaaaaa"} 1.5
 # HELP aspen_m_size m size
@@ -28,10 +29,10 @@ TEST(Samples, CardinalityIsBoundedAndTotalsAreKept) {
   }
   by_name.report(counters, "sent_total", "name");
   for (const module::Counters& given : {gauges, counters}) {
-    const std::vector<Sample> named = to_samples({{"m", given}}, true);
+    const std::vector<Sample> named = to_samples(aspen::module::Schema(), {{"m", given}}, true);
     ASSERT_EQ(named.size(), module::kSeriesMax + 1);
     EXPECT_EQ(named[0].value, 1000 - module::kSeriesMax);
-    const std::vector<Sample> hidden = to_samples({{"m", given}}, false);
+    const std::vector<Sample> hidden = to_samples(aspen::module::Schema(), {{"m", given}}, false);
     ASSERT_EQ(hidden.size(), 1);
     EXPECT_EQ(hidden[0].label_value, module::kOtherSeries);
     EXPECT_EQ(hidden[0].value, 1000);

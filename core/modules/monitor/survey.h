@@ -4,7 +4,6 @@
 #include <map>
 
 #include "core/module/custodian.h"
-#include "core/modules/daemon/daemon_problems.h"
 #include "core/modules/monitor/protocol.h"
 
 namespace aspen::monitor {
@@ -23,8 +22,7 @@ struct Survey {
   WallNs now = 0;
   WallNs ticket_expiry = 0;                               // of an asker that is no member
   std::optional<Result<module::Shortfalls>> copies = {};  // none: not asked for
-  std::optional<Result<>> daemons_listed = {};            // the same
-  DaemonProblems daemons = {};
+  std::vector<module::Diagnosis> diagnoses = {};
 };
 
 }  // namespace aspen::monitor

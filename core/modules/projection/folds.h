@@ -14,8 +14,6 @@ class Folds final : public module::Module {
  public:
   Folds(const module::Context& context, eventlog::EventLogs& logs) : context_(context), logs_(logs) {}
 
-  const char* name() const override { return "folds"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
 

@@ -53,8 +53,6 @@ class Queues final : public module::Module {
   Queues(const module::Context& context, Client& client, bool has_replica)
       : context_(context), client_(client), has_replica_(has_replica) {}
 
-  const char* name() const override { return "queues"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
   rt::Task<Result<>> start(rt::Cx& cx) override;
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;

@@ -1,6 +1,8 @@
 #include <gtest/gtest.h>
 
 #include "core/base/codes.h"
+#include "core/kv/extension.h"
+#include "core/modules/list.h"
 #include "core/modules/queue/rows.h"
 #include "core/node/test_machine.h"
 
@@ -157,7 +159,8 @@ TEST_F(QueueRules, AWaiterThatLeavesOrIsRecalledCostsNoAttemptButOneThatDiesDoes
   one(Leave{line[0], 1});
   EXPECT_EQ(handed(line[1]), "a1");
   const Bytes key = claim_key(line[1], "q");
-  ASSERT_TRUE(write({extension().recall(key, codec::encode(claim(line[1], "q").value())).value()}));
+  ASSERT_TRUE(
+      write({module::schema().extension().recall(key, codec::encode(claim(line[1], "q").value())).value()}));
   EXPECT_EQ(handed(line[2]), "a1");
   expire(line[2].lease);
   advance();

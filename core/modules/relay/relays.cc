@@ -16,7 +16,6 @@ class RelaysDriver final : public Relays, private Directory {
     mesh.listen([this](const mesh::Change& change) { changed(change.peer); });
   }
 
-  const char* name() const override { return "relay"; }
   std::vector<net::Subprotocol> subprotocols() override;
   rt::Task<Result<>> start(rt::Cx& /*cx*/) override {
     if (traversal_) traversal_->neighbours().relays_changed();
@@ -29,11 +28,14 @@ class RelaysDriver final : public Relays, private Directory {
   }
   module::Counters status() const override;
 
-  void attach(net::Endpoint* endpoint) override {
-    if (endpoint == nullptr || endpoint->paths() == nullptr) return;
+  // Joining may need a relay.
+  Result<> attach(net::Endpoint* endpoint, const std::string& /*address*/,
+                  const std::vector<crypto::TicketPeer>& /*ticket_peers*/) override {
+    if (endpoint == nullptr || endpoint->paths() == nullptr) return {};
     Directory& directory = *this;
     traversal_ = std::make_unique<Traversal>(context_.executor, *endpoint, directory, context_.identity.id(),
                                              settings_);
+    return {};
   }
   void set_port_mapping(std::string state, std::string address) override {
     port_mapping_ = std::move(state);

@@ -42,8 +42,6 @@ class Relays : public module::Module {
   static Result<std::unique_ptr<Relays>> make(const module::Context& context, mesh::Mesh& mesh,
                                               const module::NetworkOptions& options);
 
-  // Before the node's first dial, because joining may need a relay. `endpoint` is null without a network.
-  virtual void attach(net::Endpoint* endpoint) = 0;
   // Only for nat() to report.
   virtual void set_port_mapping(std::string state, std::string address) = 0;
 

@@ -1,1 +1,1 @@
-aspen_module(revocation aspen_module TEST_LINKS aspen_node)
+aspen_module(revocation aspen_kv_service TEST_LINKS aspen_node)

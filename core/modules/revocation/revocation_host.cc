@@ -1,27 +1,25 @@
 #include "core/modules/revocation/revocation_host.h"
 
-#include "core/modules/admin/admin.h"
-#include "core/modules/admin/audit_log.h"
-#include "core/node/engine.h"
+#include "core/group/protocol.h"
+#include "core/kv_service/replica.h"
+#include "core/module/roles.h"
+#include "core/module/wiring.h"
+#include "core/rt/oneshot.h"
 
 namespace aspen::node {
 namespace {
 
 class RevocationHost final : public revocation::Host {
  public:
-  explicit RevocationHost(Engine& engine) : engine_(engine) {}
+  explicit RevocationHost(module::Host& node) : node_(node) {}
 
-  rt::Task<Result<NodeId>> leader(rt::Cx& cx) override { return engine_.leader_of(cx, kStoreGroup); }
+  rt::Task<Result<NodeId>> leader(rt::Cx& cx) override { return node_.leader_of(cx, kStoreGroup); }
   rt::Task<Result<bool>> remove_member(rt::Cx& cx, NodeId node) override {
-    return engine_.remove_member(cx, {kStoreGroup, node});
+    return node_.modules().get<module::CopyKeeper>().retire(cx, node);
   }
-  void cut_off() override {
-    std::set<uint64_t> in_order;
-    for (const auto& [id, task] : engine_.cancels) in_order.insert(id);
-    for (const uint64_t id : in_order) engine_.cancel(id);
-  }
+  void cut_off() override { node_.cancel_operations(); }
 
-  bool has_replica() const override { return engine_.replica() != nullptr; }
+  bool has_replica() const override { return node_.replica() != nullptr; }
   revocation::Roster roster() const override {
     const raft::Core& core = replica().driver().core();
     revocation::Roster roster;
@@ -45,7 +43,7 @@ class RevocationHost final : public revocation::Host {
     return replica().version().require(kv::version_needed(kv::Keyspace::system));
   }
   Result<> audit(const module::Caller& caller, const std::string& id, kv::Transaction& transaction) override {
-    return engine_.modules().get<admin::Admin>().audit_log().attach(caller, {"revoke", id}, transaction);
+    return node_.modules().get<module::Audit>().attach_entry(caller, {"revoke", id}, transaction);
   }
 
   Result<kv::GetReply> get(const kv::GetRequest& request) const override {
@@ -83,19 +81,19 @@ class RevocationHost final : public revocation::Host {
   }
 
  private:
-  Replica& replica() const { return *engine_.replica(); }
+  Replica& replica() const { return *node_.replica(); }
   Result<> check_state() const {
     if (!replica().driver().replacing() && !replica().driver().failure()) return {};
     return fail(Code::UNAVAILABLE, "this member has stopped or is installing a snapshot");
   }
 
-  Engine& engine_;
+  module::Host& node_;
 };
 
 }  // namespace
 
-std::unique_ptr<revocation::Host> make_revocation_host(Engine& engine) {
-  return std::make_unique<RevocationHost>(engine);
+std::unique_ptr<revocation::Host> make_revocation_host(module::Host& node) {
+  return std::make_unique<RevocationHost>(node);
 }
 
 }  // namespace aspen::node

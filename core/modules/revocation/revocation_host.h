@@ -3,11 +3,13 @@
 
 #include "core/modules/revocation/host.h"
 
+namespace aspen::module {
+class Host;
+}
+
 namespace aspen::node {
 
-class Engine;
-
 // `engine` outlives it.
-std::unique_ptr<revocation::Host> make_revocation_host(Engine& engine);
+std::unique_ptr<revocation::Host> make_revocation_host(module::Host& node);
 
 }  // namespace aspen::node

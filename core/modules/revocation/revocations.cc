@@ -35,7 +35,6 @@ class RevocationDriver final : public Revocations {
           return handle(cx, std::move(caller), std::move(request));
         }) {}
 
-  const char* name() const override { return "revocation"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {
         {.id = module::kRevocation, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }}};

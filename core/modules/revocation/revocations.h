@@ -6,14 +6,14 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/module.h"
+#include "core/module/roles.h"
 #include "core/modules/revocation/types.h"
 
 namespace aspen::revocation {
 
 class Host;
 
-class Revocations : public module::Module {
+class Revocations : public module::Module, public module::Gate {
  public:
   static std::unique_ptr<Revocations> make(const module::Context& context, std::unique_ptr<Host> host);
 
@@ -24,18 +24,6 @@ class Revocations : public module::Module {
   virtual rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) = 0;
   // Oldest first.
   virtual rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx) = 0;
-
-  // For the node, which has connections before modules start. Call it once the replica is open and the peer
-  // table attached, before any packet is read.
-  virtual Result<> activate() = 0;
-  // As net::EndpointOptions::admit.
-  virtual Result<> admit(const NodeId& peer, const crypto::Membership& ticket, bool dialed) const = 0;
-  virtual void connection_began(net::Connection& connection) = 0;
-  virtual void connection_ended(const NodeId& peer, const Error& why) = 0;
-  // Errors: PERMISSION_DENIED when this node is revoked; GRANT_EXPIRED on a client.
-  virtual const Result<>& check() const = 0;
-  // On a member: that this or another member is revoked, or its ticket expires soon or has expired; or empty.
-  virtual std::string notice(const NodeId& member) const = 0;
 };
 
 }  // namespace aspen::revocation

@@ -16,7 +16,6 @@ class RpcModule final : public Rpc {
     });
   }
 
-  const char* name() const override { return "rpc"; }
   std::vector<net::Subprotocol> subprotocols() override {
     return {{.id = module::kRpc, .on_stream = [this](net::Stream& stream) { server_.accept(stream); }}};
   }

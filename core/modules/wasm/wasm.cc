@@ -96,9 +96,6 @@ class WasmModule final : public Wasm {
         store_(std::move(store)),
         loop_(loop) {}
 
-  const char* name() const override { return "wasm"; }
-  std::vector<net::Subprotocol> subprotocols() override { return {}; }
-
   rt::Task<Result<>> stop(rt::Cx& cx) override {
     std::vector<rt::Join<>> tasks;
     for (auto& [id, hosting] : hosts_) tasks.push_back(hosting.task);

@@ -1,0 +1,16 @@
+// Makes a backup the state of a new member.
+#pragma once
+
+#include "core/backup/backup_reader.h"
+#include "core/group/log_host.h"
+#include "core/group/platform.h"
+
+namespace aspen::node {
+
+// Before the replica is opened for the first time: its state is that of a backup, which was checked, at the
+// backup's revision and kRestoreLeap, and it is the first member of a new group. May be done again. Errors:
+// those of the backup, IO; LIMIT_EXCEEDED.
+rt::Task<Result<>> restore_replica(rt::Cx& cx, rt::Lane& lane, Home& home, LogHost& logs,
+                                   BackupReader& backup, NodeId node, std::string address);
+
+}  // namespace aspen::node

@@ -1,0 +1,54 @@
+// The areas of the system keyspace (system_store.h), and what a module declares about its own.
+#pragma once
+
+#include "core/crypto/grant.h"
+#include "core/kv/transaction.h"
+
+namespace aspen::module {
+
+enum class Area : uint8_t {
+#define ASPEN_AREA(id, number) id = (number),
+#include "core/base/numbers.def"
+};
+
+inline Bytes system_key(Area area, BytesView rest) {
+  return Bytes(1, static_cast<char>(area)).append(rest);
+}
+
+// Who may use a key.
+struct KeyRule {
+  enum class Who : uint8_t { leader, any_ticket, admin, by_name };
+  Who who;
+  crypto::Permission permission = crypto::Permission::admin;
+};
+// No caller: only steps, and what the leader proposes itself.
+inline constexpr KeyRule kOnlyLeader{KeyRule::Who::leader};
+inline constexpr KeyRule kAnyTicket{KeyRule::Who::any_ticket};
+inline constexpr KeyRule kOnlyAdmin{KeyRule::Who::admin};
+// Whoever has the permission on the rest of the key.
+constexpr KeyRule by_name(crypto::Permission permission) {
+  return {KeyRule::Who::by_name, permission};
+}
+
+// What a full disk does with a put. Freeing space often begins with one, such as an unpin.
+enum class OnFullDisk : uint8_t {
+  refused,
+  accepted,   // for rows that are few and small
+  rewritten,  // accepted if the row exists and hardly grows
+};
+template <OnFullDisk kRule>
+OnFullDisk every_put(const kv::Op& /*put*/) {
+  return kRule;
+}
+
+// An area without one is denied to every caller.
+struct AreaRule {
+  Area area;
+  KeyRule read;
+  KeyRule write;
+  OnFullDisk (*on_full_disk)(const kv::Op& put) = every_put<OnFullDisk::refused>;
+  // What else the writer of a value needs. Errors: PERMISSION_DENIED.
+  Result<> (*authorize_value)(const crypto::Membership& who, BytesView value) = nullptr;
+};
+
+}  // namespace aspen::module

@@ -1,0 +1,52 @@
+// All that a node has to know of a module before it makes one. A module defines its descriptor in
+// descriptor.cc, and core/modules/list.def names it. What depends on a running module, such as its
+// subprotocols, diagnoses and copies, is in module.h.
+#pragma once
+
+#include <span>
+
+#include "core/module/area.h"
+#include "core/module/module.h"
+
+namespace aspen::coord {
+struct StepKind;
+}
+
+namespace aspen::module {
+
+class References;
+struct Wiring;
+
+// `name` is MODULE_KEY (series.h). Listing NAME_total also makes the key NAME a counter.
+struct Metric {
+  std::string_view name, help;
+};
+
+// A view of a constant array, whose type may be incomplete here.
+template <typename T>
+struct Rows {
+  constexpr Rows() = default;
+  template <size_t N>
+  constexpr Rows(const T (&rows)[N]) : first(rows), last(rows + N) {}  // NOLINT(*-explicit-*)
+  const T* begin() const { return first; }
+  const T* end() const { return last; }
+
+  const T* first = nullptr;
+  const T* last = nullptr;
+};
+
+// Null: this kind of node has no such module. Errors: name the option at fault.
+using Made = Result<std::unique_ptr<Module>>;
+
+struct Descriptor {
+  const char* name;        // lower-case letters and underscores; in metrics, status documents and backups
+  const char* needs = "";  // names of modules, separated by spaces; they start earlier and stop later
+  Made (*make)(const Wiring& wiring);
+  Rows<AreaRule> areas = {};
+  Rows<coord::StepKind> steps = {};
+  Rows<Metric> metrics = {};
+  // If the store refers to objects in the module's part of a backup.
+  std::unique_ptr<References> (*references)() = nullptr;
+};
+
+}  // namespace aspen::module

@@ -1,0 +1,20 @@
+// The limits of all objects that steps change.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace aspen::coord {
+
+// Holders and waiters of one object; beyond it, LIMIT_EXCEEDED.
+inline constexpr size_t kClaimsMax = 100'000;
+// Stored bytes; a step that would exceed them gets LIMIT_EXCEEDED. A row counts as its key, its value and
+// kRowOverheadBytes.
+inline constexpr uint64_t kObjectBytesMax = uint64_t{4} << 30;
+inline constexpr uint64_t kAllObjectsBytesMax = uint64_t{16} << 30;
+inline constexpr uint64_t kReserveBytes = uint64_t{1} << 30;  // beyond that, for locks and consumers
+inline constexpr uint64_t kRowOverheadBytes = 64;
+// What one call of Rules::abandoned or Rules::due may change.
+inline constexpr size_t kHookRowsMax = 8000;
+
+}  // namespace aspen::coord

@@ -1,0 +1,50 @@
+#include "core/module/wiring.h"
+#include "core/modules/blob/archive.h"
+#include "core/modules/blob/blobs.h"
+#include "core/modules/channel/channels.h"
+#include "core/modules/rpc/rpc.h"
+
+namespace aspen::blob {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    // Other clients ask a member (server.h).
+    {module::Area::blob, module::kOnlyAdmin, module::kOnlyAdmin,
+     module::every_put<module::OnFullDisk::rewritten>},
+    {module::Area::blob_index, module::kOnlyAdmin, module::kOnlyAdmin},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"blobs_puts_total", "Blobs that this node put."},
+    {"blobs_written_bytes_total", "Bytes of blobs that this node sent to their holders, counted once."},
+    {"blobs_read_bytes_total", "Bytes of blobs that this node's programs read."},
+    {"blobs_cache_bytes", "Memory of this node's chunk cache."},
+    {"blobs_cache_hits_total", "Chunks that this node read from its cache."},
+    {"blobs_damaged_chunks_total", "Chunks that this node received and rejected."},
+    {"blobs_files", "Copies of blobs on this member, including unfinished ones."},
+    {"blobs_used_bytes", "Size of the copies on this member."},
+    {"blobs_capacity_bytes", "What the copies on this member may take."},
+    {"blobs_served_bytes_total", "Bytes of blobs that this member read from its disk for any node."},
+    {"blobs_repaired_chunks_total", "Damaged chunks that this member replaced."},
+    {"blobs_fetched_chunks_total", "Chunks that this member fetched for new copies."},
+    {"blobs_dropped_copies_total", "Copies that this member deleted because others have enough."},
+    {"blobs_collected_total", "Blobs without a pin that this member erased from the catalog."},
+    {"blobs_maintenance_failing",
+     "Blobs that this member failed to repair, copy or move at its last attempt."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Blobs::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
+                     wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes);
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "blobs",
+                                            .needs = "mesh channels rpc",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .references = make_blob_references};
+
+}  // namespace aspen::blob

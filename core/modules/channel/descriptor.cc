@@ -1,0 +1,44 @@
+#include "core/module/wiring.h"
+#include "core/modules/channel/channels.h"
+
+namespace aspen::channel {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::channel_policy, module::kAnyTicket, module::kOnlyAdmin},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"channels_published_total", "Messages that this node published."},
+    {"channels_delivered_total", "Messages delivered to this node's subscriptions."},
+    {"channels_missed_total", "Messages that this node's subscriptions lost."},
+    {"channels_refused_total", "Incoming messages that this node refused."},
+    {"channels_sent_total", "Messages published, by channel."},
+    {"channels_received_total", "Messages received, by channel."},
+    {"channels_subscriptions", "Open subscriptions of this node."},
+    {"channels_subscribers", "Subscriptions that this node publishes to."},
+    {"channels_frozen_subscribers", "Subscribers that have stopped reading."},
+    {"channels_queued_bytes", "Bytes queued for subscribers."},
+    {"channels_waiting_bytes", "Bytes of publishes that wait for queue space."},
+    {"channels_unread_bytes", "Received bytes that the program has not read."},
+    {"channels_producers", "Open producers of this node."},
+    {"channels_retained", "Retained messages that this node keeps."},
+    {"channels_backpressure_total", "Publishes refused because a subscriber was full."},
+    {"channels_dropped_total", "Messages dropped for slow subscribers."},
+    {"channels_redelivered_total", "Messages that were sent again."},
+    {"channels_datagrams_total", "Datagrams received for lossy subscriptions."},
+    {"channels_disconnected_total", "Subscriptions of this node that ended by overflow."},
+    {"channels_subscribers_disconnected_total", "Subscribers of this node that ended by overflow."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  const bool reopened = wiring.node.reopened() && wiring.node.options().mode != node::Mode::embedded;
+  return Channels::make(wiring.context, wiring.get<mesh::Mesh>(), {wiring.node.is_member(), reopened});
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "channels", .needs = "mesh", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+
+}  // namespace aspen::channel

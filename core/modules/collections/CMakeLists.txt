@@ -1,0 +1,1 @@
+aspen_module(collections aspen_coord TEST_LINKS aspen_modules)

@@ -1,0 +1,89 @@
+#include "core/module/steps/step_kind.h"
+#include "core/module/wiring.h"
+#include "core/modules/coord/barrier_rules.h"
+#include "core/modules/coord/client.h"
+#include "core/modules/coord/lock_rules.h"
+#include "core/modules/coord/locks.h"
+#include "core/modules/coord/number_rules.h"
+#include "core/modules/coord/numbers.h"
+
+namespace aspen::coord {
+namespace {
+
+bool joins_long_line(const Step& step, const Header& header) {
+  constexpr uint64_t kWaitersMin = 2;  // the first one's grant may be on its way
+  const Result<LockRequest> request = codec::decode<LockRequest>(step.body, "lock request");
+  return request && request->waits && header.waiters >= kWaitersMin;
+}
+
+constexpr StepKind lock_kind(Kind kind) {
+  return {kind, kLockRules, versions<LockRequest, Since<3, LockRequest>>, {}, joins_long_line, check_fence};
+}
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::coord, module::by_name(crypto::Permission::coordinate), module::kOnlyLeader},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"coord_leases", "Coordination leases that this node renews."},
+    {"coord_leases_lost_total", "Coordination leases that this node lost."},
+    {"coord_holds", "Holds that depend on this node's leases."},
+    {"coord_waiting", "Acquisitions that wait for their turn."},
+    {"coord_steps_total", "Coordination commands that this node sent."},
+};
+
+module::Made make_coord_module(const module::Wiring& wiring) {
+  return Client::make(wiring.context);
+}
+
+constexpr coord::StepKind kLocksSteps[] = {
+    lock_kind(Kind::lock),
+    lock_kind(Kind::semaphore),
+    lock_kind(Kind::election),
+    {Kind::barrier, kBarrierRules, versions<BarrierRequest, Since<3, BarrierRequest>>},
+};
+
+constexpr module::Metric kLocksMetrics[] = {
+    {"locks_held", "Locks, permits and leaderships that this node holds."},
+    {"locks_acquired_total", "Locks, permits and leaderships acquired."},
+    {"locks_observers", "Open observers of elections."},
+    {"locks_barriers", "Barriers that this node takes part in."},
+};
+
+module::Made make_locks_module(const module::Wiring& wiring) {
+  return Locks::make(wiring.context, wiring.get<Client>());
+}
+
+constexpr coord::StepKind kNumbersSteps[] = {
+    {Kind::counter, kCounterRules, versions<CounterRequest, Since<3, CounterRequest>>},
+    {Kind::sequence, kSequenceRules, versions<SequenceRequest, Since<3, SequenceRequest>>},
+    {Kind::rate_limiter, kRateLimiterRules, versions<RateRequest, Since<3, RateRequest>>},
+};
+
+constexpr module::Metric kNumbersMetrics[] = {
+    {"numbers_sequences", "Sequences of which this node holds a block."},
+    {"numbers_rate_limited_total", "Requests that a rate limiter held back."},
+};
+
+module::Made make_numbers_module(const module::Wiring& wiring) {
+  return std::make_unique<Numbers>(wiring.get<Client>());
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "coord", .make = make_coord_module, .areas = kAreas, .metrics = kMetrics};
+
+extern constexpr module::Descriptor kLocksModule{.name = "locks",
+                                                 .needs = "coord",
+                                                 .make = make_locks_module,
+                                                 .steps = kLocksSteps,
+                                                 .metrics = kLocksMetrics};
+
+extern constexpr module::Descriptor kNumbersModule{.name = "numbers",
+                                                   .needs = "coord",
+                                                   .make = make_numbers_module,
+                                                   .steps = kNumbersSteps,
+                                                   .metrics = kNumbersMetrics};
+
+}  // namespace aspen::coord

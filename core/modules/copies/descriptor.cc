@@ -1,0 +1,69 @@
+#include "core/kv_service/replica.h"
+#include "core/kv_service/router.h"
+#include "core/module/wiring.h"
+#include "core/modules/copies/copies.h"
+#include "core/modules/copies/group_archive.h"
+#include "core/modules/copies/program_groups.h"
+
+namespace aspen::copies {
+namespace {
+
+Hosting hosting_of(const module::Wiring& wiring) {
+  module::Host& node = wiring.node;
+  const auto audit = [&node](rt::Cx& cx, module::Caller caller, std::string action, std::string target,
+                             std::string detail) -> rt::Task<Result<>> {
+    const auto noted = std::make_shared<rt::Oneshot<bool>>();
+    node.modules().get<module::Audit>().note(
+        caller, {std::move(action), std::move(target), std::move(detail)}, [noted] { noted->set(true); });
+    ASPEN_CO_CHECK(co_await noted->recv(cx));
+    co_return Result<>();
+  };
+  return {.modules = node.modules(),
+          .remove_from_store =
+              [&node](rt::Cx& cx, NodeId id) { return node.remove_from_group(cx, node::kStoreGroup, id); },
+          .learn_member = [&node](const NodeId& id,
+                                  const std::string& address) { node.router().learn(id, address); },
+          .groups = [&node]() -> node::Groups& { return *node.groups(); },
+          .store = [&node]() -> node::Group& { return node.replica()->group(); },
+          .journal = [&node]() -> raft::LogJournal& { return node.logs()->writer().logs(); },
+          .open_group_files = [&node] { return node.home()->open_groups(); },
+          .self =
+              [&node, id = wiring.context.identity.id()] {
+                return raft::Member{.node = id, .address = node.address()};
+              },
+          .audit = audit};
+}
+
+constexpr module::AreaRule kGroupsAreas[] = {
+    {module::Area::group, module::kOnlyAdmin, module::kOnlyAdmin},
+};
+
+module::Made make_program_groups_module(const module::Wiring& wiring) {
+  return std::make_unique<ProgramGroups>(wiring.context, hosting_of(wiring));
+}
+
+constexpr module::Metric kMetrics[] = {
+    {"copies_lacking", "Logs, pinned blobs and programs' groups of the network that lack copies."},
+    {"copies_lacking_object", "1 for each of the first of those."},
+    {"copies_lost", "Logs, pinned blobs and programs' groups of the network that are lost."},
+    {"copies_lost_object", "1 for each of the first of those."},
+    {"copies_backups", "Backups for which this member keeps data."},
+    {"copies_removal_left", "Copies that still have to move before this node's removal of a member ends."},
+    {"copies_removal_moved_bytes", "Bytes that members have copied during that removal."},
+};
+
+module::Made make_copies_module(const module::Wiring& wiring) {
+  return Copies::make(wiring.context, hosting_of(wiring));
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kGroupsModule{.name = "program_groups",
+                                                  .make = make_program_groups_module,
+                                                  .areas = kGroupsAreas,
+                                                  .references = make_group_references};
+
+extern constexpr module::Descriptor kModule{
+    .name = "copies", .needs = "admin program_groups", .make = make_copies_module, .metrics = kMetrics};
+
+}  // namespace aspen::copies

@@ -1,0 +1,55 @@
+#include "core/kv_service/replica.h"
+#include "core/module/wiring.h"
+#include "core/modules/eventlog/backup.h"
+#include "core/modules/eventlog/hosting.h"
+
+namespace aspen::eventlog {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::event_log, module::kOnlyAdmin, module::kOnlyAdmin,
+     module::every_put<module::OnFullDisk::rewritten>},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"event_logs_appended_total", "Records that this node appended."},
+    {"event_logs_read_total", "Records that this node read."},
+    {"event_logs_readers", "Open readers on this node."},
+    {"event_logs_replicas", "Logs of which this member holds a replica."},
+    {"event_logs_replicas_joining", "Replicas here that are opening or catching up."},
+    {"event_logs_replicas_stopped", "Replicas here that cannot be opened."},
+    {"event_logs_replicas_leaderless", "Replicas here whose log has no leader."},
+    {"event_logs_degraded",
+     "Logs that this member counts as joining, stopped, leaderless or under-replicated."},
+    {"event_logs_replicas_rebuilt_total", "Replicas here that were discarded to be copied from the others."},
+    {"event_logs_leading", "Logs that this member leads."},
+    {"event_logs_under_replicated", "Logs led here that have a replica which is away or catching up."},
+    {"event_logs_damaged_pages", "Damaged pages here that have not been repaired."},
+    {"event_logs_damage_found_total", "Damaged pages and checkpoints found here."},
+    {"event_logs_pages_repaired_total", "Damaged pages that were replaced from another replica."},
+    {"event_logs_records", "Records kept in a log. Each of its replicas reports it."},
+    {"event_logs_bytes", "Size of a log's records on this member."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  module::Host& node = wiring.node;
+  const size_t segment_bytes = node.options().journal_segment_bytes;
+  return make_event_logs(
+      wiring.context,
+      {.groups = [&node]() -> node::Groups& { return *node.groups(); },
+       .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
+       .members = [&node]() -> const raft::Config& { return node.replica()->driver().core().config(); },
+       .incarnation = [&node] { return node.replica()->group().peer(); },
+       .log_entries_max = node.options().log_entries_max,
+       .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "event_logs",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .references = make_log_references};
+
+}  // namespace aspen::eventlog

@@ -1,0 +1,31 @@
+#include "core/module/wiring.h"
+#include "core/modules/mesh/mesh.h"
+
+namespace aspen::mesh {
+namespace {
+
+constexpr module::Metric kMetrics[] = {
+    {"mesh_alive", "Peers that answer probes, including this node."},
+    {"mesh_suspect", "Peers that missed a probe."},
+    {"mesh_failed", "Peers that stopped answering."},
+    {"mesh_left", "Peers that recently left in order."},
+    {"mesh_records_replayed_total", "Peer records that were older than the known one."},
+    {"mesh_records_refused_total", "Peer records that were invalid or over a limit."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  const node::NodeOptions& options = wiring.node.options();
+  const bool wants_to_be_found = !options.tags.empty() || !options.capabilities.empty() ||
+                                 options.network.relay || !options.listen.empty() ||
+                                 !options.advertise.empty();
+  Options described{options.tags, wants_to_be_found, wiring.node.is_member(), options.capabilities};
+  if (!options.hardware.empty())
+    described.capabilities.insert(described.capabilities.begin(), options.hardware);
+  return Mesh::make(wiring.context, described);
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "mesh", .make = make_module, .metrics = kMetrics};
+
+}  // namespace aspen::mesh

@@ -1,0 +1,45 @@
+#include "core/module/wiring.h"
+#include "core/modules/monitor/monitor.h"
+#include "core/modules/monitor/monitor_host.h"
+
+namespace aspen::monitor {
+namespace {
+
+constexpr module::Metric kMetrics[] = {
+    {"up", "1 if the node answered the request for its metrics."},
+    {"node_build_info", "The release that the node runs."},
+    {"node_role", "The node's role: leader, follower, candidate, learner, stopped or client."},
+    {"node_uptime_ns", "Time since the node opened."},
+    {"node_ticket_expiry_timestamp_ns", "Unix time at which the node's ticket expires; absent if never."},
+    {"net_connections", "Established connections to other nodes."},
+    {"monitor_quorum_losses_total", "Times that this member lost the quorum."},
+    {"raft_has_leader", "1 if this member knows a leader."},
+    {"raft_is_leader", "1 if this member leads."},
+    {"raft_term", "The Raft term, which rises with each election."},
+    {"raft_commit_index", "The last log entry known to be committed."},
+    {"raft_applied_index", "The last log entry applied to the store."},
+    {"raft_voters", "Members that count towards the quorum."},
+    {"raft_learners", "Members that only replicate."},
+    {"raft_groups", "Programs' Raft groups on this member."},
+    {"raft_member_active", "On the leader: 1 if the member answered within an election timeout."},
+    {"raft_member_lag_entries", "On the leader: committed entries that the member lacks."},
+    {"store_requests_total", "Store requests that this member admitted."},
+    {"store_watches", "Watches that this member serves."},
+    {"store_compacted_revision", "The revision up to which history is compacted."},
+    {"store_cluster_version", "The cluster version."},
+    {"disk_size_bytes", "Size of the data directory's file system."},
+    {"disk_free_bytes", "Free space on the data directory's file system."},
+    {"disk_trouble", "1 if the disk is full or stalled."},
+    {"disk_sync_ns", "Time to write and sync one batch of the journal."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Monitor::make(wiring.context, wiring.get<mesh::Mesh>(), node::make_monitor_host(wiring.node));
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "monitor", .needs = "event_logs mesh copies", .make = make_module, .metrics = kMetrics};
+
+}  // namespace aspen::monitor

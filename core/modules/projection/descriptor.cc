@@ -1,0 +1,28 @@
+#include "core/module/wiring.h"
+#include "core/modules/projection/folds.h"
+
+namespace aspen::projection {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::fold, module::by_name(crypto::Permission::log_read),
+     module::by_name(crypto::Permission::log_write)},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"folds_open", "Folds and models that this node runs."},
+    {"folds_failed", "Open folds that have stopped with an error."},
+    {"folds_watches", "Open watches of folds and models."},
+    {"folds_queries_total", "Queries of models."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return std::make_unique<Folds>(wiring.context, wiring.get<eventlog::EventLogs>());
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "folds", .needs = "event_logs", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+
+}  // namespace aspen::projection

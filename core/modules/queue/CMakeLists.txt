@@ -1,0 +1,1 @@
+aspen_module(queue aspen_coord TEST_LINKS aspen_modules)

@@ -1,0 +1,41 @@
+#include "core/module/steps/step_kind.h"
+#include "core/module/wiring.h"
+#include "core/modules/queue/protocol.h"
+#include "core/modules/queue/queues.h"
+#include "core/modules/queue/rules.h"
+
+namespace aspen::coord::queue {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::queue, module::by_name(crypto::Permission::coordinate), module::kOnlyLeader},
+};
+
+constexpr coord::StepKind kSteps[] = {
+    {Kind::queue, kQueueRules,
+     versions<Request, Since<3, Open, Delete, Batch, Put, Take, Settle, Redrive, Close, Leave>>},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"queues_workers", "Workers on this node."},
+    {"queues_handlers_running", "Items that this node's workers are handling."},
+    {"queues_ready", "Items that can be taken. Every member reports the same queues."},
+    {"queues_in_flight", "Items taken and not yet acknowledged."},
+    {"queues_dead", "Dead letters."},
+    {"queues_acked_total", "Items acknowledged."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return std::make_unique<Queues>(wiring.context, wiring.get<Client>(), wiring.node.is_member());
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "queues",
+                                            .needs = "coord",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .steps = kSteps,
+                                            .metrics = kMetrics};
+
+}  // namespace aspen::coord::queue

@@ -1,0 +1,31 @@
+#include "core/module/wiring.h"
+#include "core/modules/relay/relays.h"
+
+namespace aspen::relay {
+namespace {
+
+constexpr module::Metric kMetrics[] = {
+    {"relay_known_relays", "Other live nodes that forward packets."},
+    {"relay_home_relays", "Relays through which this node can be reached."},
+    {"relay_relayed_connections", "Connections of this node that go through a relay."},
+    {"relay_forwarded_packets_total", "Packets forwarded for other nodes."},
+    {"relay_forwarded_bytes_total", "Bytes forwarded for other nodes."},
+    {"relay_dropped_packets_total", "Relayed packets dropped over the rate limit or for a full queue."},
+    {"relay_refused_packets_total", "Packets that this node could not or would not forward."},
+    {"relay_invalid_packets_total",
+     "Relay and NAT messages that were malformed, forged or over the hop limit."},
+    {"relay_fallbacks_total", "Moves of a connection to a relay, or to another one."},
+    {"relay_punch_attempts_total", "Attempts at hole punching."},
+    {"relay_punch_successes_total", "Relayed connections that became direct."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Relays::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.node.options().network);
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "relay", .needs = "mesh", .make = make_module, .metrics = kMetrics};
+
+}  // namespace aspen::relay

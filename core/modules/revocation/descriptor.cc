@@ -1,0 +1,26 @@
+#include "core/module/wiring.h"
+#include "core/modules/revocation/revocation_host.h"
+#include "core/modules/revocation/revocations.h"
+
+namespace aspen::revocation {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::revocation, module::kOnlyLeader, module::kOnlyLeader},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"revocation_revoked", "Revoked tickets and nodes."},
+    {"revocation_lists_refused_total", "Revocation lists that could not be verified."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Revocations::make(wiring.context, node::make_revocation_host(wiring.node));
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "revocation", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+
+}  // namespace aspen::revocation

@@ -1,0 +1,37 @@
+#include "core/module/wiring.h"
+#include "core/modules/rpc/rpc.h"
+
+namespace aspen::rpc {
+namespace {
+
+constexpr module::Metric kMetrics[] = {
+    {"rpc_calls_started_total", "Calls that this node made."},
+    {"rpc_calls_failed_total", "Calls of this node that failed."},
+    {"rpc_calls_retried_total", "Calls that this node sent again."},
+    {"rpc_calls_pending", "Calls of this node that have not ended."},
+    {"rpc_streams_open", "Open streaming calls of this node."},
+    {"rpc_services", "Services that this node provides."},
+    {"rpc_requests_started_total", "Requests handed to this node's handlers."},
+    {"rpc_requests_refused_total", "Requests that this node refused."},
+    {"rpc_requests_pending", "Requests that are queued or running."},
+    {"rpc_served_total", "Requests served, by service."},
+    {"rpc_failed_total", "Requests that failed, by service."},
+    {"rpc_active", "Requests in progress, by service."},
+    {"rpc_retries_total", "Attempts that a retry policy added."},
+    {"rpc_hedges_total", "Attempts that hedging added."},
+    {"rpc_ejections_total", "Times that a provider lost its traffic because its calls kept timing out."},
+    {"rpc_breaker_rejections_total", "Calls refused by an open circuit breaker."},
+    {"rpc_shed_total", "Requests refused because of overload."},
+    {"rpc_repeats_total", "Requests recognised as repeats of an earlier one."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Rpc::make(wiring.context, wiring.get<mesh::Mesh>());
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{
+    .name = "rpc", .needs = "mesh", .make = make_module, .metrics = kMetrics};
+
+}  // namespace aspen::rpc

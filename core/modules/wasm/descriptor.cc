@@ -1,0 +1,47 @@
+#include "core/group/platform.h"
+#include "core/kv_service/router.h"
+#include "core/module/wiring.h"
+#include "core/modules/wasm/wasm.h"
+
+namespace aspen::wasm {
+namespace {
+
+UserStore make_user_store(node::Router& router) {
+  const auto get = [&router](rt::Cx& cx, kv::GetRequest request) -> rt::Task<Result<kv::GetReply>> {
+    ASPEN_CO_CHECK(kv::validate_key(request.key));
+    co_return co_await router.get(cx, std::move(request));
+  };
+  const auto write = [&router](rt::Cx& cx, kv::Transaction changes) -> rt::Task<Result<kv::WriteReply>> {
+    ASPEN_CO_CHECK(kv::validate(changes));
+    co_return co_await router.write(cx, {.transaction = std::move(changes)});
+  };
+  return {get, write};
+}
+
+constexpr module::AreaRule kAreas[] = {
+    {module::Area::wasm, module::kAnyTicket, module::kOnlyAdmin},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"wasm_hosts", "WebAssembly pools that this node hosts."},
+    {"wasm_instances", "WebAssembly instances on this node, with daemons and children."},
+    {"wasm_compilations_total", "Modules that this node fetched and compiled."},
+    {"wasm_runs_total", "Jobs, calls and daemons' events that guests ran on this node."},
+    {"wasm_failures_total", "Those of them that failed."},
+    {"wasm_fuel_total", "Fuel that they used."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Wasm::make(wiring.context, wiring.node.modules(), make_user_store(wiring.node.router()),
+                    wiring.node.platform().loop());
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "wasm",
+                                            .needs = "mesh channels rpc blobs coord jobs daemon",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics};
+
+}  // namespace aspen::wasm
