@@ -259,7 +259,7 @@ TEST_F(Hpp, AWorkflowRunsStepsOnceAndCompensatesThem) {
   {
     const aspen::Server worker = node.workflow("trip", [&](aspen::Workflow& flow) {
       const auto undo = [&trace](const aspen::Body& value) { trace += " undo " + value.data; };
-      flow.step("a", [&] { return trace += "a", "1"; }, undo);
+      flow.step("a", [&] { return trace += "a", "1"; }, undo).data = "changed";
       flow.sleep(1ms);
       flow.step("b", [&] { return trace += "b", "2"; }, undo);
       throw aspen::PermanentError("full");
@@ -267,6 +267,33 @@ TEST_F(Hpp, AWorkflowRunsStepsOnceAndCompensatesThem) {
     EXPECT_FALSE(node.jobs_result(node.jobs_submit("trip", {""}).get()[0].id).result());
   }
   EXPECT_EQ(trace, "ab undo 2 undo 1");
+}
+
+TEST_F(Hpp, UnwindingResumesACompensationThatTheProgramBegan) {
+  const aspen::JobsWorker worker = node.jobs_work("saga", {.workflow = true}).get();
+  const std::string id = node.jobs_submit("saga", {""}, false, {.backoff = 1ms}).get()[0].id;
+  const auto run_steps = [&] {
+    const uint64_t token = worker.next().get().at(0).token;
+    for (const std::string name : {"a", "b"}) {
+      const aspen::JobsStep step = worker.step(token, name, true).get();
+      if (!step.recorded) worker.record(token, step.key, name).get();
+    }
+    return token;
+  };
+  uint64_t token = run_steps();
+  EXPECT_EQ(worker.unwind(token, "").get().key, "");
+  worker.fail(token, "full", true);
+
+  token = run_steps();
+  worker.record(token, worker.compensate(token, "1 b").get().key, "").get();
+  worker.fail(token, "interrupted", false);
+
+  token = run_steps();
+  EXPECT_EQ(worker.unwind(token, "1 a").result().error().code, Code::kInvalidArgument);  // not asked for yet
+  EXPECT_EQ(worker.unwind(token, "").get().data, "a");
+  EXPECT_EQ(worker.unwind(token, "1 a").get().key, "");
+  EXPECT_EQ(node.jobs_result(id).result().error().code, Code::kRemoteError);
+  EXPECT_EQ(node.jobs_get(id).get().error, "full");
 }
 
 TEST_F(Hpp, AQueueItemIsRetriedAndThenAcknowledged) {

@@ -113,6 +113,13 @@ void export_jobs_step(capi::RecordStore& store, const aspen::jobs::StepState& fr
   store.set(from.json, to.json);
 }
 
+void export_jobs_compensation(capi::RecordStore& store, const aspen::jobs::Compensation& from,
+                              aspen_jobs_compensation_t& to) {
+  store.set(from.key, to.key);
+  store.set(from.data, to.data, to.data_size);
+  store.set(from.json, to.json);
+}
+
 }  // namespace
 
 struct aspen_jobs_worker : capi::OpenHandle {
@@ -180,7 +187,15 @@ const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op) {
   return capi::record_of<aspen_jobs_step_t>(op);
 }
 
+const aspen_jobs_compensation_t* aspen_op_jobs_compensation(const aspen_op_t* op) {
+  return capi::record_of<aspen_jobs_compensation_t>(op);
+}
+
 void aspen_jobs_options_init(aspen_jobs_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
+void aspen_jobs_unwind_options_init(aspen_jobs_unwind_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
 
@@ -448,4 +463,15 @@ int32_t aspen_jobs_worker_sleep(aspen_jobs_worker_t* jobs_worker, uint64_t token
   return in.submit(&aspen::jobs::Jobs::sleep,
                    std::tuple{in.handle_id(), token, in.duration("duration_ns", duration_ns)},
                    &export_jobs_step);
+}
+
+int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uint64_t token, const char* compensated,
+                                 const aspen_jobs_unwind_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
+  capi::ModuleCall in({.name = "jobs_worker_unwind", .blocks = true, .uncounted = true}, jobs_worker, queue,
+                      tag, op);
+  in.options(options);
+  return in.submit(&aspen::jobs::Jobs::unwind,
+                   std::tuple{in.handle_id(), token, in.text("compensated", compensated)},
+                   &export_jobs_compensation);
 }

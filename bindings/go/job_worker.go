@@ -49,12 +49,7 @@ func (a *JobAttempt) Log(text string) { _ = apiJobsWorkerLog(a.handle, a.token, 
 // one goroutine.
 type Workflow struct {
 	*JobAttempt
-	compensations []compensation
-}
-
-type compensation struct {
-	key  string
-	undo func() error
+	compensations map[string]func(Body) error // by the step's key
 }
 
 func unlessStopped(step apiJobsStep, err error) (apiJobsStep, error) {
@@ -70,6 +65,15 @@ func Step[T any](flow *Workflow, name string, run func() (T, error), compensate 
 	// Not the handler's context: a step that has run must be recorded even after a cancellation.
 	ctx := context.Background()
 	step, err := unlessStopped(apiJobsWorkerStep(ctx, flow.handle, flow.token, name, compensate != nil))
+	if err == nil && compensate != nil {
+		flow.compensations[step.key] = func(body Body) error {
+			var recorded T
+			if err := body.Decode(&recorded); err != nil {
+				return err
+			}
+			return compensate(recorded)
+		}
+	}
 	body := Body{step.data, step.json}
 	if err == nil && !step.recorded {
 		var fresh T
@@ -83,9 +87,6 @@ func Step[T any](flow *Workflow, name string, run func() (T, error), compensate 
 	if err == nil {
 		err = body.Decode(&value)
 	}
-	if err == nil && compensate != nil {
-		flow.compensations = append(flow.compensations, compensation{step.key, func() error { return compensate(value) }})
-	}
 	return value, err
 }
 
@@ -96,20 +97,27 @@ func (w *Workflow) Sleep(duration time.Duration) error {
 	return err
 }
 
-func (w *Workflow) compensate() error {
-	ctx := context.Background()
-	for i := len(w.compensations) - 1; i >= 0; i-- {
-		step, err := unlessStopped(apiJobsWorkerCompensate(ctx, w.handle, w.token, w.compensations[i].key))
-		if err == nil && !step.recorded {
-			if err = w.compensations[i].undo(); err == nil {
-				err = apiJobsWorkerRecord(ctx, w.handle, w.token, step.key, nil, false)
-			}
+// run calls handler, and then the compensations that the engine asks for.
+func (w *Workflow) run(ctx context.Context, handler func(context.Context, *Workflow) (any, error)) (_ any, err error) {
+	defer func() {
+		if failure := w.unwind(); failure != nil {
+			_, err = recover(), failure // it replaces the handler's panic too
 		}
-		if err != nil {
+	}()
+	return handler(ctx, w)
+}
+
+func (w *Workflow) unwind() error {
+	for done := ""; ; {
+		next, err := apiJobsWorkerUnwind(context.Background(), w.handle, w.token, done)
+		if err != nil || next.key == "" {
 			return err
 		}
+		if err := w.compensations[next.key](Body{next.data, next.json}); err != nil {
+			return err
+		}
+		done = next.key
 	}
-	return nil
 }
 
 // Worker starts calling handler, whose value is the job's result. An error or a panic fails the attempt. The worker
@@ -119,9 +127,7 @@ func (j *Jobs) Worker(ctx context.Context, kind string, o JobWorkerOptions,
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
-	return j.work(ctx, kind, o, false, func(ctx context.Context, attempt *JobAttempt, _ bool) (any, error) {
-		return handler(ctx, attempt)
-	})
+	return j.work(ctx, kind, o, false, handler)
 }
 
 // Workflow is like Worker, for a handler whose steps are recorded.
@@ -130,20 +136,12 @@ func (j *Jobs) Workflow(ctx context.Context, kind string, o JobWorkerOptions,
 	if handler == nil {
 		return nil, localError(ErrInvalidArgument, "the handler is nil")
 	}
-	return j.work(ctx, kind, o, true, func(ctx context.Context, attempt *JobAttempt, compensating bool) (any, error) {
-		flow := &Workflow{JobAttempt: attempt}
-		if !compensating {
-			return handler(ctx, flow)
-		}
-		contain(func() error { // the replay ends where the workflow failed
-			_, err := handler(ctx, flow)
-			return err
-		}, func(string) {})
-		return nil, flow.compensate()
+	return j.work(ctx, kind, o, true, func(ctx context.Context, attempt *JobAttempt) (any, error) {
+		return (&Workflow{attempt, map[string]func(Body) error{}}).run(ctx, handler)
 	})
 }
 
-type jobHandler func(ctx context.Context, attempt *JobAttempt, compensating bool) (any, error)
+type jobHandler func(ctx context.Context, attempt *JobAttempt) (any, error)
 
 func (j *Jobs) work(ctx context.Context, kind string, o JobWorkerOptions, workflow bool,
 	run jobHandler) (*Worker, error) {
@@ -179,7 +177,7 @@ func answerJob(ctx context.Context, handle *apiJobsWorker, r apiJobsRequest, run
 	var permanent *PermanentError
 	contain(func() error {
 		attempt := &JobAttempt{r.id, Body{r.payload, r.json}, r.attempt, jobTime(r.tickMs), handle, r.token}
-		result, err := run(ctx, attempt, r.compensating)
+		result, err := run(ctx, attempt)
 		if err != nil {
 			errors.As(err, &permanent)
 			return err

@@ -239,6 +239,21 @@ func apiCopyJobsStep(from *C.aspen_jobs_step_t) apiJobsStep {
 	}
 }
 
+// The compensation that a workflow runs next.
+type apiJobsCompensation struct {
+	key  string
+	data []byte
+	json bool
+}
+
+func apiCopyJobsCompensation(from *C.aspen_jobs_compensation_t) apiJobsCompensation {
+	return apiJobsCompensation{
+		C.GoString(from.key),
+		apiBytes(from.data, from.data_size),
+		apiBool(from.json),
+	}
+}
+
 // Receives jobs of one kind. After it is closed, the attempts already received can still be answered.
 // Only its finalizer frees it, so close may race with any call.
 type apiJobsWorker struct {
@@ -674,7 +689,8 @@ func apiJobsWorkerStep(ctx context.Context, handle *apiJobsWorker, token uint64,
 	return apiCopyJobsStep(C.aspen_op_jobs_step(op.result.op)), nil
 }
 
-// apiJobsWorkerCompensate begins the compensation of the step `key`, which is a step too.
+// apiJobsWorkerCompensate begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind
+// also chooses and records it.
 func apiJobsWorkerCompensate(ctx context.Context, handle *apiJobsWorker, token uint64, key string) (result apiJobsStep, err error) {
 	var in apiInputs
 	defer in.release(handle)
@@ -726,4 +742,24 @@ func apiJobsWorkerSleep(ctx context.Context, handle *apiJobsWorker, token uint64
 	}
 	defer op.free()
 	return apiCopyJobsStep(C.aspen_op_jobs_step(op.result.op)), nil
+}
+
+// apiJobsWorkerUnwind asks for the next compensation. Call it with an empty `compensated` when the
+// workflow's function has ended in any way, and again with the key of each compensation that succeeds,
+// which records it. If one fails, fail the attempt. After the last one the engine answers a compensating
+// attempt itself, so the function's outcome is ignored.
+func apiJobsWorkerUnwind(ctx context.Context, handle *apiJobsWorker, token uint64, compensated string) (result apiJobsCompensation, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cToken := C.uint64_t(token)
+	cCompensated := in.text("compensated", compensated)
+	options := C.aspen_jobs_unwind_options_t{struct_size: C.sizeof_aspen_jobs_unwind_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_jobs_worker_unwind(handle.pointer, cToken, cCompensated, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyJobsCompensation(C.aspen_op_jobs_compensation(op.result.op)), nil
 }

@@ -3,6 +3,7 @@ package aspen
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 )
@@ -56,5 +57,21 @@ func TestWorkflowResumesAfterASleepAndCompensatesInReverse(t *testing.T) {
 		wantCode(t, must(client.Jobs().Submit(ctx, "trip", nil)).Result(ctx, nil), ErrRemote)
 		wantEqual(t, len(calls), 4)
 		wantEqual(t, []string{<-calls, <-calls, <-calls, <-calls}, []string{"flight", "hotel", "no hotel", "no flight"})
+	})
+}
+
+func TestCompensationGetsTheRecordedValueAndItsFailureIsReported(t *testing.T) {
+	everywhere(t, func(t *testing.T, client, host *Node) {
+		ctx := background(t)
+		must(host.Jobs().Workflow(ctx, "trip", JobWorkerOptions{}, func(_ context.Context, flow *Workflow) (any, error) {
+			book := func() ([]string, error) { return []string{"flight"}, nil }
+			must(Step(flow, "book", book, func(value []string) error { return errors.New(value[0]) }))[0] = "changed"
+			panic("no car")
+		}))
+		once := SubmitOptions{JobOptions: JobOptions{AttemptsMax: 1}}
+		err := must(client.Jobs().SubmitWith(ctx, "trip", nil, once)).Result(ctx, nil)
+		wantCode(t, err, ErrRemote)
+		_, cause, _ := strings.Cut(err.Error(), "compensation failed: ")
+		wantEqual(t, cause, "error: flight; it began because: panic: no car")
 	})
 }

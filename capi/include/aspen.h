@@ -3501,7 +3501,7 @@ typedef struct aspen_jobs_request {
   size_t payload_size;
   uint8_t json;
   uint32_t attempt;     /* from 1 */
-  uint8_t compensating; /* replay the workflow, then compensate its steps, last first */
+  uint8_t compensating; /* the workflow is replayed only to compensate its steps */
   int64_t tick_ms;      /* the tick for which a schedule submitted it */
 } aspen_jobs_request_t;
 ASPEN_API const aspen_jobs_request_t* const* aspen_op_jobs_request_list(const aspen_op_t* op, size_t* count);
@@ -3516,6 +3516,15 @@ typedef struct aspen_jobs_step {
   uint8_t json;
 } aspen_jobs_step_t;
 ASPEN_API const aspen_jobs_step_t* aspen_op_jobs_step(const aspen_op_t* op);
+
+/* The compensation that a workflow runs next. */
+typedef struct aspen_jobs_compensation {
+  const char* key;  /* of the step to compensate; empty: none, so answer the attempt */
+  const void* data; /* the step's recorded value */
+  size_t data_size;
+  uint8_t json;
+} aspen_jobs_compensation_t;
+ASPEN_API const aspen_jobs_compensation_t* aspen_op_jobs_compensation(const aspen_op_t* op);
 
 /* Receives jobs of one kind. After it is closed, the attempts already received can still be answered. */
 typedef struct aspen_jobs_worker aspen_jobs_worker_t;
@@ -3701,7 +3710,8 @@ ASPEN_API int32_t aspen_jobs_worker_step(aspen_jobs_worker_t* jobs_worker, uint6
                                          uint8_t compensable, const aspen_jobs_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Begins the compensation of the step `key`, which is a step too. Result: aspen_op_jobs_step. */
+/* Begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind also chooses and records
+ * it. Result: aspen_op_jobs_step. */
 ASPEN_API int32_t aspen_jobs_worker_compensate(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                                const char* key, const aspen_jobs_options_t* options,
                                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
@@ -3717,6 +3727,21 @@ ASPEN_API int32_t aspen_jobs_worker_record(aspen_jobs_worker_t* jobs_worker, uin
 ASPEN_API int32_t aspen_jobs_worker_sleep(aspen_jobs_worker_t* jobs_worker, uint64_t token,
                                           int64_t duration_ns, const aspen_jobs_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_jobs_unwind_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_jobs_unwind_options_t;
+ASPEN_API void aspen_jobs_unwind_options_init(aspen_jobs_unwind_options_t* options, size_t struct_size);
+
+/* Asks for the next compensation. Call it with an empty `compensated` when the workflow's function has
+ * ended in any way, and again with the key of each compensation that succeeds, which records it. If one
+ * fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so the
+ * function's outcome is ignored. Result: aspen_op_jobs_compensation. Errors: FENCED. */
+ASPEN_API int32_t aspen_jobs_worker_unwind(aspen_jobs_worker_t* jobs_worker, uint64_t token,
+                                           const char* compensated,
+                                           const aspen_jobs_unwind_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
 
 /* ---- Locks, elections and barriers ------------------------------------------------------------------ */
 

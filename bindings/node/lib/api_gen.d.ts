@@ -1704,7 +1704,7 @@ export interface JobsRequest {
   json: boolean;
   /** from 1 */
   attempt: number;
-  /** replay the workflow, then compensate its steps, last first */
+  /** the workflow is replayed only to compensate its steps */
   compensating: boolean;
   /** the tick for which a schedule submitted it */
   tickMs: bigint;
@@ -1718,6 +1718,15 @@ export interface JobsStep {
   stop: boolean;
   /** continue with `data` */
   recorded: boolean;
+  data: Buffer;
+  json: boolean;
+}
+
+/** The compensation that a workflow runs next. */
+export interface JobsCompensation {
+  /** of the step to compensate; empty: none, so answer the attempt */
+  key: string;
+  /** the step's recorded value */
   data: Buffer;
   json: boolean;
 }
@@ -1833,7 +1842,8 @@ export function jobsWorkerStep(
   jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, name: string, compensable: boolean,
 ): Promise<JobsStep>;
 
-/** Begins the compensation of the step `key`, which is a step too. */
+/** Begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind also chooses and records
+ * it. */
 export function jobsWorkerCompensate(
   jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, key: string,
 ): Promise<JobsStep>;
@@ -1847,6 +1857,14 @@ export function jobsWorkerRecord(
 export function jobsWorkerSleep(
   jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, durationNs: number,
 ): Promise<JobsStep>;
+
+/** Asks for the next compensation. Call it with an empty `compensated` when the workflow's function has
+ * ended in any way, and again with the key of each compensation that succeeds, which records it. If one
+ * fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so the
+ * function's outcome is ignored. */
+export function jobsWorkerUnwind(
+  jobsWorker: JobsWorkerHandle, tag: number, timeoutNs: number, token: bigint, compensated: string,
+): Promise<JobsCompensation>;
 
 /** A lock, permits of a semaphore, or a leadership. Closing it releases it in the background. */
 export interface HeldHandle { readonly opaque: 'held' }

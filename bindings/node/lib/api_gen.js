@@ -1302,6 +1302,19 @@ function readJobsStep(flat) {
   return records[0];
 }
 
+/** @param {unknown[]} flat */
+function readJobsCompensation(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      key: flat[at + 0],
+      data: flat[at + 1],
+      json: flat[at + 2],
+    });
+  }
+  return records[0];
+}
+
 exports.jobsWorkerClose = native.jobsWorkerClose;
 /** @param {unknown[]} args */
 exports.jobsSubmit = (...args) => native.jobsSubmit(...args).then(readJobsSubmittedList);
@@ -1341,6 +1354,8 @@ exports.jobsWorkerCompensate = (...args) => native.jobsWorkerCompensate(...args)
 exports.jobsWorkerRecord = native.jobsWorkerRecord;
 /** @param {unknown[]} args */
 exports.jobsWorkerSleep = (...args) => native.jobsWorkerSleep(...args).then(readJobsStep);
+/** @param {unknown[]} args */
+exports.jobsWorkerUnwind = (...args) => native.jobsWorkerUnwind(...args).then(readJobsCompensation);
 
 /** @param {unknown[]} flat */
 function readHeldState(flat) {

@@ -42,8 +42,8 @@ class Attempt {
   #handle;
   #token;
   #controller;
-  /** @type {[key: string, undo: () => unknown][]} */
-  #compensations = [];
+  /** @type {Map<string, Function>} */
+  #compensations = new Map();
 
   /**
    * @param {api.JobsWorkerHandle} handle
@@ -81,14 +81,13 @@ class Attempt {
     }
     const step = await unlessStopped(
       invoke(api.jobsWorkerStep, this.#handle, {}, this.#token, text(name, 'name'), compensate !== undefined));
+    if (compensate) this.#compensations.set(step.key, compensate);
     if (!step.recorded) {
       const [data, json] = encodeValue(await run());
       Object.assign(step, { data: Buffer.from(data), json });
       await invoke(api.jobsWorkerRecord, this.#handle, {}, this.#token, step.key, data, json);
     }
-    const value = () => /** @type {never} */ (decodeValue(step));
-    if (compensate) this.#compensations.push([step.key, () => compensate(value())]);
-    return value();
+    return /** @type {never} */ (decodeValue(step));
   }
 
   /** @type {aspen.Workflow['sleep']} */
@@ -98,13 +97,15 @@ class Attempt {
     await unlessStopped(invoke(api.jobsWorkerSleep, this.#handle, {}, this.#token, durationNs));
   }
 
-  /** @type {(attempt: Attempt) => Promise<void>} */
-  static async compensate(attempt) {
-    for (const [key, undo] of attempt.#compensations.reverse()) {
-      const step = await unlessStopped(invoke(api.jobsWorkerCompensate, attempt.#handle, {}, attempt.#token, key));
-      if (step.recorded) continue;
-      await undo();
-      await invoke(api.jobsWorkerRecord, attempt.#handle, {}, attempt.#token, step.key, new Uint8Array(), false);
+  /**
+   * Runs the compensations that the engine asks for.
+   * @param {Attempt} attempt
+   */
+  static async unwind(attempt) {
+    const ask = (done = '') => invoke(api.jobsWorkerUnwind, attempt.#handle, {}, attempt.#token, done);
+    for (let next = await ask(); next.key; next = await ask(next.key)) {
+      const compensate = /** @type {Function} */ (attempt.#compensations.get(next.key));
+      await compensate(decodeValue(next));
     }
   }
 }
@@ -113,6 +114,7 @@ class Attempt {
 class JobWorker {
   #handle;
   #handler;
+  #workflow;
   #ended;
   /** @type {Map<bigint, AbortController>} */
   #running = new Map();
@@ -122,10 +124,12 @@ class JobWorker {
    * @param {string} kind
    * @param {api.JobsWorkerHandle} handle
    * @param {aspen.WorkflowHandler} handler
+   * @param {boolean} workflow
    */
-  constructor(owner, kind, handle, handler) {
+  constructor(owner, kind, handle, handler, workflow) {
     this.#handle = handle;
     this.#handler = handler;
+    this.#workflow = workflow;
     const fetch = () => invoke(api.jobsWorkerNext, handle, {});
     this.#ended = receive(owner, `the worker of job kind ${kind}`, fetch,
       (request) => (request.cancel ? this.#running.get(request.token)?.abort() : this.#run(request)))
@@ -143,8 +147,7 @@ class JobWorker {
     const handle = async () => this.#handler.call(undefined, decodeValue(payload), attempt);
     this.#running.set(request.token, controller);
     try {
-      if (request.compensating) await handle().catch(() => {});  // the replay ends where the workflow failed
-      const result = await (request.compensating ? Attempt.compensate(attempt) : handle());
+      const result = await (this.#workflow ? handle().finally(() => Attempt.unwind(attempt)) : handle());
       api.jobsWorkerSucceed(this.#handle, request.token, ...encodeValue(result));
     } catch (error) {
       api.jobsWorkerFail(this.#handle, request.token, describe(error), error instanceof PermanentError);

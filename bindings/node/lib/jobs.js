@@ -165,7 +165,7 @@ class Jobs {
     const { concurrency, leaseMs, tags, ...call } = knownOptions(options, 'concurrency', 'leaseMs', 'tags');
     const handle = await invoke(api.jobsWork, this.#owner.handle, call, text(kind, 'kind'),
       count32(concurrency, 'concurrency'), nanoseconds(leaseMs, 'leaseMs'), tagList(tags), workflow);
-    return new JobWorker(this.#owner, kind, handle, handler);
+    return new JobWorker(this.#owner, kind, handle, handler, workflow);
   }
 
   /** @type {aspen.Jobs['schedule']} */

@@ -3196,6 +3196,12 @@ void flatten_jobs_step(FlatArray& to, const aspen_jobs_step_t& from) {
   to.add(from.json);
 }
 
+void flatten_jobs_compensation(FlatArray& to, const aspen_jobs_compensation_t& from) {
+  to.add(from.key);
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+}
+
 Napi::Value jobs_submit(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -3663,6 +3669,24 @@ Napi::Value jobs_worker_sleep(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_record<aspen_op_jobs_step, flatten_jobs_step>, start);
+}
+
+Napi::Value jobs_worker_unwind(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_jobs_worker_t>("jobsWorker");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_token = in.bigint("token");
+  const auto c_compensated = in.text("compensated");
+  if (!in.valid()) return in.throw_error();
+  aspen_jobs_unwind_options_t options;
+  aspen_jobs_unwind_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_jobs_worker_unwind(handle, c_token, c_compensated, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_record<aspen_op_jobs_compensation, flatten_jobs_compensation>, start);
 }
 
 void flatten_held_state(FlatArray& to, const aspen_held_state_t& from) {
@@ -5556,6 +5580,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "jobsWorkerCompensate", jobs_worker_compensate);
   add_function(exports, "jobsWorkerRecord", jobs_worker_record);
   add_function(exports, "jobsWorkerSleep", jobs_worker_sleep);
+  add_function(exports, "jobsWorkerUnwind", jobs_worker_unwind);
   add_function(exports, "jobsWorkerClose", close_handle<aspen_jobs_worker_t, aspen_jobs_worker_close>);
   add_function(exports, "lockAcquire", lock_acquire);
   add_function(exports, "semaphoreAcquire", semaphore_acquire);

@@ -43,6 +43,16 @@ test('a workflow resumes after a sleep and compensates in reverse', async (t) =>
   assert.deepEqual(calls, ['flight', 'hotel', 2, 1]);
 });
 
+test('a compensation gets the recorded value, and its failure is reported', async (t) => {
+  const { jobs } = await embedded(t);
+  await jobs.workflow('trip', async (_, flow) => {
+    const refuse = (value) => Promise.reject(new aspen.PermanentError(`cannot cancel ${value}.`));
+    (await flow.step('book', () => ['flight'], refuse))[0] = 'changed';
+    throw new aspen.PermanentError('no car');
+  });
+  await assert.rejects((await jobs.submit('trip')).result(), /compensation failed: .*cannot cancel flight\..*no car/s);
+});
+
 test('schedules and hooks are listed and removed', async (t) => {
   const { jobs } = await embedded(t);
   await jobs.schedule('report', null, { cron: '0 9 * * mon', timeZone: 'Asia/Tokyo' });

@@ -1539,6 +1539,9 @@ def read_jobs_request_list(op: Op, /) -> list[tuple[int, bool, str, bytes, bool,
 def read_jobs_step(op: Op, /) -> tuple[str, bool, bool, bytes, bool]:
     """(key, stop, recorded, data, json)"""
 
+def read_jobs_compensation(op: Op, /) -> tuple[str, bytes, bool]:
+    """(key, data, json)"""
+
 def jobs_submit(
     node: Node, kind: str, payloads: list[bytes], json: bool, priority: int, tags: list[str], attempts_max: int, backoff_ns: int, attempt_timeout_ns: int, retention_ns: int, delay_ns: int, dedup_id: str, after: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -1660,7 +1663,8 @@ def jobs_worker_step(
 def jobs_worker_compensate(
     jobs_worker: JobsWorker, token: int, key: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Begins the compensation of the step `key`, which is a step too. Result: read_jobs_step."""
+    """Begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind also chooses and
+    records it. Result: read_jobs_step."""
 
 def jobs_worker_record(
     jobs_worker: JobsWorker, token: int, key: str, value: bytes, json: bool, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1672,6 +1676,14 @@ def jobs_worker_sleep(
 ) -> Op:
     """A step that ends the attempt, and starts another after the duration. There it is `recorded`.
     Result: read_jobs_step."""
+
+def jobs_worker_unwind(
+    jobs_worker: JobsWorker, token: int, compensated: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Asks for the next compensation. Call it with an empty `compensated` when the workflow's function
+    has ended in any way, and again with the key of each compensation that succeeds, which records it. If
+    one fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so
+    the function's outcome is ignored. Result: read_jobs_compensation."""
 
 class Held:
     """A lock, permits of a semaphore, or a leadership. Closing it releases it in the background."""

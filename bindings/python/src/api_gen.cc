@@ -2487,6 +2487,10 @@ py::tuple jobs_step_tuple(const aspen_jobs_step_t& from) {
                         to_python(from.data, from.data_size), to_python(from.json));
 }
 
+py::tuple jobs_compensation_tuple(const aspen_jobs_compensation_t& from) {
+  return py::make_tuple(to_python(from.key), to_python(from.data, from.data_size), to_python(from.json));
+}
+
 Op jobs_submit(Node& node, const py::str& kind, const std::vector<py::bytes>& payloads, bool json,
                int64_t priority, const std::vector<py::str>& tags, uint32_t attempts_max, int64_t backoff_ns,
                int64_t attempt_timeout_ns, int64_t retention_ns, int64_t delay_ns, const py::str& dedup_id,
@@ -2854,6 +2858,20 @@ Op jobs_worker_sleep(JobsWorker& jobs_worker, uint64_t token, int64_t duration_n
   const int32_t status = aspen_jobs_worker_sleep(jobs_worker.get(), c_token, c_duration_ns, &options,
                                                  queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_jobs_worker_sleep");
+}
+
+Op jobs_worker_unwind(JobsWorker& jobs_worker, uint64_t token, const py::str& compensated, int64_t timeout_ns,
+                      Queue* queue, uint64_t tag) {
+  const auto c_token = token;
+  const auto c_compensated = c_text("compensated", compensated);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_jobs_unwind_options_t options;
+  aspen_jobs_unwind_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_jobs_worker_unwind(jobs_worker.get(), c_token, c_compensated, &options,
+                                                  queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_jobs_worker_unwind");
 }
 
 using Held = Handle<aspen_held_t, aspen_held_free>;
@@ -4503,6 +4521,7 @@ void bind_api(py::module_& module) {
   module.def("read_jobs_hook_info_list", &read_records<aspen_op_jobs_hook_info_list, jobs_hook_info_tuple>);
   module.def("read_jobs_request_list", &read_records<aspen_op_jobs_request_list, jobs_request_tuple>);
   module.def("read_jobs_step", &read_record<aspen_op_jobs_step, jobs_step_tuple>);
+  module.def("read_jobs_compensation", &read_record<aspen_op_jobs_compensation, jobs_compensation_tuple>);
   module.def("jobs_submit", &jobs_submit);
   module.def("jobs_result", &jobs_result);
   module.def("jobs_cancel", &jobs_cancel);
@@ -4527,6 +4546,7 @@ void bind_api(py::module_& module) {
   module.def("jobs_worker_compensate", &jobs_worker_compensate);
   module.def("jobs_worker_record", &jobs_worker_record);
   module.def("jobs_worker_sleep", &jobs_worker_sleep);
+  module.def("jobs_worker_unwind", &jobs_worker_unwind);
   bind_handle<Held, aspen_op_take_held, aspen_held_close>(module, "Held", "take_held");
   bind_handle<LeaderWatch, aspen_op_take_leader_watch, aspen_leader_watch_close>(module, "LeaderWatch",
                                                                                  "take_leader_watch");

@@ -87,6 +87,24 @@ def test_a_workflow_resumes_after_sleeps_and_compensates_in_reverse(embedded):
         assert embedded.jobs.submit("trip", False, attempts_max=1).result(WAIT) == "booked"
 
 
+def test_a_compensation_gets_the_recorded_value_and_only_a_failed_one_is_repeated(embedded):
+    calls = []
+
+    def undo(value):
+        calls.append(value)
+        if len(calls) == 2:
+            raise ValueError("later")
+
+    def trip(_, flow):
+        for name in "flight", "hotel":
+            flow.step(name, lambda name: [name], name, compensate=undo).append("changed")
+        raise aspen.PermanentError("no car")
+
+    with embedded.jobs.workflow("trip", trip), pytest.raises(aspen.RemoteError, match="attempts: PermanentError"):
+        embedded.jobs.submit("trip", backoff=0).result(WAIT)
+    assert calls == [["hotel"], ["flight"], ["flight"]]
+
+
 def test_async_handlers_are_cancelled_and_async_workflows_compensated(tmp_path):
     async def main():
         started, events = asyncio.Queue(), []

@@ -1,6 +1,9 @@
 // Functions as the workers of jobs and workflows (Node::work, Node::workflow).
 #pragma once
 
+#include <exception>
+#include <map>
+
 #include "service.hpp"
 
 namespace aspen::inline v1 {
@@ -44,49 +47,43 @@ class Workflow : public Job {
   template <class Run>
   Body step(std::string_view name, Run run, Compensation compensate = {}) {
     const JobsStep begun = unless_stopped(worker_.step(token, name, compensate != nullptr).get());
-    Body value = RpcBody{begun.data, begun.json ? Encoding::kJson : Encoding::kRaw};
-    if (!begun.recorded) {
-      value = detail::returned_body(std::move(run)).value_or(Body());
-      worker_.record(token, begun.key, value.data, value.encoding == Encoding::kJson).get();
-    }
-    if (compensate) undos_.push_back({begun.key, value, std::move(compensate)});
+    if (compensate) compensations_[begun.key] = std::move(compensate);
+    if (begun.recorded) return body_of(begun);
+    Body value = detail::returned_body(std::move(run)).value_or(Body());
+    worker_.record(token, begun.key, value.data, value.encoding == Encoding::kJson).get();
     return value;
   }
 
   // Frees the worker. After `duration` any worker runs the handler again, and there this returns.
   void sleep(Duration duration) { unless_stopped(worker_.sleep(token, duration).get()); }
 
-  // Runs the handler, or replays it and compensates its steps, last first.
+  // Runs the handler, and then the compensations that the engine asks for.
   template <class Handler>
   std::optional<Body> run(Handler& handler) {
-    if (!compensating) return detail::returned_body([&] { return handler(*this); });
+    std::optional<Body> result;
+    std::exception_ptr failure;
     try {
-      handler(*this);
+      result = detail::returned_body([&] { return handler(*this); });
     } catch (...) {
-      // The replay ends where the workflow failed.
+      failure = std::current_exception();
     }
-    for (auto undo = undos_.rbegin(); undo != undos_.rend(); ++undo) {
-      const JobsStep begun = unless_stopped(worker_.compensate(token, undo->key).get());
-      if (begun.recorded) continue;
-      undo->compensate(undo->value);
-      worker_.record(token, begun.key, "").get();
-    }
-    return std::nullopt;
+    for (JobsCompensation next; !(next = worker_.unwind(token, next.key).get()).key.empty();)
+      compensations_.at(next.key)(body_of(next));
+    if (failure) std::rethrow_exception(failure);
+    return result;
   }
 
  private:
-  struct Undo {
-    std::string key;
-    Body value;
-    Compensation compensate;
-  };
+  static Body body_of(const auto& value) {
+    return RpcBody{value.data, value.json ? Encoding::kJson : Encoding::kRaw};
+  }
 
   static JobsStep unless_stopped(JobsStep step) {
     if (step.stop) throw Suspended();
     return step;
   }
 
-  std::vector<Undo> undos_;
+  std::map<std::string, Compensation> compensations_;  // by the step's key
 };
 
 namespace detail {

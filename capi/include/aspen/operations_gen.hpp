@@ -2088,7 +2088,7 @@ struct JobsRequest {
   std::string payload{};
   bool json{};
   uint32_t attempt{};   // from 1
-  bool compensating{};  // replay the workflow, then compensate its steps, last first
+  bool compensating{};  // the workflow is replayed only to compensate its steps
   int64_t tick_ms{};    // the tick for which a schedule submitted it
 };
 
@@ -2125,10 +2125,34 @@ struct detail::From<JobsStep> {
   static JobsStep read(aspen_op_t* op) { return convert(*aspen_op_jobs_step(op)); }
 };
 
+// The compensation that a workflow runs next.
+struct JobsCompensation {
+  std::string key{};   // of the step to compensate; empty: none, so answer the attempt
+  std::string data{};  // the step's recorded value
+  bool json{};
+};
+
+template <>
+struct detail::From<JobsCompensation> {
+  static JobsCompensation convert(const aspen_jobs_compensation_t& c) {
+    return {c.key, to_bytes(c.data, c.data_size), static_cast<bool>(c.json)};
+  }
+  static JobsCompensation read(aspen_op_t* op) { return convert(*aspen_op_jobs_compensation(op)); }
+};
+
 namespace detail {
 inline aspen_jobs_options_t jobs_options(Arguments&, const Options& options) {
   aspen_jobs_options_t c;
   aspen_jobs_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
+namespace detail {
+inline aspen_jobs_unwind_options_t jobs_unwind_options(Arguments&, const Options& options) {
+  aspen_jobs_unwind_options_t c;
+  aspen_jobs_unwind_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   return c;
 }
@@ -3816,7 +3840,8 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     });
   }
 
-  // Begins the compensation of the step `key`, which is a step too.
+  // Begins the compensation of the step `key` as a step. aspen_jobs_worker_unwind also chooses and records
+  // it.
   Op<JobsStep> compensate(uint64_t token, std::string_view key, const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::jobs_options(in, options);
@@ -3839,6 +3864,18 @@ class JobsWorker : public detail::Handle<aspen_jobs_worker_t, aspen_jobs_worker_
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::jobs_options(in, options);
       return aspen_jobs_worker_sleep(handle(), token, duration.count(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Asks for the next compensation. Call it with an empty `compensated` when the workflow's function has
+  // ended in any way, and again with the key of each compensation that succeeds, which records it. If one
+  // fails, fail the attempt. After the last one the engine answers a compensating attempt itself, so the
+  // function's outcome is ignored. Errors: FENCED.
+  Op<JobsCompensation> unwind(uint64_t token, std::string_view compensated,
+                              const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::jobs_unwind_options(in, options);
+      return aspen_jobs_worker_unwind(handle(), token, in.text(compensated), &c, nullptr, 0, op);
     });
   }
 };

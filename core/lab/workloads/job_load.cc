@@ -1,7 +1,5 @@
 #include "core/lab/workloads/job_load.h"
 
-#include <ranges>
-
 namespace aspen::lab {
 namespace {
 
@@ -149,29 +147,28 @@ rt::Task<Result<jobs::Value>> JobLoad::run_job(rt::Cx& cx, Visit at, jobs::Assig
   co_return jobs::Value{fmt::format("{} {}", index, job.request.attempt)};
 }
 
-rt::Task<Result<bool>> JobLoad::run_step(rt::Cx& cx, Visit at, const jobs::Assignment& job,
-                                         jobs::StepState step, std::string name) {
-  if (at.dead() || step.stop || step.recorded) co_return !at.dead() && step.recorded;
+rt::Task<Result<>> JobLoad::run_step(rt::Cx& cx, Visit at, const jobs::Assignment& job, std::string name,
+                                     module::Ordered<> record) {
   Sent& sent = sent_[std::stoul(job.request.payload)];
   // An attempt that has been superseded may run a step until it learns that, but cannot record it.
   const bool repeated = sent.recorded.contains(name);
   sent.ran.insert(name);
   ASPEN_CO_CHECK(co_await cx.sleep(at.random.exponential(20 * kMillisecond)));
   if (at.dead() || at.random.chance(0.1)) co_return fail(Code::IO, "the step failed");
-  ASPEN_CO_CHECK(co_await job.jobs.record_step(job.worker, job.request.token, step.key, name, false)(cx));
-  if (at.dead()) co_return false;
+  ASPEN_CO_CHECK(co_await record(cx));
+  if (at.dead()) co_return fail(Code::IO, "the node has ended");
   if (repeated)
     world_.violate("steps once",
                    fmt::format("step {} of {} ran after it was recorded", name, job.request.id));
   sent.recorded.insert(name);
-  co_return true;
+  co_return Result<>();
 }
 
 rt::Task<Result<jobs::Value>> JobLoad::run_workflow(rt::Cx& cx, Visit at, jobs::Assignment job) {
   if (at.dead()) co_return jobs::Value();
   const size_t index = on_start(job.request);
   const uint64_t worker = job.worker, token = job.request.token;
-  std::vector<std::pair<std::string, std::string>> done;  // keys and names
+  size_t passed = 0;
   for (const std::string name : kSteps) {
     if (name == "c") {
       ASPEN_CO_TRY(const jobs::StepState slept,
@@ -180,22 +177,28 @@ rt::Task<Result<jobs::Value>> JobLoad::run_workflow(rt::Cx& cx, Visit at, jobs::
     }
     ASPEN_CO_TRY(const jobs::StepState step, co_await job.jobs.begin_step(worker, token, name, true)(cx));
     at.random = Random(at.random.next());
-    ASPEN_CO_TRY(const bool passed, co_await run_step(cx, at, job, step, name));
-    if (!passed) break;
-    done.emplace_back(step.key, name);
+    if (step.stop || at.dead()) break;
+    const auto record = [&](rt::Cx& task) -> rt::Task<Result<>> {
+      co_return co_await job.jobs.record_step(worker, token, step.key, name, false)(task);
+    };
+    if (!step.recorded) ASPEN_CO_CHECK(co_await run_step(cx, at, job, name, record));
+    ++passed;
   }
   if (at.dead()) co_return jobs::Value();
   if (!job.request.compensating) {
     if (sent_[index].doomed) co_return fail(code::BAD_REQUEST, "the workflow is doomed");
-    sent_[index].returned |= done.size() == std::size(kSteps);
-    co_return jobs::Value{done.size() == std::size(kSteps) ? fmt::format("{} {}", index, job.request.attempt)
-                                                           : "stopped"};
+    sent_[index].returned |= passed == std::size(kSteps);
+    co_return jobs::Value{passed == std::size(kSteps) ? fmt::format("{} {}", index, job.request.attempt)
+                                                      : "stopped"};
   }
-  for (const auto& [key, name] : std::views::reverse(done)) {
-    ASPEN_CO_TRY(const jobs::StepState step, co_await job.jobs.begin_compensation(worker, token, key)(cx));
-    ASPEN_CO_TRY(const bool passed, co_await run_step(cx, at, job, step, "undo " + name));
-    if (!passed) break;
-  }
+  jobs::Compensation next;  // a step's value is its name
+  const auto unwind = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(next, co_await job.jobs.unwind(worker, token, next.key)(task));
+    co_return Result<>();
+  };
+  ASPEN_CO_CHECK(co_await unwind(cx));
+  while (!at.dead() && !next.key.empty())
+    ASPEN_CO_CHECK(co_await run_step(cx, at, job, "undo " + next.data, unwind));
   co_return jobs::Value();
 }
 

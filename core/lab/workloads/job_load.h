@@ -45,9 +45,9 @@ class JobLoad final : public Load {
   rt::Task<Result<>> serve(rt::Cx& cx, Visit at, bool workflow);
   rt::Task<Result<jobs::Value>> run_job(rt::Cx& cx, Visit at, jobs::Assignment job);
   rt::Task<Result<jobs::Value>> run_workflow(rt::Cx& cx, Visit at, jobs::Assignment job);
-  // False if the workflow has to stop.
-  rt::Task<Result<bool>> run_step(rt::Cx& cx, Visit at, const jobs::Assignment& job, jobs::StepState step,
-                                  std::string name);
+  // Runs a step or a compensation, and then `record`.
+  rt::Task<Result<>> run_step(rt::Cx& cx, Visit at, const jobs::Assignment& job, std::string name,
+                              module::Ordered<> record);
   size_t on_start(const jobs::Request& request);
   rt::Task<Result<>> check_result(rt::Cx& cx, Visit at, size_t index);
   rt::Task<Result<>> check_triggers(rt::Cx& cx, Visit at);

@@ -280,6 +280,12 @@ module::Ordered<StepState> Jobs::sleep(uint64_t worker, uint64_t token, Duration
   return found != nullptr ? found->sleep(token, duration) : module::ready<StepState>(StepState{.stop = true});
 }
 
+module::Ordered<Compensation> Jobs::unwind(uint64_t worker, uint64_t token, const std::string& compensated) {
+  if (Worker* found = find_worker(worker)) return found->unwind(token, compensated);
+  if (compensated.empty()) return module::ready<Compensation>(Compensation());
+  return module::ready<Compensation>(aspen::fail(code::FENCED, "the worker has ended"));
+}
+
 void Jobs::close_worker(uint64_t worker) {
   const auto found = state_->workers.find(worker);
   if (found == state_->workers.end()) return;

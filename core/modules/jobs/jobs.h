@@ -49,6 +49,7 @@ class Jobs final : public module::Module {
   module::Ordered<> record_step(uint64_t worker, uint64_t token, const std::string& key, Bytes value,
                                 bool json);
   module::Ordered<StepState> sleep(uint64_t worker, uint64_t token, DurationNs duration);
+  module::Ordered<Compensation> unwind(uint64_t worker, uint64_t token, const std::string& compensated);
   void close_worker(uint64_t worker);
 
   // In inspection.cc.

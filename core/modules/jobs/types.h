@@ -122,4 +122,11 @@ struct StepState {
   bool json = false;
 };
 
+// A step to compensate, with its recorded value.
+struct Compensation {
+  std::string key = {};
+  Bytes data = {};
+  bool json = false;
+};
+
 }  // namespace aspen::jobs

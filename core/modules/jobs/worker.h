@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/modules/jobs/courier.h"
+#include "core/modules/jobs/replay.h"
 
 namespace aspen::blob {
 class Blobs;
@@ -54,6 +55,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
   module::Ordered<StepState> begin_step(uint64_t token, const std::string& name, board::StepRole role);
   module::Ordered<> record_step(uint64_t token, const std::string& key, Value value);
   module::Ordered<StepState> sleep(uint64_t token, DurationNs duration);
+  module::Ordered<Compensation> unwind(uint64_t token, const std::string& compensated);
 
  private:
   struct Attempt {
@@ -62,8 +64,7 @@ class Worker : public std::enable_shared_from_this<Worker> {
     bool revoked = false;
     bool uploading = false;
     CallPtr report = {};
-    std::map<std::string, uint32_t> occurrences = {};  // of the steps with each name
-    std::map<std::string, board::StepRole> open_steps = {};
+    Replay replay = Replay(delivery.compensating);
   };
 
   bool drained() const { return closed_ && attempts_.empty() && unrecorded_ == 0 && take_ == nullptr; }

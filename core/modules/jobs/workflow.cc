@@ -1,5 +1,4 @@
-// The steps of a workflow's attempt. A step's key is its name and how many steps of that name came before it,
-// so a replay finds it even if steps with other names were added to the function meanwhile.
+// The steps of a workflow's attempt: reads and writes the store for the decisions of replay.h.
 #include "core/base/utf8.h"
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/limits.h"
@@ -20,14 +19,14 @@ module::Ordered<StepState> Worker::begin_step(uint64_t token, const std::string&
   }
   Attempt* attempt = find(token);
   if (attempt == nullptr) return module::ready<StepState>(StepState{.stop = true});
-  std::string key = compensates ? "undo " + name : fmt::format("{} {}", ++attempt->occurrences[name], name);
-  return [self = shared_from_this(), token, key = std::move(key), role](rt::Cx& cx) {
+  return [self = shared_from_this(), token, key = attempt->replay.begin(name, role), role](rt::Cx& cx) {
     return self->look_up_step(cx, token, key, role);
   };
 }
 
 rt::Task<Result<StepState>> Worker::look_up_step(rt::Cx& cx, uint64_t token, std::string key,
                                                  board::StepRole role) {
+  std::optional<Value> recorded;
   for (Attempt* attempt = find(token); attempt != nullptr && attempt->delivery.has_steps;
        attempt = find(token)) {
     const Bytes row =
@@ -40,15 +39,13 @@ rt::Task<Result<StepState>> Worker::look_up_step(rt::Cx& cx, uint64_t token, std
     ASPEN_CO_CHECK(Result<kv::GetReply>(got));
     if (!got->record) break;
     ASPEN_CO_TRY(board::StepRow step, codec::decode<board::StepRow>(got->record->value, "step"));
-    co_return StepState{std::move(key), false, true, std::move(step.value.data), step.value.json};
+    recorded = std::move(step.value);
+    break;
   }
   Attempt* attempt = find(token);
   if (attempt != nullptr && hold_ != nullptr && hold_->lost()) revoke(token);  // the process was paused
-  if (attempt == nullptr || attempt->revoked ||
-      attempt->delivery.compensating != (role == board::StepRole::compensation))
-    co_return StepState{.stop = true};
-  attempt->open_steps[key] = role;
-  co_return StepState{std::move(key)};
+  if (attempt == nullptr) co_return StepState{.stop = true};
+  co_return attempt->replay.decide(std::move(key), role, std::move(recorded), attempt->revoked);
 }
 
 module::Ordered<> Worker::record_step(uint64_t token, const std::string& key, Value value) {
@@ -60,15 +57,14 @@ module::Ordered<> Worker::record_step(uint64_t token, const std::string& key, Va
         Code::LIMIT_EXCEEDED, "the step's value is {} bytes; at most {}; return a blob's digest instead",
         value.data.size(), board::kPayloadBytesMax));
   }
-  const auto step = attempt->open_steps.extract(key);
-  if (!step) {
+  const std::optional<board::StepRole> role = attempt->replay.end(key);
+  if (!role) {
     return module::ready<void>(aspen::fail(Code::INVALID_ARGUMENT,
                                            "step {} has not begun, or is recorded already",
                                            quoted(key, board::kLabelBytesMax)));
   }
-  if (step.mapped() == board::StepRole::compensation) value = {};
-  const CallPtr call =
-      courier_->send(board::Record{attempt->delivery.receipt, key, step.mapped(), std::move(value)});
+  if (*role == board::StepRole::compensation) value = {};
+  const CallPtr call = courier_->send(board::Record{attempt->delivery.receipt, key, *role, std::move(value)});
   return [call](rt::Cx& cx) -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await call->wait(cx));
     co_return Result<>();
@@ -86,6 +82,29 @@ module::Ordered<StepState> Worker::sleep(uint64_t token, DurationNs duration) {
     if (step.stop || step.recorded) co_return step;
     self->finish(token, {.ending = board::Ending::sleep, .text = step.key, .delay = duration});
     co_return StepState{.stop = true};
+  };
+}
+
+module::Ordered<Compensation> Worker::unwind(uint64_t token, const std::string& compensated) {
+  module::Ordered<> recorded =
+      compensated.empty() ? module::ready<void>({}) : record_step(token, Replay::undo_key(compensated), {});
+  return [self = shared_from_this(), token, done = compensated,
+          recorded = std::move(recorded)](rt::Cx& cx) mutable -> rt::Task<Result<Compensation>> {
+    ASPEN_CO_CHECK(co_await recorded(cx));
+    for (Attempt* attempt = self->find(token); attempt != nullptr; attempt = self->find(token)) {
+      if (!attempt->delivery.compensating) co_return Compensation();
+      attempt->replay.compensated(done);
+      Compensation next = attempt->replay.next_compensation();
+      if (next.key.empty()) break;
+      ASPEN_CO_TRY(const StepState step, co_await self->look_up_step(cx, token, Replay::undo_key(next.key),
+                                                                     board::StepRole::compensation));
+      if (step.stop) break;
+      if (!step.recorded) co_return next;
+      done = std::move(next.key);
+    }
+    // This fails a revoked attempt, and the board fails one whose replay missed a step.
+    self->succeed(token, {});
+    co_return Compensation();
   };
 }
 

@@ -33,11 +33,11 @@ class JobAttempt:
 
     def __init__(self, handle: _native.JobsWorker, request: Request) -> None:
         self._handle = handle
-        self._token, _, self.id, self._payload, self._json, self.attempt, self._compensating, self._tick_ms = request
+        self._token, _, self.id, self._payload, self._json, self.attempt, _, self._tick_ms = request
         self._cancelled = False
         self._running = threading.Lock()  # held until a cancellation; cheaper than an Event
         self._running.acquire()
-        self._compensations: list[tuple[str, Callable[[], object]]] = []
+        self._compensations: dict[str, Callable[[Any], object]] = {}  # by the step's key
 
     @property
     def tick(self) -> datetime | None:
@@ -88,9 +88,13 @@ class JobAttempt:
     def _record(self, key: str, data: bytes = b"", json: bool = False) -> Call[None]:
         return Call(partial(_native.jobs_worker_record, self._handle, self._token, key, data, json, 0), _nothing)
 
+    def _next_compensation(self, done: str) -> Call[tuple[str, bytes, bool]]:
+        ask = partial(_native.jobs_worker_unwind, self._handle, self._token, done, 0)
+        return Call(ask, _native.read_jobs_compensation)
+
     def _passed(self, key: str, data: bytes, json: bool, compensate: Callable[[Any], object] | None) -> Any:
         if compensate is not None:
-            self._compensations.append((key, partial(compensate, decode(data, json))))
+            self._compensations[key] = compensate
         return decode(data, json)
 
 
@@ -114,12 +118,11 @@ class Workflow(JobAttempt):
         """Frees the worker. After `seconds`, any worker resumes the workflow."""
         _run.run(self._sleep(seconds))
 
-    def _compensate(self) -> None:
-        for key, undo in reversed(self._compensations):
-            own, _, recorded, _, _ = _run.run(self._ask(_native.jobs_worker_compensate, key))
-            if not recorded:
-                undo()
-                _run.run(self._record(own))
+    def _unwind(self) -> None:
+        key, data, json = _run.run(self._next_compensation(""))
+        while key:
+            self._compensations[key](decode(data, json))
+            key, data, json = _run.run(self._next_compensation(key))
 
 
 async def awaited(value: object) -> Any:
@@ -143,12 +146,11 @@ class AsyncWorkflow(JobAttempt):
         """As `aspen.Workflow.sleep`."""
         await _aio_run.run(self._sleep(seconds))
 
-    async def _compensate(self) -> None:
-        for key, undo in reversed(self._compensations):
-            own, _, recorded, _, _ = await _aio_run.run(self._ask(_native.jobs_worker_compensate, key))
-            if not recorded:
-                await awaited(undo())
-                await _aio_run.run(self._record(own))
+    async def _unwind(self) -> None:
+        key, data, json = await _aio_run.run(self._next_compensation(""))
+        while key:
+            await awaited(self._compensations[key](decode(data, json)))
+            key, data, json = await _aio_run.run(self._next_compensation(key))
 
 
 current: contextvars.ContextVar[JobAttempt] = contextvars.ContextVar("aspen.current_job")

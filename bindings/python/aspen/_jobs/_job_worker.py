@@ -7,7 +7,6 @@ import contextvars
 import inspect
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -78,24 +77,25 @@ class JobRunner(Dispatcher):
 
     def _run(self, attempt: JobAttempt) -> None:
         try:
-            if isinstance(attempt, Workflow) and attempt._compensating:
-                with suppress(Exception, Suspended):  # the replay ends where the workflow failed
-                    self._invoke(attempt)
-                attempt._compensate()
-                self._succeed(attempt, None)
-            else:
-                self._succeed(attempt, self._invoke(attempt))
+            try:
+                result = self._invoke(attempt)
+            finally:
+                if isinstance(attempt, Workflow):
+                    attempt._unwind()
+            self._succeed(attempt, result)
         except BaseException as error:
             self._fail(attempt, error)
 
     async def _run_async(self, attempt: JobAttempt) -> None:
-        if isinstance(attempt, AsyncWorkflow) and attempt._compensating:
-            with suppress(Exception, Suspended):
-                await self._invoke(attempt)
-            await attempt._compensate()
-            self._succeed(attempt, None)
-        else:
-            self._succeed(attempt, await self._invoke(attempt))
+        if not isinstance(attempt, AsyncWorkflow):
+            return self._succeed(attempt, await self._invoke(attempt))
+        try:
+            result = await self._invoke(attempt)
+        except (Exception, Suspended):  # a cancelled task runs no compensation
+            await attempt._unwind()
+            raise
+        await attempt._unwind()
+        self._succeed(attempt, result)
 
     def _succeed(self, attempt: JobAttempt, result: object) -> None:
         _native.jobs_worker_succeed(self._handle, attempt._token, *encode(result, "result"))
