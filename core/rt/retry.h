@@ -14,11 +14,10 @@
 // INVALID_ARGUMENT for no attempts. Bounds: `attempts_max` attempts; each wait is at most `backoff_max`.
 #pragma once
 
-#include <algorithm>
-
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/rt/attempt.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::rt {
 
@@ -39,10 +38,7 @@ inline bool may_retry(const Error& error, const RetryOptions& options) {
 
 // A random time up to backoff_base * 2^failures, or backoff_max if that is less.
 inline DurationNs backoff(Env& env, const RetryOptions& options, size_t failures) {
-  DurationNs bound = std::min(options.backoff_base, options.backoff_max);
-  for (size_t i = 0; i < failures && bound < options.backoff_max; ++i) {
-    bound = bound > options.backoff_max / 2 ? options.backoff_max : bound * 2;
-  }
+  const DurationNs bound = Backoff(options.backoff_base, options.backoff_max).peek(failures);
   if (bound <= 0) return 0;
   return static_cast<DurationNs>(env.random_u64() % (static_cast<uint64_t>(bound) + 1));
 }

@@ -21,6 +21,18 @@ struct RetryTest : testing::Test, TestAttempts {
   }
 };
 
+TEST(Backoff, DoublesUpToTheLimitAndStartsAgain) {
+  Backoff backoff(3, 13), eager = Backoff::eager(3, 12);
+  for (int round = 0; round < 2; ++round, backoff.reset(), eager.reset()) {
+    EXPECT_EQ(backoff.peek(2), 12);
+    for (const DurationNs delay : {3, 6, 12, 13, 13}) EXPECT_EQ(backoff.next(), delay);
+    for (const DurationNs delay : {0, 3, 6, 12, 12}) EXPECT_EQ(eager.next(), delay);
+  }
+  EXPECT_EQ(Backoff(1, kNever).peek(UINT64_MAX), kNever);
+  EXPECT_EQ(Backoff(0, 9).peek(5), 0);
+  EXPECT_EQ(Backoff(20, 9).next(), 9);
+}
+
 TEST_F(RetryTest, TriesAgainUntilAValueComes) {
   auto list = attempts(error(1, Code::UNAVAILABLE), error(1, Code::OVERLOADED), value(1, 7), value(1, 8));
   EXPECT_EQ(*retry_of({}, std::move(list)).result(), 7);
