@@ -6,6 +6,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::actor {
 namespace {
@@ -329,11 +330,8 @@ TimeNs Supervision::next_due() const {
 }
 
 DurationNs Supervision::backoff(Child& child) {
-  DurationNs delay = options_.backoff.first;
   unsigned doublings = ASPEN_MUTANT("actor-backoff-stays") ? 0 : child.attempts;
-  for (unsigned i = 0; i < doublings && delay < options_.backoff.max && delay > 0; ++i) {
-    delay = delay > options_.backoff.max / 2 ? options_.backoff.max : delay * 2;
-  }
+  DurationNs delay = rt::Backoff(options_.backoff.first, options_.backoff.max).peek(doublings);
   ++child.attempts;
   DurationNs half = delay / 2;
   return delay - half + static_cast<DurationNs>(next_random(random_) % (static_cast<uint64_t>(half) + 1));

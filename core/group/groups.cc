@@ -6,6 +6,7 @@
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
 #include "core/kv_service/router.h"
+#include "core/rt/backoff.h"
 #include "core/rt/oneshot.h"
 
 namespace aspen::node {
@@ -248,7 +249,7 @@ rt::Task<Result<bool>> Groups::is_elsewhere(rt::Cx& cx, raft::GroupId id) {
 }
 
 rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
-  DurationNs pause = kAskAgainMin;
+  rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (std::string last;;) {
     Group* group = find(id);
     if (group == nullptr) co_return fail(Code::SHUTDOWN, "group {} is closing", id);
@@ -264,10 +265,9 @@ rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
     if (joined || joined.error().code == Code::NOT_A_MEMBER) co_return joined;
     // An attempt that the deadline cut short says less than the one before.
     if (last.empty() || !cx.cancelled()) last = joined.error().to_string();
-    if (auto slept = co_await cx.sleep(pause); !slept) {
+    if (auto slept = co_await cx.sleep(backoff.next()); !slept) {
       co_return fail(slept.error().code, "{}, joining group {}; last: {}", slept.error().message, id, last);
     }
-    pause = std::min(2 * pause, kAskAgainMax);
   }
 }
 
@@ -370,7 +370,7 @@ rt::Task<Result<>> Groups::close_all(rt::Cx& cx) {
 // --- use ---
 
 rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes command) {
-  DurationNs pause = kAskAgainMin;
+  rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (;;) {
     ASPEN_CO_TRY(Group * group, need(id));
     if (const auto& stopped = group->driver().failure())
@@ -391,12 +391,11 @@ rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes comm
                  (reply.error().code == Code::NOT_LEADER || reply.error().code == Code::UNAVAILABLE ||
                   reply.error().code == Code::NOT_FOUND || reply.error().code == Code::CONNECTION_LOST);
     if (!again) co_return reply;
-    if (auto slept = co_await cx.sleep(pause); !slept) {
+    if (auto slept = co_await cx.sleep(backoff.next()); !slept) {
       co_return std::unexpected(
           Error(slept.error().code, Applied::NO,
                 fmt::format("{}; last: {}", slept.error().message, reply.error().to_string())));
     }
-    pause = std::min(2 * pause, kAskAgainMax);
   }
 }
 
@@ -406,7 +405,7 @@ Result<raft::Status> Groups::status(raft::GroupId id) {
 }
 
 rt::Task<Result<raft::StateMachine*>> Groups::readable(rt::Cx& cx, raft::GroupId id) {
-  DurationNs pause = kAskAgainMin;
+  rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (;;) {
     ASPEN_CO_TRY(Group * group, need(id));
     if (const auto& stopped = group->driver().failure()) co_return std::unexpected(*stopped);
@@ -420,10 +419,9 @@ rt::Task<Result<raft::StateMachine*>> Groups::readable(rt::Cx& cx, raft::GroupId
     if (ready) ready = fail(Code::UNAVAILABLE, "the state is being replaced by a snapshot");
     const Code code = ready.error().code;
     if (code != Code::NOT_LEADER && code != Code::UNAVAILABLE) co_return std::unexpected(ready.error());
-    if (auto slept = co_await cx.sleep(pause); !slept) {
+    if (auto slept = co_await cx.sleep(backoff.next()); !slept) {
       co_return fail(slept.error().code, "{}; last: {}", slept.error().message, ready.error().to_string());
     }
-    pause = std::min(2 * pause, kAskAgainMax);
   }
 }
 
@@ -442,7 +440,7 @@ rt::Task<Result<Bytes>> Groups::ask(rt::Cx& cx, raft::GroupId id, Bytes question
 
 rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request request) {
   Applied applied = Applied::NO;
-  DurationNs pause = kAskAgainMin;
+  rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
   for (;;) {
     ASPEN_CO_TRY(Group * group, need(id));
     Error last(Code::NOT_LEADER, Applied::NO, "nobody leads the group");
@@ -454,11 +452,10 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
       if (last.applied == Applied::MAYBE) applied = Applied::MAYBE;
       if (!worth_retrying(last.code)) co_return std::unexpected(last);
     }
-    if (auto slept = co_await cx.sleep(pause); !slept) {
+    if (auto slept = co_await cx.sleep(backoff.next()); !slept) {
       co_return std::unexpected(Error(slept.error().code, applied,
                                       fmt::format("{}; last: {}", slept.error().message, last.to_string())));
     }
-    pause = std::min(2 * pause, kAskAgainMax);
   }
 }
 

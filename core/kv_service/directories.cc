@@ -6,6 +6,7 @@
 #include "core/base/utf8.h"
 #include "core/kv/tuple.h"
 #include "core/kv_service/shared_draft.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::node {
 namespace {
@@ -144,7 +145,7 @@ class Attempt {
 // the store has forgotten what it had read is made again too.
 template <typename T, typename Body>
 rt::Task<Result<T>> until_committed(rt::Cx& cx, Router& router, Body body) {
-  DurationNs backoff = kBackoffMin;
+  rt::Backoff backoff(kBackoffMin, kBackoffMax);
   for (int i = 0; i < kAttempts; ++i) {
     Attempt attempt(cx, router);
     Result<T> result = co_await body(attempt);
@@ -156,9 +157,8 @@ rt::Task<Result<T>> until_committed(rt::Cx& cx, Router& router, Body body) {
       if (error != nullptr && error->code != Code::COMPACTED) co_return std::unexpected(*error);
     }
     const auto jitter =
-        static_cast<DurationNs>(cx.executor().env().random_u64() % static_cast<uint64_t>(backoff));
+        static_cast<DurationNs>(cx.executor().env().random_u64() % static_cast<uint64_t>(backoff.next()));
     ASPEN_CO_CHECK(co_await cx.sleep(kBackoffMin + jitter));
-    backoff = std::min(2 * backoff, kBackoffMax);
   }
   co_return fail(
       Code::OVERLOADED,

@@ -8,6 +8,7 @@
 #include "core/module/disk.h"
 #include "core/module/steps/extension.h"
 #include "core/module/steps/step_version.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::node {
 namespace {
@@ -368,7 +369,7 @@ bool Router::gives_up_on_full_disk(const rt::Cx& cx, const Request& request, Dur
 }
 
 rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_applied) {
-  DurationNs backoff = kBackoffMin;
+  rt::Backoff backoff(kBackoffMin, kBackoffMax);
   std::optional<Error> last;
   std::string refusal;  // of a member that was reached; others that are silent, or do not lead, say less
   auto why = [&last, &refusal]() -> std::string {
@@ -444,13 +445,12 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
       if (++hops <= kHopsMax) continue;
     }
     hops = 0;
-    if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff))
+    if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff.peek()))
       co_return fail(error.code, "member {}: {}", target.short_string(), error.message);
-    auto slept = co_await cx.sleep(backoff);
+    auto slept = co_await cx.sleep(backoff.next());
     if (!slept)
       co_return fail(slept.error().code, "{}{}{}", slept.error().message, leaderless ? kNoQuorum : "", why());
     ASPEN_CO_CHECK(may_retry());
-    backoff = std::min(backoff * 2, kBackoffMax);
   }
 }
 
@@ -644,8 +644,8 @@ rt::Task<Result<>> Router::watch_leader(rt::Cx& cx) {
 
 rt::Task<Result<>> Router::follow_members(rt::Cx& cx) {
   // At once: a ticket may name a member alone that leaves a moment later.
-  for (DurationNs period = kMembersPeriodFirst;; period = std::min(2 * period, kMembersPeriod)) {
-    ASPEN_CO_CHECK(co_await cx.sleep(period));
+  for (rt::Backoff period(kMembersPeriodFirst, kMembersPeriod);;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(period.next()));
     if (ASPEN_MUTANT("node-router-knows-its-ticket-only")) continue;
     std::vector<NodeId> asked = reachable();
     if (leader_) asked.insert(asked.begin(), *leader_);

@@ -5,6 +5,7 @@
 #include "core/base/buggify.h"
 #include "core/base/log.h"
 #include "core/base/mutant.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::node {
 namespace {
@@ -59,7 +60,7 @@ std::optional<WatchItem> Watch::poll() {
 }
 
 rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
-  DurationNs backoff = kBackoffMin;
+  rt::Backoff backoff(kBackoffMin, kBackoffMax);
   for (size_t attempt = 0;; ++attempt) {
     if (client_ == nullptr) co_return std::unexpected(*end_);
     Result<> begun = co_await client_->begin(cx, *this, attempt);
@@ -78,12 +79,11 @@ rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
     if (end_) co_return std::unexpected(*end_);
     if (place_ != Place::nowhere && cursor_.opened()) co_return Result<>();
     if (late) why_lost_ = Error(Code::UNAVAILABLE, member_.short_string() + " is unreachable");
-    if (waited) waited = co_await cx.sleep(backoff);
+    if (waited) waited = co_await cx.sleep(backoff.next());
     if (!waited) {
       co_return fail(waited.error().code, "{}, looking for a member that serves the watch; last: {}",
                      waited.error().message, why_lost_.to_string());
     }
-    backoff = std::min(2 * backoff, kBackoffMax);
   }
 }
 

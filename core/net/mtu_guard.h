@@ -12,6 +12,7 @@
 
 #include "core/base/time.h"
 #include "core/net/datagram_socket.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::net {
 
@@ -38,13 +39,12 @@ class MtuGuard {
   void end_check(TimeNs now, bool acknowledged) {
     deadline_ = kNever;
     if (acknowledged) {
-      if (checked_bytes_ >= failed_bytes_) fallback_ = kFallbackMin;
+      if (checked_bytes_ >= failed_bytes_) fallback_.reset();
       return;
     }
     failed_bytes_ = checked_bytes_;
     unchecked_bytes_ = 0;
-    small_until_ = now + fallback_;
-    fallback_ = std::min(2 * fallback_, kFallbackMax);
+    small_until_ = now + fallback_.next();
   }
 
  private:
@@ -61,7 +61,7 @@ class MtuGuard {
   size_t failed_bytes_ = 0;
   TimeNs deadline_ = kNever;
   TimeNs small_until_ = 0;
-  DurationNs fallback_ = kFallbackMin;
+  rt::Backoff fallback_{kFallbackMin, kFallbackMax};
 };
 
 }  // namespace aspen::net

@@ -1,6 +1,7 @@
 #include "core/modules/admin/leader.h"
 
 #include "core/module/peer_table.h"
+#include "core/rt/backoff.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::admin {
@@ -26,12 +27,12 @@ rt::Task<Result<Outcome>> ask_once(rt::Cx& cx, module::PeerTable& peers, Host& h
 }  // namespace
 
 rt::Task<Result<Outcome>> ask_leader(rt::Cx& cx, module::PeerTable& peers, Host& host, Frame request) {
-  for (DurationNs pause = 10 * kMillisecond;; pause = std::min(2 * pause, kSecond / 2)) {
+  for (rt::Backoff backoff(10 * kMillisecond, kSecond / 2);;) {
     Result<Outcome> outcome = co_await ask_once(cx, peers, host, codec::encode(request));
     if (outcome) co_return outcome;
     const Error& error = outcome.error();
     if (!cx.cancelled() && !error.retryable() && error.code != Code::SHUTDOWN) co_return outcome;
-    if (const Result<> slept = co_await cx.sleep(pause); !slept)
+    if (const Result<> slept = co_await cx.sleep(backoff.next()); !slept)
       co_return std::unexpected(Error(slept.error().code, Applied::MAYBE, error.message));
   }
 }

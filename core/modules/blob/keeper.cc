@@ -86,7 +86,7 @@ std::optional<Error> Keeper::expedite(const std::string& digest) {
 }
 
 size_t Keeper::failing() const {
-  return std::ranges::count_if(due_, [](const auto& one) { return one.second.backoff > 0; });
+  return std::ranges::count_if(due_, [](const auto& one) { return one.second.failing; });
 }
 
 void Keeper::review(const std::string& digest, DurationNs delay, bool verify) {
@@ -94,7 +94,7 @@ void Keeper::review(const std::string& digest, DurationNs delay, bool verify) {
   Due& due = due_[digest];
   due.verify |= verify;
   // A failed repair tells its own node of the damage again, so such notices do not end the back-off.
-  if (verify && due.backoff > 0) return;
+  if (verify && due.failing) return;
   due.at = std::min(due.at, parts_.context.executor.now() + delay);
   if (delay > 0) return;
   urgent_ = true;
@@ -153,8 +153,7 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
     update_members();
     if (std::exchange(members_changed_, false)) {
       sweep_at = 0;
-      for (auto& [digest, due] : due_)
-        due = {.at = cx.now(), .backoff = due.backoff > 0 ? 1 : 0, .verify = due.verify};
+      for (auto& [digest, due] : due_) due = {.at = cx.now(), .failing = due.failing, .verify = due.verify};
     }
     if (co_await parts_.files.load(cx)) {
       if (cx.now() >= sweep_at) {
@@ -224,7 +223,7 @@ rt::Task<Result<>> Keeper::work(rt::Cx& cx) {
 rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, std::string& last) {
   for (auto it = due_.upper_bound(last); it != due_.end(); it = due_.upper_bound(last)) {
     const std::string digest = last = it->first;
-    const Due due = it->second;
+    Due due = it->second;
     if (due.at > cx.now()) continue;
     due_.erase(it);
     update_members();
@@ -233,8 +232,8 @@ rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, std::string& last) {
     if (done) continue;
     log(is_transient(done.error()) ? LogLevel::info : LogLevel::warn, "cannot maintain blob {}: {}", digest,
         done.error().to_string());
-    const DurationNs backoff = std::clamp(2 * due.backoff, kSecond, kSweepPeriod);
-    due_[digest] = {cx.after(backoff), backoff, due.verify || due_[digest].verify, done.error()};
+    const TimeNs at = cx.after(due.backoff.next());
+    due_[digest] = {at, true, due.verify || due_[digest].verify, done.error(), due.backoff};
   }
   co_return Result<>();
 }

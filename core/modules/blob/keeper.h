@@ -11,6 +11,7 @@
 
 #include "core/modules/blob/parts.h"
 #include "core/modules/blob/plan.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::blob {
 
@@ -57,9 +58,10 @@ class Keeper {
  private:
   struct Due {
     TimeNs at = kNever;
-    DurationNs backoff = 0;
+    bool failing = false;
     bool verify = false;
     std::optional<Error> failure = {};
+    rt::Backoff backoff{kSecond, kSweepPeriod};
   };
   struct Heat {
     double value = 0;

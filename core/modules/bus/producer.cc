@@ -5,6 +5,7 @@
 #include "core/base/utf8.h"
 #include "core/modules/bus/filter.h"
 #include "core/modules/bus/limits.h"
+#include "core/rt/backoff.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::bus {
@@ -142,12 +143,12 @@ rt::Task<Result<>> Producer::write(rt::Cx& cx, Backend& backend, uint32_t shard)
     }
     const auto append = [&](rt::Cx& task) { return backend.append(task, shard, batch); };
     Result<uint64_t> stored = co_await rt::timeout(cx, kAttemptTimeout, append);
-    for (DurationNs delay = kRetryDelayMin; !stored; delay = std::min(2 * delay, kRetryDelayMax)) {
+    for (rt::Backoff backoff(kRetryDelayMin, kRetryDelayMax); !stored;) {
       ASPEN_CO_CHECK(cx.checkpoint());
       writer.error = stored.error();
       ++counts_.retries;
       changed_.notify_all();
-      ASPEN_CO_CHECK(co_await cx.sleep(delay));
+      ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
       stored = co_await rt::timeout(cx, kAttemptTimeout, append);
     }
     writer.error.reset();

@@ -56,8 +56,7 @@ void Sender::on_connected() {
 }
 
 void Sender::connect(Outbox& outbox) {
-  connect_at_ = context_.executor.now() + redial_delay_;
-  redial_delay_ = std::min(2 * redial_delay_, kRedialDelayMax);
+  connect_at_ = context_.executor.now() + redial_.next();
   auto note = [this](const Error& why) {
     log(LogLevel::debug, "cannot reach subscriber {}: {}", node_.short_string(), why.to_string());
   };
@@ -109,7 +108,7 @@ void Sender::receive(const Bytes& frame) {
   } else {
     accepted_ = true;
     connect_at_ = std::min(connect_at_, context_.executor.now() + kProgressInterval);
-    redial_delay_ = kProgressInterval;
+    redial_.reset();
     outbox->acknowledge(*ack, context_.executor.now());
     on_change_();
   }

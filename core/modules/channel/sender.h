@@ -5,6 +5,7 @@
 
 #include "core/module/module.h"
 #include "core/modules/channel/router.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::channel {
 
@@ -35,7 +36,7 @@ class Sender {
   bool accepted_ = false;  // the subscriber has answered on this stream
   size_t buffered_ = 0;    // in the stream, after the last pump
   TimeNs connect_at_ = 0;
-  DurationNs redial_delay_ = kProgressInterval;
+  rt::Backoff redial_{kProgressInterval, kRedialDelayMax};
   rt::Timer timer_;
 };
 

@@ -48,7 +48,7 @@ class Control {
   Services& services_;
   std::string name_;
   Storage storage_;
-  Backoff backoff_;
+  rt::Backoff backoff_ = kRetries;
   bool maybe_applied_ = false;
   std::optional<NodeId> chosen_;  // the host of the current attempt
   std::set<NodeId> tried_;

@@ -64,8 +64,7 @@ void Host::withdraw(const std::string& kind) {
 void Host::avoid(const std::string& kind) {
   const std::shared_ptr<WorkQueue> work = queue_of(kind);
   if (!work || offers_.at(kind).avoided) return;
-  DurationNs& time = offers_.at(kind).avoid_time;
-  time = std::clamp(2 * time, kAvoidTimeMin, kAvoidTimeMax);
+  const DurationNs time = offers_.at(kind).avoid_time.next();
   set_avoided(*work, true);
   services_.tasks.spawn("daemon kind avoided", [this, work, time](rt::Cx& cx) -> rt::Task<Result<>> {
     ASPEN_CO_CHECK(co_await cx.sleep(time));
@@ -147,7 +146,7 @@ void Host::ended(const Instance& instance, const Error& why) {
     // Without a version, the replay may have raised for a passing reason.
     const bool final =
         why.code == kDiverged && (instance.version() != 0 || failure.delay == kRestartDelayMax);
-    failure.delay = std::clamp(2 * failure.delay, kRestartDelayMin, kRestartDelayMax);
+    failure.delay = failure.backoff.next();
     failure.retry_at = final ? kNever : services_.node.executor.now() + failure.delay;
   }
   if (instance.failed_to_start()) avoid(instance.kind());

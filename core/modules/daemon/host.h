@@ -46,12 +46,13 @@ class Host {
   struct Failure {
     std::optional<Error> error;
     DurationNs delay = 0;
+    rt::Backoff backoff{kRestartDelayMin, kRestartDelayMax};
     TimeNs retry_at = 0;
   };
 
   struct Offered {
     mesh::Offer offer;
-    DurationNs avoid_time = 0;
+    rt::Backoff avoid_time{kAvoidTimeMin, kAvoidTimeMax};
     bool avoided = false;
   };
 

@@ -17,7 +17,7 @@ bool Instance::deliverable(const std::string& queue) const {
 }
 
 rt::Task<Result<>> Instance::deliver(rt::Cx& cx, std::string queue) {
-  for (Backoff backoff; deliverable(queue);) {
+  for (rt::Backoff backoff = kRetries; deliverable(queue);) {
     ASPEN_CO_CHECK(cx.checkpoint());
     auto round = queue.empty() ? publish_outputs(cx) : send_outputs(cx, queue);
     const Result<> delivered = co_await std::move(round);

@@ -71,7 +71,7 @@ rt::Task<Result<>> Instance::watch_replay_call(rt::Cx& cx, std::string callee) {
     report();
   });
   report();
-  for (Backoff backoff;;) {
+  for (rt::Backoff backoff = kRetries;;) {
     std::string next = callee;
     for (size_t hops = 0; next > name_ && hops < kReplayCycleMax; ++hops) {
       const Result<Stored> stored = co_await services_.storage(next).read(cx);

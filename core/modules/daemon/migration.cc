@@ -122,7 +122,7 @@ rt::Task<Result<>> Migration::enter(rt::Cx& cx, Phase phase) {
 // Steps may be repeated, so a lost connection is retried while the target seems alive.
 rt::Task<Result<>> Migration::step_target(rt::Cx& cx) {
   const TimeNs give_up = cx.after(limits::kHandshakeTimeout);
-  for (Backoff backoff;;) {
+  for (rt::Backoff backoff = kRetries;;) {
     const Step step{phase_, id_, source_.processed()};
     ASPEN_CO_CHECK(co_await source_.store_outcomes(cx));
     ASPEN_CO_TRY(const Answer answer,

@@ -62,7 +62,7 @@ module::Ordered<Bytes> Sender::submit(Bytes data, bool wants_reply, std::optiona
     if (services_.node.executor.now() - active_at_ > kRecheckPeriod) stall();
     active_at_ = services_.node.executor.now();
     failure_revision_ = 0;
-    backoff_ = {};
+    backoff_.reset();
     changed_.notify_all();
   }
   auto submission = std::make_unique<Submission>(shared_from_this());
@@ -152,7 +152,7 @@ void Sender::answered(uint64_t sequence, Answer answer) {
   requests_.erase(sequence);
   active_at_ = services_.node.executor.now();
   if (std::holds_alternative<Reply>(answer)) {
-    backoff_ = {};
+    backoff_.reset();
     last_retry_.clear();
   }
   if (const auto* retry = std::get_if<Retry>(&answer); retry != nullptr && !outbox_.stalled())

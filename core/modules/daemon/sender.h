@@ -46,7 +46,7 @@ class Sender : public std::enable_shared_from_this<Sender> {
   TimeNs active_at_ = 0;
   uint64_t failure_revision_ = 0;  // of a record that reports a failed restart
   TimeNs failure_seen_at_ = 0;
-  Backoff backoff_;
+  rt::Backoff backoff_ = kRetries;
   rt::Notify changed_;
 };
 

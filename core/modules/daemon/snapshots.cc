@@ -30,7 +30,7 @@ struct Upload {
   }
 
   rt::Task<Result<>> claim(rt::Cx& cx, Owner owner) {
-    for (Backoff backoff;;) {
+    for (rt::Backoff backoff = kRetries;;) {
       ASPEN_CO_TRY(const Stored stored, co_await storage.read(cx));
       if (stored.exists())
         co_return fail(Code::ALREADY_EXISTS, "{} already exists; use it, or stop it first",

@@ -269,7 +269,7 @@ rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId i
 
 rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns) {
   bool in_doubt = false;
-  for (Backoff backoff;;) {
+  for (rt::Backoff backoff = kRetries;;) {
     auto reply = co_await store_.write(cx, transaction);
     if (reply && ASPEN_BUGGIFY("daemon-write-outcome-lost")) reply = co_await store_.write(cx, transaction);
     if (reply || cx.cancelled()) co_return reply;

@@ -5,6 +5,7 @@
 
 #include "core/module/module.h"
 #include "core/modules/daemon/limits.h"
+#include "core/rt/backoff.h"
 #include "core/rt/notify.h"
 
 namespace aspen::daemon {
@@ -34,13 +35,6 @@ rt::Task<Result<>> within(rt::Cx& cx, DurationNs duration, module::Ordered<> bod
 // Runs both until one ends, cancels the other, and returns the first one's outcome.
 rt::Task<Result<>> first_of(rt::Cx& cx, module::Ordered<> one, module::Ordered<> other);
 
-// Delays between retries: none at first, then doubling up to kRetryDelayMax.
-class Backoff {
- public:
-  DurationNs next() { return std::exchange(delay_, std::clamp(2 * delay_, kRetryDelayMin, kRetryDelayMax)); }
-
- private:
-  DurationNs delay_ = 0;
-};
+inline constexpr rt::Backoff kRetries = rt::Backoff::eager(kRetryDelayMin, kRetryDelayMax);
 
 }  // namespace aspen::daemon

@@ -5,6 +5,7 @@
 #include <cstdint>
 
 #include "core/base/time.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::discovery {
 
@@ -51,14 +52,13 @@ class Retry {
   // True at most once per delay.
   bool take(TimeNs now) {
     if (now < at_) return false;
-    at_ = now + delay_;
-    delay_ = delay_ < kRetryMax / 2 ? 2 * delay_ : kRetryMax;
+    at_ = now + backoff_.next();
     return true;
   }
 
  private:
   TimeNs at_ = 0;
-  DurationNs delay_ = kRetryMin;
+  rt::Backoff backoff_{kRetryMin, kRetryMax};
 };
 
 }  // namespace aspen::discovery

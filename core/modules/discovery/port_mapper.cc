@@ -61,18 +61,17 @@ Result<Gateway::Mapping> PortMapper::map() {
 }
 
 rt::Task<Result<>> PortMapper::run(rt::Cx& cx, Report report) {
-  for (DurationNs retry = kRetryMin;;) {
+  for (rt::Backoff backoff(2 * kRetryMin, kMappingRenewal);;) {
     const Result<Gateway::Mapping> mapping = co_await lane_.run(cx, [this] { return map(); });
     ASPEN_CO_CHECK(cx.checkpoint());
     if (mapping) {
       report(gateways_.front()->protocol(), mapping->address);
-      retry = kRetryMin;
+      backoff.reset();
       ASPEN_CO_CHECK(
           co_await cx.sleep(std::clamp(mapping->seconds * kSecond / 2, kRetryMin, kMappingRenewal)));
     } else {
       report("failed: " + mapping.error().message, "");
-      retry = std::min(2 * retry, kMappingRenewal);
-      ASPEN_CO_CHECK(co_await cx.sleep(retry));
+      ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
     }
   }
 }

@@ -56,11 +56,10 @@ rt::Task<Result<bool>> Reader::fetch(rt::Cx& cx) {
 }
 
 rt::Task<Result<std::vector<Record>>> Reader::next(rt::Cx& cx) {
-  for (DurationNs pause = kMissingPauseMin; fetched_.empty() && (!end_ || read_.offset < *end_);) {
+  for (rt::Backoff pause(kMissingPauseMin, kMissingPauseMax);
+       fetched_.empty() && (!end_ || read_.offset < *end_);) {
     ASPEN_CO_TRY(const bool exists, co_await fetch(cx));
-    if (exists || !follow_) continue;
-    ASPEN_CO_CHECK(co_await cx.sleep(pause));
-    pause = std::min(2 * pause, kMissingPauseMax);
+    if (!exists && follow_) ASPEN_CO_CHECK(co_await cx.sleep(pause.next()));
   }
   co_return std::exchange(fetched_, {});
 }

@@ -135,7 +135,7 @@ bool Replica::is_sealed() {
 
 rt::Task<Result<>> Replica::run(rt::Cx& cx) {
   bool handed_over = false;
-  for (DurationNs pause = kWatchPeriod; !retired_; pause = std::min(2 * pause, kReopenPauseMax)) {
+  for (rt::Backoff pause(kWatchPeriod, kReopenPauseMax); !retired_; pause.next()) {
     const TimeNs began = cx.now();
     const Result<> ended = co_await take_part(cx);
     ASPEN_CO_CHECK(cx.checkpoint());
@@ -170,8 +170,8 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
       }
       co_return Result<>();
     }
-    if (cx.now() - began > 2 * kReopenPauseMax) pause = kWatchPeriod;
-    for (const TimeNs until = cx.after(pause); cx.now() < until && !reopens_;)
+    if (cx.now() - began > 2 * kReopenPauseMax) pause.reset();
+    for (const TimeNs until = cx.after(pause.peek()); cx.now() < until && !reopens_;)
       ASPEN_CO_CHECK(co_await cx.sleep_until(std::min(until, cx.after(kWatchPeriod))));
   }
   co_return co_await host_.discard(cx, id(), true);

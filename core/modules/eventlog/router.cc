@@ -7,14 +7,13 @@ namespace aspen::eventlog {
 namespace {
 
 constexpr DurationNs kPauseMax = 100 * kMillisecond;
-constexpr DurationNs kPatienceMax = 32 * kSecond;
 // One member's refusal may be about that member's ticket.
 constexpr unsigned kRefusalsMax = 8;
 
 bool may_pass(const Error& error, TimeNs now, Search& search) {
   switch (error.code) {
     case Code::CONNECTION_LOST:
-      search.patience = std::min(2 * search.patience, kPatienceMax);
+      search.patience.next();
       return true;
     case Code::NOT_LEADER:
     case Code::UNAVAILABLE:
@@ -54,7 +53,7 @@ rt::Task<Result<>> Router::choose(rt::Cx& cx, const std::string& name, Search& s
     while (!search.next.empty() && search.asked.contains(search.next.front())) search.next.pop_front();
     if (!search.next.empty()) co_return cx.checkpoint();
     if (search.rounds > 0) {
-      ASPEN_CO_CHECK(co_await cx.sleep(std::min(kMillisecond << std::min(search.rounds, 8u), kPauseMax)));
+      ASPEN_CO_CHECK(co_await cx.sleep(rt::Backoff(kMillisecond, kPauseMax).peek(search.rounds)));
     } else if (const auto known = leaders_.find(name); known != leaders_.end() && search.asked.empty()) {
       search.next.push_back(known->second);  // the common case needs no list of members
       continue;
@@ -70,7 +69,7 @@ rt::Task<Result<std::optional<Reply>>> Router::attempt(rt::Cx& cx, const std::st
   search.asked.insert(node);
   const auto* read = std::get_if<Read>(&request);
   const DurationNs held = read != nullptr && read->wait ? kFollowTime + kSecond : 0;
-  Result<Reply> reply = co_await links_.ask(cx, node, name, request, search.patience + held);
+  Result<Reply> reply = co_await links_.ask(cx, node, name, request, search.patience.peek() + held);
   const auto* elsewhere = reply ? std::get_if<Redirect>(&*reply) : nullptr;
   if (reply && elsewhere == nullptr) {
     if (leaders_.size() > 4 * kLogsMax) leaders_.clear();

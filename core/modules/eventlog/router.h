@@ -9,8 +9,11 @@
 #include <deque>
 
 #include "core/modules/eventlog/links.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::eventlog {
+
+inline constexpr DurationNs kPatienceMax = 32 * kSecond;
 
 // The progress of one request.
 struct Search {
@@ -21,7 +24,7 @@ struct Search {
   std::set<NodeId> asked = {};  // in this round
   unsigned rounds = 0;
   unsigned refusals = 0;
-  DurationNs patience = kAttemptTime;
+  rt::Backoff patience{kAttemptTime, kPatienceMax};
   std::optional<TimeNs> overloaded_since = {};
 };
 

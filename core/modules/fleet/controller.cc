@@ -178,8 +178,8 @@ rt::Task<TimeNs> Controller::rebalance(rt::Cx& cx, const Group& group) {
     ASPEN_CO_CHECK(co_await Control(services_, group.member_name(move->first)).migrate(task, move->second));
     co_return Result<>();
   });
-  rebalance_delay_ = moved ? 0 : std::clamp(2 * rebalance_delay_, kRestartDelayMin, kRestartDelayMax);
-  rebalance_at_ = cx.after(rebalance_delay_);
+  if (moved) rebalance_backoff_.reset();
+  rebalance_at_ = cx.after(moved ? 0 : rebalance_backoff_.next());
   co_return 0;
 }
 

@@ -52,7 +52,7 @@ class Controller {
   std::optional<Supervisor> supervisor_;
   std::pair<uint64_t, uint64_t> built_for_;  // the term and the spec's revision
   TimeNs rebalance_at_ = 0;
-  DurationNs rebalance_delay_ = 0;
+  rt::Backoff rebalance_backoff_{kRestartDelayMin, kRestartDelayMax};
   bool dirty_ = false;
   bool gone_ = false;
   rt::Notify changed_;

@@ -73,7 +73,7 @@ struct Fleet::Parts {
 
   // A member that was removed, or is being replaced, has not taken the event; so another attempt is safe.
   rt::Task<Result<Bytes>> deliver(rt::Cx& cx, std::string name, Bytes data, Bytes key, bool wants_reply) {
-    for (Backoff backoff;;) {
+    for (rt::Backoff backoff = kRetries;;) {
       ASPEN_CO_TRY(const std::string member, co_await groups.route(cx, name, key));
       Result<Bytes> reply;
       if (wants_reply) {

@@ -98,7 +98,7 @@ rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
 }
 
 rt::Task<Result<>> GroupClient::wait_started(rt::Cx& cx, std::string name, size_t first) {
-  for (Backoff backoff;;) {
+  for (rt::Backoff backoff = kRetries;;) {
     ASPEN_CO_CHECK(co_await cx.sleep(backoff.next() / 4));
     ASPEN_CO_TRY(const Group group, co_await read(cx, name));
     if (!group.spec.failure.empty()) co_return fail(code::REMOTE_ERROR, "{}", group.spec.failure);

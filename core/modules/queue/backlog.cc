@@ -1,6 +1,7 @@
 #include "core/modules/queue/backlog.h"
 
 #include "core/base/mutant.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::coord::queue {
 namespace {
@@ -137,10 +138,9 @@ void Backlog::settle(uint64_t id, const Settle& how) {
 }
 
 DurationNs Backlog::backoff(uint32_t attempt) const {
-  DurationNs delay = state_.settings.backoff;
-  for (; attempt > 1 && delay > kNoDelay && delay < kBackoffMax; --attempt)
-    delay = std::min(2 * delay, kBackoffMax);
-  return delay;
+  const DurationNs first = state_.settings.backoff;
+  if (first <= kNoDelay || attempt <= 1) return first;
+  return rt::Backoff(first, std::max(first, kBackoffMax)).peek(attempt - 1);
 }
 
 void Backlog::unblock(const std::string& key) {

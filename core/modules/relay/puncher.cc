@@ -35,7 +35,7 @@ void Puncher::relayed(const NodeId& peer) {
   Target& target = target_for(peer);
   // A path that carries knocks but soon fails is tried ever more rarely.
   if (host_.executor.now() - std::exchange(target.direct_since, kNever) >= kStablePathTime) {
-    target.pause = kPunchPauseMin;
+    target.pause.reset();
     target.next_at = 0;
   }
   target.timer.arm(host_.executor.now());
@@ -44,8 +44,7 @@ void Puncher::relayed(const NodeId& peer) {
 void Puncher::begin(Target& target) {
   ++host_.statistics.punch_attempts;
   target.ends_at = host_.executor.now() + kPunchTime;
-  target.next_at = target.ends_at + target.pause;
-  target.pause = std::min(2 * target.pause, kPunchPauseMax);
+  target.next_at = target.ends_at + target.pause.next();
   target.nonce = host_.executor.env().random_u64();
   target.has_offer = false;
   target.addresses.clear();

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "core/modules/relay/neighbours.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::relay {
 
@@ -34,7 +35,7 @@ class Puncher {
     bool has_offer = false;
     std::vector<net::Address> addresses;
     TimeNs next_at = 0;
-    DurationNs pause = kPunchPauseMin;
+    rt::Backoff pause{kPunchPauseMin, kPunchPauseMax};
     TimeNs direct_since = kNever;
     rt::Timer timer;
   };

@@ -35,8 +35,7 @@ void Caller::route(OutgoingCall& call) {
   if (link == nullptr) {
     parked_.push_back(call);
     if (!call.refused_by_.empty() && call.retry_at_ == kNever) {
-      call.retry_at_ = next_multiple(io_.now() + call.retry_delay_, kRetryDelayMin);
-      call.retry_delay_ = std::min(2 * call.retry_delay_, kRetryDelayMax);
+      call.retry_at_ = next_multiple(io_.now() + call.backoff_.next(), kRetryDelayMin);
     }
     return io_.wake_at(call.retry_at_);
   }

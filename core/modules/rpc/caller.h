@@ -48,7 +48,7 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   bool shed_ = false;
   std::vector<NodeId> refused_by_;
   TimeNs retry_at_ = kNever;  // when refusals are forgotten
-  DurationNs retry_delay_ = kRetryDelayMin;
+  rt::Backoff backoff_{kRetryDelayMin, kRetryDelayMax};
   std::string obstacle_;  // the last reason why it could not start
 };
 

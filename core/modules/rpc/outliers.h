@@ -12,6 +12,7 @@
 
 #include "core/base/node_id.h"
 #include "core/base/time.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::rpc {
 
@@ -29,13 +30,13 @@ class Outliers {
   void chosen(const NodeId& node, std::string_view service, TimeNs now) {
     Record* record = find(node, service);
     if (record == nullptr || record->timeouts < kOutlierTimeouts || now < record->until) return;
-    record->pause = std::min(2 * record->pause, kOutlierPauseMax);
-    record->until = now + record->pause;
+    record->pause.next();
+    record->until = now + record->pause.peek();
   }
 
   void timed_out(const NodeId& node, std::string_view service, TimeNs now) {
     Record& record = records_[node][std::string(service)];
-    if (++record.timeouts >= kOutlierTimeouts) record.until = now + record.pause;
+    if (++record.timeouts >= kOutlierTimeouts) record.until = now + record.pause.peek();
     if (record.timeouts == kOutlierTimeouts) ++ejections_;
   }
 
@@ -51,7 +52,7 @@ class Outliers {
  private:
   struct Record {
     uint64_t timeouts = 0;  // in a row
-    DurationNs pause = kOutlierPause;
+    rt::Backoff pause{kOutlierPause, kOutlierPauseMax};
     TimeNs until = 0;
   };
 

@@ -15,7 +15,7 @@ bool Drainer::must_leave(const Instance& instance) const {
 
 void Drainer::on_change() {
   obstacles_.clear();
-  retry_delay_ = 0;
+  backoff_.reset();
   if (draining()) sweep();
 }
 
@@ -74,10 +74,7 @@ rt::Task<Result<>> Drainer::work(rt::Cx& cx, std::string name) {
   obstacles_.erase(name);
   pending_.erase(name);
   if (!moved) obstacles_.emplace(name, moved.error());
-  if (host_.find(name) && !retry_.armed()) {
-    retry_delay_ = std::clamp(2 * retry_delay_, kRecheckPeriod, kRestartDelayMax);
-    retry_.arm(cx.after(retry_delay_));
-  }
+  if (host_.find(name) && !retry_.armed()) retry_.arm(cx.after(backoff_.next()));
   progress_at_ = cx.now();
   changed_.notify_all();
   co_return Result<>();

@@ -53,7 +53,7 @@ class Drainer {
   std::set<std::string> syncing_;  // retiring kinds that wait for news of other hosts
   size_t retiring_ = 0;
   TimeNs progress_at_ = 0;
-  DurationNs retry_delay_ = 0;
+  rt::Backoff backoff_{kRecheckPeriod, kRestartDelayMax};
   rt::Timer retry_;
   rt::Notify changed_;
 };

@@ -4,6 +4,7 @@
 #include "core/base/mutant.h"
 #include "core/module/access.h"
 #include "core/module/object_name.h"
+#include "core/rt/backoff.h"
 
 namespace aspen::coord::board {
 namespace {
@@ -23,10 +24,8 @@ uint64_t kept_size(const JobRow& job) {
 }
 
 DurationNs backoff_after(const JobRow& job) {
-  DurationNs delay = job.policy.backoff;
-  for (uint32_t left = job.failures; left > 1 && delay > 0 && delay < kBackoffMax; --left)
-    delay = std::min(2 * delay, kBackoffMax);
-  return delay;
+  const DurationNs first = job.policy.backoff;
+  return rt::Backoff(first, std::max(first, kBackoffMax)).peek(std::max(job.failures, 1U) - 1);
 }
 
 std::string dependency_error(const std::string& dependency, Status status) {
