@@ -1,33 +1,22 @@
 #include "core/module/exchange.h"
 
-#include "core/rt/oneshot.h"
+#include "core/module/pipe.h"
 
 namespace aspen::module {
 
 rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Connection& connection, SubprotocolId subprotocol,
                                  Bytes request, DurationNs time) {
-  const NodeId node = connection.peer();
-  struct Pending {
-    net::Stream* stream = nullptr;
-    rt::Oneshot<Result<Bytes>> reply;
-  };
-  const auto pending = std::make_shared<Pending>();
-  ASPEN_CO_TRY(pending->stream, connection.open_stream(subprotocol));
-  pending->stream->on_frame([pending](Bytes frame) { pending->reply.set(std::move(frame)); });
-  pending->stream->on_close([pending](const Error& why) {
-    pending->stream = nullptr;
-    pending->reply.set(fail(Code::CONNECTION_LOST, "{}", why.message));
-  });
-  if (Result<> sent = pending->stream->send(std::move(request)); !sent)
-    pending->reply.set(std::unexpected(sent.error()));
-  rt::Timer timer(cx.executor(), [&] {
-    pending->reply.set(fail(Code::CONNECTION_LOST, "node {} did not answer", node.short_string()));
-  });
-  timer.arm(cx.after(time));
-  Result<Result<Bytes>> bytes = co_await pending->reply.recv(cx);
-  if (pending->stream != nullptr) pending->stream->reset(Code::CANCELLED);
-  ASPEN_CO_CHECK(bytes);
-  co_return *std::move(bytes);
+  ASPEN_CO_TRY(net::Stream * stream, connection.open_stream(subprotocol));
+  const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, {});
+  const OpenPipe open(pipe.get(), EndPipe{pipe});
+  ASPEN_CO_CHECK(stream->send(std::move(request)));
+  const TimeNs until = cx.after(time);
+  Result<Bytes> reply = co_await pipe->next(cx, time);
+  // An outcome that comes together with the cancel counts.
+  if (!reply && cx.cancelled()) reply = co_await pipe->next(cx, until - cx.now());
+  // Whatever the code of a reset, the handler may have run.
+  if (!reply && pipe->close_message()) co_return fail(Code::CONNECTION_LOST, "{}", *pipe->close_message());
+  co_return reply;
 }
 
 struct Responder::Request {

@@ -52,14 +52,13 @@ class BlobModule final : public Blobs {
     if (!is_member()) co_return Result<>();
     // A full disk must not keep the store from opening. Whoever needs the files tries again.
     (void)co_await parts_.files.load(cx);
-    rt::Region& background = parts_.context.background;
-    tasks_ = {background.spawn("blob keeper", [this](rt::Cx& task) { return keeper_.run(task); }),
-              background.spawn("blob scrub", [this](rt::Cx& task) { return keeper_.scrub(task); })};
+    tasks_.spawn("blob keeper", [this](rt::Cx& task) { return keeper_.run(task); });
+    tasks_.spawn("blob scrub", [this](rt::Cx& task) { return keeper_.scrub(task); });
     co_return Result<>();
   }
 
   rt::Task<Result<>> stop(rt::Cx& /*cx*/) override {
-    for (rt::Join<>& task : tasks_) task.cancel({rt::CancelKind::shutdown, "the node is closing"});
+    tasks_.cancel();
     while (!writers_.empty()) close_writer(writers_.begin()->first);
     readers_.clear();
     co_return Result<>();
@@ -302,7 +301,7 @@ class BlobModule final : public Blobs {
   Custody custody_{parts_, keeper_};
   rt::Semaphore puts_;
   std::unique_ptr<rt::Lane> outside_lane_;
-  std::vector<rt::Join<>> tasks_;
+  module::TaskSet tasks_{parts_.context.background, "the node is closing"};
   std::map<uint64_t, OpenWriter> writers_;
   std::map<uint64_t, std::shared_ptr<Reader>> readers_;
   std::set<uint64_t> services_;

@@ -40,7 +40,8 @@ rt::Task<Result<module::Shortfalls>> Custody::inspect(rt::Cx& cx, std::optional<
         });
   }
   const std::shared_ptr<Scan> awaited = slot;
-  while (!awaited->outcome && cx.now() < until) ASPEN_CO_CHECK(co_await wait_until(cx, awaited->done, until));
+  while (!awaited->outcome && cx.now() < until)
+    ASPEN_CO_CHECK(co_await module::wait_until(cx, awaited->done, until));
   const module::Shortfall unchecked{.kind = "blob", .unchecked = true};
   module::Shortfalls all{awaited->outcome ? awaited->outcome->value_or(unchecked) : unchecked};
   module::Shortfall damaged{"blob", "put the blob again, or restore a backup"};

@@ -172,7 +172,7 @@ rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
     const DurationNs period =
         std::clamp(repair_after_, kRetryPause, parts_.files.all().empty() ? kKeeperPeriod : kMembersPeriod);
     if (!urgent_ && !members_changed_)
-      ASPEN_CO_CHECK(co_await wait_until(cx, wake_, next_multiple(cx.now(), period)));
+      ASPEN_CO_CHECK(co_await module::wait_until(cx, wake_, next_multiple(cx.now(), period)));
   }
 }
 

@@ -72,9 +72,9 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
     co_return fail(Code::UNAVAILABLE, "node {} does not serve blobs; upgrade it", node.short_string());
   }
   ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(module::kBlob));
-  const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, std::move(arrived));
+  const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, kPipeLimits, std::move(arrived));
   pipe->send(codec::encode(request));
-  co_return OpenPipe(pipe.get(), EndPipe{pipe});
+  co_return OpenPipe(pipe.get(), module::EndPipe{pipe});
 }
 
 rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Read request) {

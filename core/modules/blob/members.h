@@ -3,12 +3,15 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/module.h"
-#include "core/modules/blob/pipe.h"
+#include "core/module/pipe.h"
 #include "core/modules/blob/protocol.h"
 #include "core/rt/semaphore.h"
 
 namespace aspen::blob {
+
+using module::OpenPipe;
+using module::Pipe;
+inline constexpr Pipe::Limits kPipeLimits{kWindowChunks, kChunkBytes};
 
 // Whether another member, or a later attempt, may succeed.
 bool is_transient(const Error& error);

@@ -16,7 +16,7 @@ void Server::accept(net::Stream& stream) {
   std::erase_if(requests_, [](const auto& one) { return one.second.expired(); });
   if (requests_.count(connection.peer()) >= kRequestsPerPeerMax)
     return stream.reset(Code::OVERLOADED, "too many blob requests");
-  const Call call{Pipe::of(stream), connection.membership()};
+  const Call call{Pipe::of(stream, kPipeLimits), connection.membership()};
   requests_.emplace(connection.peer(), call.pipe);
   parts_.context.background.spawn("blob request", [this, call](rt::Cx& cx) { return serve(cx, call); });
 }

@@ -106,7 +106,7 @@ rt::Task<Result<>> Writer::await_holders(rt::Cx& cx, size_t unanswered_max) {
     const size_t waiting = std::ranges::count_if(holders_, behind);
     if (waiting == 0) co_return Result<>();
     if (holders_.size() - waiting >= majority_) until = std::min(until, cx.after(kStragglerTime));
-    ASPEN_CO_CHECK(co_await wait_until(cx, *arrived_, until));
+    ASPEN_CO_CHECK(co_await module::wait_until(cx, *arrived_, until));
   }
 }
 

@@ -82,15 +82,13 @@ void Fold::start(const char* name, rt::Task<Result<>> (Fold::*loop)(rt::Cx&)) {
     self->stop(std::move(ended).error());
     co_return Result<>();
   };
-  tasks_.push_back(context_.background.spawn(name, std::move(run)));
+  tasks_.spawn(name, std::move(run));
 }
 
 void Fold::stop(Error why) {
   why.applied = Applied::NO;
   if (!stopped_) stopped_ = std::move(why);
-  for (rt::Join<>& task : std::exchange(tasks_, {})) {
-    if (!task.done()) task.cancel({rt::CancelKind::shutdown, "the fold has stopped"});
-  }
+  tasks_.cancel();
   if (reader_) logs_.close_reader(*std::exchange(reader_, std::nullopt));
   changed_.notify_all();
 }

@@ -10,6 +10,7 @@
 
 #include <span>
 
+#include "core/module/tasks.h"
 #include "core/modules/eventlog/event_logs.h"
 #include "core/modules/projection/checkpoint.h"
 #include "core/modules/projection/types.h"
@@ -90,7 +91,7 @@ class Fold : public std::enable_shared_from_this<Fold> {
 
   uint64_t log_id_;
   std::optional<uint64_t> reader_;
-  std::vector<rt::Join<>> tasks_;
+  module::TaskSet tasks_{context_.background, "the fold has stopped"};
   std::vector<eventlog::Record> inbox_;
   std::optional<Bytes> to_restore_;  // engaged until the reducer has it
   FoldInfo info_;

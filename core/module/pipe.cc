@@ -1,24 +1,16 @@
-#include "core/modules/blob/pipe.h"
+#include "core/module/pipe.h"
 
-#include "core/modules/blob/limits.h"
-#include "core/net/connection.h"
+namespace aspen::module {
 
-namespace aspen::blob {
-
-rt::Task<Result<>> wait_until(rt::Cx& cx, rt::Notify& notify, TimeNs until) {
-  rt::Timer timer(cx.executor(), [&notify] { notify.notify_all(); });
-  if (until != kNever) timer.arm(until);
-  co_return co_await notify.wait(cx);
-}
-
-std::shared_ptr<Pipe> Pipe::of(net::Stream& stream, std::shared_ptr<rt::Notify> arrived) {
+std::shared_ptr<Pipe> Pipe::of(net::Stream& stream, Limits limits, std::shared_ptr<rt::Notify> arrived) {
   auto pipe = std::make_shared<Pipe>();
   pipe->stream_ = &stream;
   pipe->peer_ = stream.connection().peer().short_string();
   pipe->arrived_ = arrived ? std::move(arrived) : std::make_shared<rt::Notify>();
-  stream.on_frame([pipe](Bytes frame) {
+  stream.on_frame([pipe, limits](Bytes frame) {
     if (pipe->closed_) return;
-    if (pipe->frames_.size() > kWindowChunks || (pipe->stream_->incoming() && frame.size() > kChunkBytes))
+    if (pipe->frames_.size() > limits.frames_ahead ||
+        (pipe->stream_->incoming() && frame.size() > limits.request_frame_bytes))
       return pipe->stream_->reset(Code::PROTOCOL, "too much was sent ahead");
     pipe->frames_.push_back(std::move(frame));
     pipe->arrived_->notify_all();
@@ -26,6 +18,7 @@ std::shared_ptr<Pipe> Pipe::of(net::Stream& stream, std::shared_ptr<rt::Notify> 
   stream.on_close([pipe](const Error& why) {
     const bool refused = why.code == Code::OVERLOADED || why.code == Code::UNAVAILABLE;
     pipe->stream_ = nullptr;
+    pipe->close_message_ = why.message;
     pipe->closed_.emplace(refused ? why.code : Code::CONNECTION_LOST,
                           fmt::format("node {}: {}", pipe->peer_, why.message));
     pipe->arrived_->notify_all();
@@ -60,4 +53,4 @@ void Pipe::end() {
   if (stream_ != nullptr && !stream_->incoming()) stream_->reset(Code::CANCELLED);
 }
 
-}  // namespace aspen::blob
+}  // namespace aspen::module

@@ -1,4 +1,5 @@
-// A stream of the blob subprotocol, for a task that waits for its frames.
+// A stream that carries one request and its reply, each of any number of frames, for a task that waits for
+// its frames.
 //
 // Both ends limit what they send ahead, so a peer that overfills the pipe has broken the protocol.
 //
@@ -7,18 +8,20 @@
 
 #include <deque>
 
-#include "core/net/stream.h"
-#include "core/rt/notify.h"
+#include "core/module/tasks.h"
 
-namespace aspen::blob {
-
-// Waits for a notification, at the latest until `until`.
-rt::Task<Result<>> wait_until(rt::Cx& cx, rt::Notify& notify, TimeNs until);
+namespace aspen::module {
 
 class Pipe {
  public:
+  struct Limits {
+    size_t frames_ahead;         // received and not taken, besides the first
+    size_t request_frame_bytes;  // at the end that accepted the stream
+  };
+
   // The stream keeps the pipe alive until it closes. `arrived` is notified of each frame and of the end.
-  static std::shared_ptr<Pipe> of(net::Stream& stream, std::shared_ptr<rt::Notify> arrived = nullptr);
+  static std::shared_ptr<Pipe> of(net::Stream& stream, Limits limits,
+                                  std::shared_ptr<rt::Notify> arrived = nullptr);
 
   // A failure shows in the next take().
   void send(Bytes frame);
@@ -28,6 +31,8 @@ class Pipe {
   rt::Task<Result<Bytes>> next(rt::Cx& cx, DurationNs patience);
   // Drops what still arrives. The end that opened the stream also closes it.
   void end();
+  // What Stream::on_close said, once it has.
+  const std::optional<std::string>& close_message() const { return close_message_; }
 
  private:
   net::Stream* stream_ = nullptr;
@@ -35,6 +40,7 @@ class Pipe {
   std::shared_ptr<rt::Notify> arrived_;
   std::deque<Bytes> frames_;
   std::optional<Error> closed_;
+  std::optional<std::string> close_message_;
 };
 
 struct EndPipe {
@@ -44,4 +50,4 @@ struct EndPipe {
 // Ends the pipe when it goes.
 using OpenPipe = std::unique_ptr<Pipe, EndPipe>;
 
-}  // namespace aspen::blob
+}  // namespace aspen::module
