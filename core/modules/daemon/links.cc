@@ -1,60 +1,40 @@
 #include "core/modules/daemon/links.h"
 
-#include <deque>
-
-#include "core/module/peer_table.h"
 #include "core/modules/daemon/tasks.h"
 
 namespace aspen::daemon {
+namespace {
+
+Result<std::pair<uint64_t, Answer>> decode_response(BytesView frame) {
+  ASPEN_TRY(Response response, codec::decode<Response>(frame, "daemon response"));
+  return std::pair(response.id, std::move(response.answer));
+}
+
+Answer lost_connection(const NodeId& node, const Error& why) {
+  return Retry{fmt::format("the connection to node {} ended: {}", node.short_string(), why.message), true};
+}
+
+}  // namespace
 
 bool is_lost_connection(const Retry& retry) {
   return retry.maybe_applied && retry.reason.starts_with("the connection to node ");
 }
 
-// The sending side of a stream. It queues what the stream has no space for, and may outlive the stream.
-class Links::Pipe {
- public:
-  explicit Pipe(net::Stream& stream) : stream_(&stream) {
-    stream.on_drain([this] { flush(); });
-  }
-
-  void send(Bytes frame) {
-    if (stream_ == nullptr) return;
-    bytes_ += frame.size();
-    queue_.push_back(std::move(frame));
-    if (bytes_ > kLinkQueueBytesMax) return reset(Code::OVERLOADED, "the peer reads too slowly");
-    if (queue_.size() == 1) flush();
-  }
-  void reset(Code code, std::string_view reason) {
-    if (stream_ != nullptr) stream_->reset(code, reason);
-    detach();
-  }
-  void detach() {
-    stream_ = nullptr;
-    queue_.clear();
-  }
-
- private:
-  void flush() {
-    for (; !queue_.empty() && stream_->send(queue_.front()); queue_.pop_front())
-      bytes_ -= queue_.front().size();
-  }
-
-  net::Stream* stream_;
-  std::deque<Bytes> queue_;
-  size_t bytes_ = 0;
-};
+Links::Links(module::PeerTable& peers, mesh::Mesh& mesh)
+    : peers_(peers),
+      mesh_(mesh),
+      calls_(peers, {module::kDaemon, kLinkQueueBytesMax, decode_response, lost_connection}) {}
 
 void Links::accept(net::Stream& stream, Handler handler) {
-  const auto pipe = std::make_shared<Pipe>(stream);
-  stream.on_close([pipe](const Error&) { pipe->detach(); });
-  stream.on_frame([pipe, &stream, handler = std::move(handler)](const Bytes& frame) {
-    auto request = codec::decode<Request>(frame, "daemon request");
-    if (!request) return pipe->reset(Code::PROTOCOL, request.error().message);
-    const uint64_t id = request->id;
-    handler(stream.connection(), std::move(*request),
-            [pipe, id](Answer answer) { pipe->send(codec::encode(Response{id, std::move(answer)})); });
-  });
+  auto receive = [&stream, handler = std::move(handler)](module::Link& link, BytesView frame) -> Result<> {
+    ASPEN_TRY(Request request, codec::decode<Request>(frame, "daemon request"));
+    auto respond = [link = link.shared_from_this(), id = request.id](Answer answer) {
+      std::ignore = link->send(codec::encode(Response{id, std::move(answer)}));
+    };
+    handler(stream.connection(), std::move(request), std::move(respond));
+    return {};
+  };
+  module::Link::of(stream, kLinkQueueBytesMax, std::move(receive));
 }
 
 rt::Task<Result<>> Links::connect(rt::Cx& cx, NodeId node) {
@@ -70,40 +50,10 @@ rt::Task<Result<>> Links::connect(rt::Cx& cx, NodeId node) {
                  silent ? "" : ": " + connected.error().message);
 }
 
-Result<> Links::open(const NodeId& node) {
-  net::Connection* connection = peers_.find(node);
-  if (connection == nullptr) return fail(Code::UNAVAILABLE, "node {} is unreachable", node.short_string());
-  ASPEN_TRY(net::Stream * stream, connection->open_stream(module::kDaemon));
-  pipes_[node] = std::make_shared<Pipe>(*stream);
-  stream->on_frame([this, node](const Bytes& frame) {
-    auto response = codec::decode<Response>(frame, "daemon response");
-    if (!response) return pipes_.at(node)->reset(Code::PROTOCOL, response.error().message);
-    deliver(node, std::move(*response));
-  });
-  stream->on_close([this, node](const Error& why) {
-    pipes_.erase(node);
-    std::vector<uint64_t> lost;
-    for (const auto& [id, waiting] : waiting_) {
-      if (waiting.node == node) lost.push_back(id);
-    }
-    const Retry retry{fmt::format("the connection to node {} ended: {}", node.short_string(), why.message),
-                      true};
-    for (const uint64_t id : lost) deliver(node, {id, retry});
-  });
-  return {};
-}
-
-void Links::deliver(const NodeId& node, Response response) {
-  const auto found = waiting_.find(response.id);
-  if (found == waiting_.end() || found->second.node != node) return;
-  waiting_.extract(found).mapped().respond(std::move(response.answer));
-}
-
 Result<uint64_t> Links::send(const NodeId& node, const std::string& name, Command command, Respond respond) {
-  if (!pipes_.contains(node)) ASPEN_CHECK(open(node));
-  waiting_.emplace(++last_id_, Waiting{node, std::move(respond)});
-  pipes_.at(node)->send(codec::encode(Request{last_id_, name, std::move(command)}));
-  return last_id_;
+  ASPEN_TRY(module::Link * link, calls_.open(node));
+  const auto encode = [&](uint64_t id) { return codec::encode(Request{id, name, std::move(command)}); };
+  return calls_.send(*link, encode, std::move(respond));
 }
 
 rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, Command command) {
@@ -123,7 +73,7 @@ rt::Task<Result<Answer>> Links::ask(rt::Cx& cx, NodeId node, std::string name, C
 }
 
 void Links::drop(const NodeId& node) {
-  if (pipes_.contains(node)) pipes_.at(node)->reset(Code::UNAVAILABLE, "the node has failed or left");
+  if (module::Link* link = calls_.find(node)) link->reset(Code::UNAVAILABLE, "the node has failed or left");
 }
 
 }  // namespace aspen::daemon

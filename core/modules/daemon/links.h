@@ -1,8 +1,9 @@
-// Requests and responses between nodes, on one stream per direction and peer.
+// The daemon subprotocol on a link (core/module/link.h).
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/link.h"
 #include "core/modules/daemon/protocol.h"
 #include "core/modules/mesh/mesh.h"
 
@@ -15,7 +16,7 @@ class Links {
  public:
   using Handler = std::function<void(const net::Connection& from, Request request, Respond respond)>;
 
-  Links(module::PeerTable& peers, mesh::Mesh& mesh) : peers_(peers), mesh_(mesh) {}
+  Links(module::PeerTable& peers, mesh::Mesh& mesh);
 
   // Serves a stream that a peer opened.
   static void accept(net::Stream& stream, Handler handler);
@@ -25,27 +26,16 @@ class Links {
   // Returns the request's id. `respond` runs once, never inside this call; if the stream closes, with a
   // Retry. Errors: there is no connection, and nothing was sent.
   Result<uint64_t> send(const NodeId& node, const std::string& name, Command command, Respond respond);
-  void forget(uint64_t request) { waiting_.erase(request); }
+  void forget(uint64_t request) { calls_.forget(request); }
   // Connects, sends and waits. Errors: the one in a Reply, or the cancel reason.
   rt::Task<Result<Answer>> ask(rt::Cx& cx, NodeId node, std::string name, Command command);
   // Ends the requests to a node that has failed, before the connection times out.
   void drop(const NodeId& node);
 
  private:
-  class Pipe;
-  struct Waiting {
-    NodeId node;
-    Respond respond;
-  };
-
-  Result<> open(const NodeId& node);
-  void deliver(const NodeId& node, Response response);
-
   module::PeerTable& peers_;
   mesh::Mesh& mesh_;
-  std::map<NodeId, std::shared_ptr<Pipe>> pipes_;
-  std::map<uint64_t, Waiting> waiting_;
-  uint64_t last_id_ = 0;
+  module::Calls<Answer> calls_;
 };
 
 }  // namespace aspen::daemon
