@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mutant.h"
+#include "core/module/lease.h"
 
 namespace aspen::node {
 
@@ -78,7 +79,7 @@ std::vector<kv::LeaseId> RenewalPlan::renewed(const std::vector<kv::LeaseId>& id
     DurationNs third = ASPEN_MUTANT("node-lease-renewed-late") ? ttls[i] : ttls[i] / 3;
     schedule(ids[i], found->second, asked + third / 2, asked + third);
     by_end_.erase({found->second.end, ids[i]});
-    found->second.end = asked + ttls[i];
+    found->second.end = module::lease_end(asked, ttls[i]);
     by_end_.emplace(found->second.end, ids[i]);
   }
   return gone;

@@ -43,13 +43,13 @@ TEST(RenewalPlan, OneThatWasNotRenewedInItsTimeMayHaveRunOut) {
   EXPECT_EQ(plan.next_end(), kNever) << "nobody knows how long they are";
   EXPECT_EQ(plan.take_due(10, kMax), (Ids{1, 2}));
   EXPECT_EQ(plan.renewed({1, 2}, {300, 600}, 10), Ids());
-  EXPECT_EQ(plan.next_end(), 310);
+  EXPECT_EQ(plan.next_end(), 273) << "an eighth early, for clock drift";
   EXPECT_EQ(plan.take_due(110, kMax), (Ids{1, 2}));
-  EXPECT_EQ(plan.take_ended(309), Ids());
-  EXPECT_EQ(plan.take_ended(310), Ids{1});
+  EXPECT_EQ(plan.take_ended(272), Ids());
+  EXPECT_EQ(plan.take_ended(273), Ids{1});
   EXPECT_EQ(plan.size(), 1u);
   EXPECT_EQ(plan.renewed({1, 2}, {300, 600}, 110), Ids()) << "the answer came too late for one of them";
-  EXPECT_EQ(plan.next_end(), 710);
+  EXPECT_EQ(plan.next_end(), 635);
   plan.drop(2);
   EXPECT_EQ(plan.next_end(), kNever);
 }

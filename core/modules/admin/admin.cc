@@ -162,8 +162,8 @@ rt::Task<Result<Operators>> Admin::operators(rt::Cx& cx) {
 
 rt::Task<Result<std::vector<Entry>>> Admin::audit(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await operators(cx));
-  const daemon::Span all = daemon::Span::prefix(module::Area::audit, {});
-  ASPEN_CO_TRY(const kv::RangeReply rows, co_await daemon::read_span(cx, *parts_->context.store, all));
+  const module::Span all = module::Span::prefix(module::Area::audit, {});
+  ASPEN_CO_TRY(const kv::RangeReply rows, co_await module::read_span(cx, *parts_->context.store, all));
   std::vector<Entry> entries;
   for (const kv::KeyRecord& row : rows.entries) {
     ASPEN_CO_TRY(entries.emplace_back(), codec::decode<Entry>(row.record.value, "audit entry"));

@@ -57,7 +57,10 @@ class ChannelModule final : public Channels {
     subscriber_.add_status(counters);
     return counters;
   }
-  void on_connected(net::Connection& connection) override { publisher_.on_connected(connection.peer()); }
+  void on_connected(net::Connection& connection) override {
+    publisher_.on_connected(connection.peer());
+    if (connection.membership().is_member()) policies_.on_member_connected();
+  }
   void on_disconnected(net::Connection& /*connection*/, const Error& /*why*/) override {
     publisher_.end_allowances();
   }

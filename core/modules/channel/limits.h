@@ -59,7 +59,6 @@ inline constexpr size_t kPoliciesMax = 256;
 inline constexpr size_t kConditionTagsMax = 16;
 inline constexpr DurationNs kPolicyQuorumTime = 300 * kMillisecond;  // then any replica is read
 inline constexpr DurationNs kPolicyReadTime = 3 * kSecond;           // then the node keeps its copy
-inline constexpr DurationNs kPolicyPollPeriod = 10 * kSecond;
 
 // Retained messages.
 inline constexpr size_t kRetainMax = 10'000;            // of one channel

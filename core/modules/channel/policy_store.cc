@@ -1,7 +1,6 @@
 #include "core/modules/channel/policy_store.h"
 
 #include "core/base/utf8.h"
-#include "core/module/system_store.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::channel {
@@ -14,13 +13,18 @@ Bytes policy_key(std::string_view pattern) {
   return module::system_key(module::Area::channel_policy, pattern);
 }
 
+module::Span all_policies() {
+  return module::Span::prefix(module::Area::channel_policy, {});
+}
+
 }  // namespace
 
 PolicyStore::PolicyStore(const module::Context& context, mesh::Mesh& mesh, std::function<void(bool)> on_read)
     : context_(context),
       mesh_(mesh),
       on_read_(std::move(on_read)),
-      poll_(context.executor, [this] { wake_.notify_one(); }) {}
+      mirror_(*context.store, all_policies(),
+              {.local = true, .on_revision = [this] { wake_.notify_one(); }}) {}
 
 rt::Task<Result<>> PolicyStore::wait_until_current(rt::Cx& cx) {
   if (wanted_ == 0) {
@@ -40,55 +44,53 @@ void PolicyStore::on_change(const mesh::Change& change) {
   }
 }
 
-rt::Task<Result<PolicyStore::Listing>> PolicyStore::read(rt::Cx& cx, bool local) {
+void PolicyStore::on_member_connected() {
+  if (finished_ == 0) return;
+  context_.background.spawn(
+      "channel policies", [this](rt::Cx& task) { return mirror_.refresh(task, /*local=*/true); },
+      context_.executor.now() + kPolicyReadTime);
+}
+
+PolicyStore::Listing PolicyStore::parse(const auto& rows) {
   Listing listing;
-  kv::RangeRequest request{.start = policy_key(""), .end = policy_key("\xff")};
-  for (bool more = true; more && listing.policies.size() < 2 * kPoliciesMax;) {
-    auto reading = local ? context_.store->range_local(cx, request) : context_.store->range(cx, request);
-    ASPEN_CO_TRY(const kv::RangeReply page, co_await std::move(reading));
-    for (const kv::KeyRecord& entry : page.entries) {
-      if (const auto rules = codec::decode<SubnetRules>(entry.record.value, "subnet rules")) {
-        listing.rules = *rules;
-        listing.subnets = SubnetMap::parse(rules->rules).value_or(SubnetMap());
-      }
-      Result<Policy> policy = codec::decode<Policy>(entry.record.value, "channel policy");
-      if (policy && compile_policy(*policy)) listing.policies.push_back(*std::move(policy));
+  for (const auto& [key, row] : rows) {
+    if (const auto rules = codec::decode<SubnetRules>(row.value, "subnet rules")) {
+      listing.rules = *rules;
+      listing.subnets = SubnetMap::parse(rules->rules).value_or(SubnetMap());
     }
-    if (request.revision == 0) listing.revision = request.revision = page.revision;
-    request.start = page.continuation;
-    more = page.more;
+    Result<Policy> policy = codec::decode<Policy>(row.value, "channel policy");
+    if (policy && compile_policy(*policy)) listing.policies.push_back(*std::move(policy));
+    if (listing.policies.size() == 2 * kPoliciesMax) break;
   }
-  co_return listing;
+  return listing;
+}
+
+rt::Task<Result<PolicyStore::Listing>> PolicyStore::read(rt::Cx& cx) {
+  ASPEN_CO_TRY(const kv::RangeReply rows, co_await module::read_span(cx, *context_.store, all_policies()));
+  co_return parse(rows.entries);
 }
 
 rt::Task<Result<>> PolicyStore::follow(rt::Cx& cx) {
-  const auto from_leader = [this](rt::Cx& task) { return read(task, false); };
-  const auto from_replica = [this](rt::Cx& task) { return read(task, true); };
+  const auto from_leader = [this](rt::Cx& task) { return mirror_.refresh(task); };
+  const auto from_replica = [this](rt::Cx& task) { return mirror_.refresh(task, /*local=*/true); };
   for (;;) {
     const uint64_t wanted = wanted_;
-    const bool awaited = !current();
-    Result<Listing> listing;
-    if (awaited) listing = co_await rt::timeout(cx, kPolicyQuorumTime, from_leader);
-    const bool confirmed = !awaited || listing.has_value();
-    if (!awaited || !listing) listing = co_await rt::timeout(cx, kPolicyReadTime, from_replica);
+    Result<> read;
+    if (!current()) read = co_await rt::timeout(cx, kPolicyQuorumTime, from_leader);
+    if (!read) read = co_await rt::timeout(cx, kPolicyReadTime, from_replica);
     ASPEN_CO_CHECK(cx.checkpoint());
-    if (!listing)
-      log(awaited ? LogLevel::info : LogLevel::debug, "cannot read the channel policies: {}",
-          listing.error().to_string());
-    const bool newer = listing && listing->revision >= revision_;
-    if (newer) revision_ = listing->revision;
-    finished_ = wanted;
-    on_read_(newer && table_.assign(std::move(listing->policies), std::move(listing->subnets)));
+    if (!read) log(LogLevel::info, "cannot read the channel policies: {}", read.error().to_string());
+    if (std::exchange(finished_, wanted) == 0)
+      context_.background.spawn("channel policy rows", [this](rt::Cx& task) { return mirror_.run(task); });
+    Listing listing = parse(mirror_.rows());
+    on_read_(table_.assign(std::move(listing.policies), std::move(listing.subnets)));
     read_.notify_all();
-    poll_.arm(cx.after(listing && confirmed ? kPolicyPollPeriod : kSecond));
-    const Result<> woken = co_await wake_.wait(cx);
-    poll_.disarm();
-    if (!woken) co_return woken;
+    ASPEN_CO_CHECK(co_await wake_.wait(cx));
   }
 }
 
 rt::Task<Result<std::vector<Policy>>> PolicyStore::list(rt::Cx& cx) {
-  ASPEN_CO_TRY(Listing listing, co_await read(cx, false));
+  ASPEN_CO_TRY(Listing listing, co_await read(cx));
   co_return std::move(listing.policies);
 }
 
@@ -125,12 +127,12 @@ rt::Task<Result<>> PolicyStore::set_subnet_rules(rt::Cx& cx, SubnetRules rules) 
 }
 
 rt::Task<Result<SubnetRules>> PolicyStore::subnet_rules(rt::Cx& cx) {
-  ASPEN_CO_TRY(Listing listing, co_await read(cx, false));
+  ASPEN_CO_TRY(Listing listing, co_await read(cx));
   co_return std::move(listing.rules);
 }
 
 rt::Task<Result<std::vector<SubnetNode>>> PolicyStore::subnet_nodes(rt::Cx& cx) {
-  ASPEN_CO_TRY(const Listing listing, co_await read(cx, false));
+  ASPEN_CO_TRY(const Listing listing, co_await read(cx));
   ASPEN_CO_CHECK(co_await mesh_.sync(cx));
   std::vector<SubnetNode> nodes;
   for (const mesh::Peer* peer : mesh_.catalog()) {

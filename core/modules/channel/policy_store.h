@@ -1,12 +1,13 @@
 // Keeps channel policies and subnet rules in the system keyspace, and a copy on each node that uses channels.
 //
-// A node reads them at its first use, when an administrator's mesh record announces a change, and every
-// kPolicyPollPeriod in case it missed that. Without a quorum it reads any replica, and without a member it
-// keeps its copy.
+// A node follows them from its first use on. Operations wait for a read at that use, and when an
+// administrator's mesh record announces a change. Without a quorum it reads any replica, and without a member
+// it keeps its copy.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/mirror.h"
 #include "core/modules/channel/policy.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/rt/notify.h"
@@ -15,7 +16,7 @@ namespace aspen::channel {
 
 class PolicyStore {
  public:
-  // `on_read` runs after each attempt to read.
+  // `on_read` runs after each attempt to read, and after each change.
   PolicyStore(const module::Context& context, mesh::Mesh& mesh, std::function<void(bool changed)> on_read);
 
   const PolicyTable& table() const { return table_; }
@@ -32,16 +33,18 @@ class PolicyStore {
   rt::Task<Result<std::vector<SubnetNode>>> subnet_nodes(rt::Cx& cx);
 
   void on_change(const mesh::Change& change);
+  // Reads what it may have missed, because a member without a quorum serves no watch.
+  void on_member_connected();
 
  private:
   struct Listing {
     std::vector<Policy> policies;
     SubnetRules rules;
     SubnetMap subnets;
-    uint64_t revision = 0;
   };
 
-  rt::Task<Result<Listing>> read(rt::Cx& cx, bool local);
+  static Listing parse(const auto& rows);
+  rt::Task<Result<Listing>> read(rt::Cx& cx);
   rt::Task<Result<>> follow(rt::Cx& cx);
   rt::Task<Result<>> announce(rt::Cx& cx, uint64_t revision);
 
@@ -49,12 +52,11 @@ class PolicyStore {
   mesh::Mesh& mesh_;
   std::function<void(bool)> on_read_;
   PolicyTable table_;
-  uint64_t revision_ = 0;
+  module::Mirror mirror_;
   uint64_t wanted_ = 0;  // counts the reads that operations wait for
   uint64_t finished_ = 0;
   rt::Notify wake_;
   rt::Notify read_;
-  rt::Timer poll_;
 };
 
 }  // namespace aspen::channel

@@ -19,7 +19,7 @@ constexpr DurationNs kWithdrawalWait = 200 * kMillisecond;
 // is sent once the request's outcome is known.
 struct Stake {
   explicit Stake(std::shared_ptr<SharedLease> of, uint64_t number)
-      : lease(std::move(of)), id{lease->id, number} {
+      : lease(std::move(of)), id{lease->renewer.id(), number} {
     lease->users.emplace(number, &changed);
   }
   ~Stake() { lease->users.erase(id.number); }

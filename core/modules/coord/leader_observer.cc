@@ -9,40 +9,37 @@ Result<Leader> leader_of(const Header& header) {
   return state.taken == 0 ? Leader{} : Leader{std::move(state.value), state.token};
 }
 
-Result<> LeaderObserver::report(const std::optional<kv::Record>& row) {
-  ASPEN_TRY(const Header header,
-            decode_state(row ? BytesView(row->value) : BytesView(), Header{.kind = Kind::election}));
+LeaderObserver::LeaderObserver(module::SystemStore& store, std::string name)
+    : name_(std::move(name)),
+      header_(store, {header_key(name_), header_key(name_) + '\0'},
+              {.on_row = [this](const Bytes& /*key*/, const kv::Record* row) {
+                if (const Result<> reported = ended_ ? *ended_ : report(row); !reported) ended_ = reported;
+                ready_.set();
+              }}) {}
+
+Result<> LeaderObserver::report(const kv::Record* row) {
+  ASPEN_TRY(const Header header, decode_state(row != nullptr ? BytesView(row->value) : BytesView(),
+                                              Header{.kind = Kind::election}));
   ASPEN_CHECK(check_kind(name_, header.kind, Kind::election));
   ASPEN_TRY(Leader leader, leader_of(header));
   if (leader.token == 0 || std::exchange(token_, leader.token) == leader.token) return {};
   if (unread_.size() == kLeadersBuffered) unread_.pop_front();
   unread_.push_back(std::move(leader));
-  ready_.set();
   return {};
 }
 
 rt::Task<Result<>> LeaderObserver::read(rt::Cx& cx) {
-  ASPEN_CO_TRY(const kv::GetReply got, co_await store_.get(cx, {.key = header_key(name_)}));
-  revision_ = got.revision;
-  co_return report(got.record);
-}
-
-rt::Task<Result<>> LeaderObserver::follow(rt::Cx& cx) {
-  ASPEN_CO_TRY(const auto watch,
-               co_await store_.watch(cx, header_key(name_), header_key(name_) + '\0', revision_ + 1));
-  for (;;) {
-    ASPEN_CO_TRY(const kv::ChangeSet changes, co_await watch->next(cx));
-    for (const kv::Event& event : changes.events) ASPEN_CO_CHECK(report(event.record));
-  }
+  ASPEN_CO_CHECK(co_await header_.refresh(cx));
+  co_return ended_.value_or(Result<>());
 }
 
 rt::Task<Result<>> LeaderObserver::run(rt::Cx& cx) {
   Result<> result;
   while (result) {
-    result = co_await follow(cx);
+    result = co_await header_.follow(cx);
     if (!result && result.error().code == Code::COMPACTED) result = co_await read(cx);
   }
-  ended_ = cx.cancelled() ? Result<>() : result;
+  if (!ended_) ended_ = cx.cancelled() ? Result<>() : result;
   ready_.set();
   co_return Result<>();
 }

@@ -8,6 +8,7 @@
 
 #include <deque>
 
+#include "core/module/mirror.h"
 #include "core/modules/coord/locks.h"
 #include "core/rt/event.h"
 
@@ -19,7 +20,7 @@ class LeaderObserver {
  public:
   static constexpr size_t kLeadersBuffered = 256;
 
-  LeaderObserver(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
+  LeaderObserver(module::SystemStore& store, std::string name);
 
   // Reads the current leader. Errors: WRONG_KIND.
   rt::Task<Result<>> read(rt::Cx& cx);
@@ -29,12 +30,10 @@ class LeaderObserver {
   rt::Task<Result<std::vector<Leader>>> next(rt::Cx& cx);
 
  private:
-  rt::Task<Result<>> follow(rt::Cx& cx);
-  Result<> report(const std::optional<kv::Record>& row);
+  Result<> report(const kv::Record* row);
 
-  module::SystemStore& store_;
   std::string name_;
-  uint64_t revision_ = 0;
+  module::Mirror header_;
   uint64_t token_ = 0;  // reported last
   std::deque<Leader> unread_;
   std::optional<Result<>> ended_;

@@ -6,7 +6,6 @@ namespace aspen::coord {
 namespace {
 
 constexpr DurationNs kRenewalPeriodMax = 5 * kSecond;
-constexpr DurationNs kRevokeOnCloseWait = kSecond;
 
 }  // namespace
 
@@ -21,8 +20,8 @@ rt::Task<Result<std::shared_ptr<SharedLease>>> LeasePool::get(rt::Cx& cx, Durati
         co_return fail(Code::OVERLOADED, "this node uses {} different ttls, which is the limit; reuse one",
                        kDistinctTtlsMax);
       }
-      const auto made = leases_[ttl] = std::make_shared<SharedLease>();
-      made->ttl = ttl;
+      const module::LeaseOptions options{ttl, std::min(ttl / 3, kRenewalPeriodMax), /*for_steps=*/true};
+      const auto made = leases_[ttl] = std::make_shared<SharedLease>(*context_.store, options);
       context_.background.spawn("claim lease", [this, made](rt::Cx& task) { return keep(task, made); });
     }
     std::shared_ptr<SharedLease> lease = leases_.at(ttl);
@@ -45,27 +44,23 @@ rt::Task<Result<>> LeasePool::keep(rt::Cx& cx, std::shared_ptr<SharedLease> leas
       renewed || renewed.error().code == Code::NOT_FOUND || renewed.error().code == Code::SESSION_EXPIRED;
   if (!worth_another) lease->failure = renewed.error();
   lose(*lease);
-  if (renewed && !closed_) std::ignore = co_await context_.store->revoke_for_steps(cx, lease->id);
+  if (renewed && !closed_) std::ignore = co_await lease->renewer.revoke(cx, kNever);
   co_return Result<>();
 }
 
 rt::Task<Result<>> LeasePool::renew(rt::Cx& cx, SharedLease& lease) {
-  const DurationNs period = std::min(lease.ttl / 3, kRenewalPeriodMax);
   rt::Timer expiry(context_.executor, [&] { lose(lease); });
-  TimeNs asked = cx.now();
-  ASPEN_CO_TRY(lease.id, co_await context_.store->grant_for_steps(cx, lease.ttl));
-  while (!is_lost(lease)) {
+  do {
+    ASPEN_CO_CHECK(co_await lease.renewer.renew(cx));
+    if (is_lost(lease)) break;
     // After a slow grant, the lease is renewed before anybody relies on it.
-    if (lease.settled.is_set() || cx.now() < asked + (lease.ttl / 2)) {
-      lease.valid_until = asked + lease.ttl;
+    if (lease.settled.is_set() || cx.after(lease.ttl / 3) < lease.renewer.end()) {
+      lease.valid_until = lease.renewer.end();
       expiry.arm(lease.valid_until);
       lease.settled.set();
     }
-    ASPEN_CO_CHECK(co_await cx.sleep_until(asked + period));
-    if (is_lost(lease) || (!std::exchange(lease.requested, false) && lease.users.empty())) break;
-    asked = cx.now();
-    ASPEN_CO_CHECK(co_await context_.store->renew(cx, lease.id));
-  }
+    ASPEN_CO_CHECK(co_await cx.sleep_until(lease.renewer.due()));
+  } while (!is_lost(lease) && (std::exchange(lease.requested, false) || !lease.users.empty()));
   co_return Result<>();
 }
 
@@ -90,13 +85,10 @@ size_t LeasePool::users() const {
 
 rt::Task<Result<>> LeasePool::close(rt::Cx& cx) {
   closed_ = true;
-  rt::Region revocations(cx, {.deadline = cx.after(kRevokeOnCloseWait)});
+  rt::Region revocations(cx);
   for (const auto& [ttl, lease] : std::exchange(leases_, {})) {
     lose(*lease);
-    if (lease->id == 0) continue;
-    revocations.spawn("revoke", [this, id = lease->id](rt::Cx& task) {
-      return context_.store->revoke_for_steps(task, id);
-    });
+    revocations.spawn("revoke", [lease](rt::Cx& task) { return lease->renewer.revoke(task); });
   }
   co_await revocations.close();
   co_return Result<>();

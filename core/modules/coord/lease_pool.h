@@ -1,13 +1,12 @@
 // A node's leases for claims: one per ttl, granted on demand, renewed while in use and revoked when idle.
 //
-// A lease counts from when its renewal was requested, so the node gives it up no later than the leader does
-// (Gray and Cheriton, "Leases", 1989). A lease that was given up is never used again.
+// A lease that was given up is never used again.
 //
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/lease.h"
 #include "core/module/module.h"
-#include "core/module/system_store.h"
 #include "core/rt/event.h"
 
 namespace aspen::coord {
@@ -19,8 +18,11 @@ inline void notify_all(rt::Event& event) {
 }
 
 struct SharedLease {
-  DurationNs ttl = 0;
-  kv::LeaseId id = 0;
+  SharedLease(module::SystemStore& store, module::LeaseOptions options)
+      : ttl(options.ttl), renewer(store, options) {}
+
+  DurationNs ttl;
+  module::Lease renewer;
   TimeNs valid_until = kNever;  // until it is ready
   bool requested = false;       // since the last renewal
   bool ended = false;

@@ -1,7 +1,6 @@
 #include "core/modules/copies/program_groups.h"
 
 #include "core/module/disk.h"
-#include "core/module/system_store.h"
 #include "core/modules/copies/group_archive.h"
 #include "core/rt/timeout.h"
 
@@ -78,31 +77,28 @@ rt::Lane& ProgramGroups::lane() {
 }
 
 rt::Task<Result<ProgramGroups::Rows>> ProgramGroups::read_rows(rt::Cx& cx, bool stale) {
-  const Bytes area = module::system_key(module::Area::group, "");
+  const Result<kv::RangeReply> all = co_await rt::timeout(cx, kRowTime, [&](rt::Cx& task) {
+    return module::read_span(task, *context_.store, module::Span::prefix(module::Area::group, {}), stale);
+  });
   Rows rows;
-  for (kv::RangeRequest rest{area, prefix_end(area)};;) {
-    const Result<kv::RangeReply> page = co_await rt::timeout(cx, kRowTime, [&](rt::Cx& task) {
-      return stale ? context_.store->range_local(task, rest) : context_.store->range(task, rest);
-    });
-    // Under a leader of an older release there are none.
-    if (!page && (page.error().code == Code::UNSUPPORTED || page.error().code == Code::PERMISSION_DENIED))
-      break;
-    ASPEN_CO_CHECK(page);
-    for (const kv::KeyRecord& one : page->entries) {
-      ASPEN_CO_TRY(GroupRow row, codec::decode<GroupRow>(one.record.value, "row of a group"));
-      rows[row.group] = std::move(row.voters);
-    }
-    if (!page->more) break;
-    rest.start = page->continuation;
+  // Under a leader of an older release there are none.
+  if (!all && (all.error().code == Code::UNSUPPORTED || all.error().code == Code::PERMISSION_DENIED))
+    co_return rows;
+  ASPEN_CO_CHECK(all);
+  for (const kv::KeyRecord& one : all->entries) {
+    ASPEN_CO_TRY(GroupRow row, codec::decode<GroupRow>(one.record.value, "row of a group"));
+    rows[row.group] = std::move(row.voters);
   }
   co_return rows;
 }
 
 rt::Task<Result<>> ProgramGroups::keep_rows(rt::Cx& cx) {
-  for (;;) {
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kRegisterPeriod)));
+  rt::Region region(cx);
+  region.spawn("listed groups", [this](rt::Cx& task) { return listed_.run(task); });
+  while (co_await cx.sleep_until(next_multiple(cx.now(), kRegisterPeriod)))
     (void)co_await try_update_rows(cx);
-  }
+  co_await region.close();
+  co_return cx.checkpoint();
 }
 
 rt::Task<Result<>> ProgramGroups::try_update_rows(rt::Cx& cx) {
@@ -124,20 +120,18 @@ rt::Task<Result<>> ProgramGroups::update_rows(rt::Cx& cx) {
   while (!left_.empty()) ASPEN_CO_CHECK(co_await unlist(cx, *left_.begin()));
   // A sole member cannot be removed, and its store takes no revision for this.
   if (hosting_.store().driver().core().config().members.size() < 2) co_return Result<>();
-  std::optional<Rows> rows;
   for (const auto& [group, end] : hosting_.groups().log_ends()) {
     if (!node::is_program_group(group) || !end.config.is_voter(end.peer)) continue;
-    if (!rows) {
-      ASPEN_CO_TRY(rows, co_await read_rows(cx, true));
-    }
+    if (listed_.revision() == 0) ASPEN_CO_CHECK(co_await listed_.refresh(cx, /*local=*/true));
     GroupRow row{group};
     for (const raft::Member& member : end.config.members) {
       if (member.role == raft::MemberRole::voter) row.voters.push_back(member.node);
     }
     const node::Group* open = hosting_.groups().find(group);
     const bool decides = row.voters.size() == 1 || (open != nullptr && open->leads());
-    const auto listed = rows->find(group);
-    if (left_.contains(group) || (listed != rows->end() && (listed->second == row.voters || !decides)))
+    const auto listed = listed_.rows().find(group_key(group));
+    if (left_.contains(group) ||
+        (listed != listed_.rows().end() && (listed->second.value == codec::encode(row) || !decides)))
       continue;
     ASPEN_CO_CHECK(co_await context_.store->write(
         cx, {.then = {{.key = group_key(group), .value = codec::encode(row)}}}));

@@ -7,6 +7,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/mirror.h"
 #include "core/modules/copies/census.h"
 #include "core/modules/copies/hosting.h"
 
@@ -64,6 +65,7 @@ class ProgramGroups final : public module::Module, private module::Custodian {
 
   const module::Context context_;
   const Hosting hosting_;
+  module::Mirror listed_{*context_.store, module::Span::prefix(module::Area::group, {}), {.local = true}};
   std::optional<rt::Join<>> keeper_;
   std::set<uint64_t> left_;  // whose rows are still to be erased
   std::unique_ptr<rt::Lane> lane_;

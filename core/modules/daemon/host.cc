@@ -163,21 +163,18 @@ void Host::persist(const char* name, module::Ordered<> attempt) {
 }
 
 rt::Task<Result<>> Host::watch_owners(rt::Cx& cx, Bytes names) {
-  module::SystemStore& store = *services_.node.store;
-  const Bytes prefix = module::system_key(module::Area::daemon_owner, names);
-  ASPEN_CO_TRY(const kv::GetReply now, co_await store.get(cx, {prefix + '\0'}));
-  if (first_revision_ == 0) first_revision_ = now.revision;
+  const auto on_row = [this](const Bytes& name, const kv::Record* row) {
+    std::optional<Owner> owner;
+    if (row != nullptr) owner = codec::decode<Owner>(row->value, "owner").value_or(Owner{});
+    observe(name, owner);
+  };
+  module::Mirror owners(*services_.node.store, Span::prefix(module::Area::daemon_owner, names),
+                        {.on_row = on_row});
+  ASPEN_CO_CHECK(co_await owners.refresh(cx));
+  if (first_revision_ == 0) first_revision_ = owners.revision();
   for (const auto& [name, instance] : instances_) schedule(name);
-  ASPEN_CO_CHECK(co_await scan(cx));
-  ASPEN_CO_TRY(const auto watch, co_await store.watch(cx, prefix, prefix_end(prefix), now.revision + 1));
-  for (;;) {
-    ASPEN_CO_TRY(const kv::ChangeSet changes, co_await watch->next(cx));
-    for (const kv::Event& event : changes.events) {
-      std::optional<Owner> owner;
-      if (event.record) owner = codec::decode<Owner>(event.record->value, "owner").value_or(Owner{});
-      observe(event.key.substr(1), owner);
-    }
-  }
+  ASPEN_CO_CHECK(co_await scan(cx));  // finds the daemons that have no owner
+  co_return co_await owners.follow(cx);
 }
 
 rt::Task<Result<>> Host::scan(rt::Cx& cx) {

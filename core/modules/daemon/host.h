@@ -13,7 +13,7 @@ namespace aspen::daemon {
 
 class Host {
  public:
-  explicit Host(Services& services) : services_(services), lease_(*services.node.store) {}
+  explicit Host(Services& services) : services_(services) {}
 
   // Returns the registration. Requires: !retiring(kind). Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
   Result<uint64_t> add_kind(const std::string& kind, uint32_t version);
@@ -73,7 +73,7 @@ class Host {
   bool is_standby(const Stored& stored) const;
 
   Services& services_;
-  Lease lease_;
+  module::Lease lease_{*services_.node.store, {kLeaseTtl}};  // of the Owner rows of all its daemons
   std::map<uint64_t, std::shared_ptr<WorkQueue>> queues_;
   std::map<std::string, Offered> offers_;     // by kind
   std::map<std::string, uint64_t> retiring_;  // registrations by kind

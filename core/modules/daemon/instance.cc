@@ -4,7 +4,7 @@
 
 namespace aspen::daemon {
 
-Instance::Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
+Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
                    std::string name, Stored from)
     : services_(services),
       lease_(lease),

@@ -16,10 +16,10 @@
 // ownership. Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/lease.h"
 #include "core/modules/daemon/blame.h"
 #include "core/modules/daemon/chunker.h"
 #include "core/modules/daemon/feed.h"
-#include "core/modules/daemon/lease.h"
 #include "core/modules/daemon/processor.h"
 #include "core/modules/daemon/services.h"
 #include "core/modules/daemon/work_queue.h"
@@ -32,8 +32,8 @@ class Instance : public std::enable_shared_from_this<Instance> {
   enum class Stage : uint8_t { preparing, acquiring, acquired, serving, running };
   using Ended = std::function<void(const Instance& instance, const Error& why)>;
 
-  Instance(Services& services, Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id, std::string name,
-           Stored from);
+  Instance(Services& services, module::Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
+           std::string name, Stored from);
 
   void start(Start how, Ended ended);
   // Cancels its tasks, redirects its senders and destroys the program's object. Idempotent.
@@ -190,7 +190,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   bool report_is_current() const;
 
   Services& services_;
-  Lease& lease_;
+  module::Lease& lease_;
   kv::LeaseId lease_id_ = 0;
   std::shared_ptr<WorkQueue> queue_;
   std::string name_;

@@ -1,8 +1,8 @@
 #include "core/modules/daemon/snapshots.h"
 
+#include "core/module/lease.h"
 #include "core/modules/daemon/chunker.h"
 #include "core/modules/daemon/control.h"
-#include "core/modules/daemon/lease.h"
 
 namespace aspen::daemon {
 namespace {
@@ -15,13 +15,13 @@ struct Upload {
   bool wait;
   Snapshot parent = {};  // the state is this one's, if any, after what is in `chunks`
   Chunker chunks = {};
-  Lease lease{*services.node.store};
+  module::Lease lease{*services.node.store, {kLeaseTtl}};
   Info spawned = {};
 
   rt::Task<Result<Info>> run(rt::Cx& cx) {
     ASPEN_CO_CHECK(check_spawn(record));
-    const Result<> outcome =
-        co_await first_of(cx, std::bind_front(&Upload::spawn, this), std::bind_front(&Lease::keep, &lease));
+    const Result<> outcome = co_await first_of(cx, std::bind_front(&Upload::spawn, this),
+                                               std::bind_front(&module::Lease::keep, &lease));
     std::ignore = co_await lease.revoke(cx);
     if (outcome) co_return spawned;
     const auto left = co_await storage.read(cx);

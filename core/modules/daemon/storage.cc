@@ -159,11 +159,8 @@ kv::Transaction Storage::replace_record(const Stored& from) const {
 }
 
 rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
-  Result<kv::RangeReply> read;
-  do {
-    read = co_await read_span(cx, store_, {key(Area::daemon_record), notes_key() + '\0'});
-  } while (!read && read.error().code == Code::COMPACTED);
-  ASPEN_CO_TRY(const kv::RangeReply rows, std::move(read));
+  ASPEN_CO_TRY(const kv::RangeReply rows,
+               co_await module::read_span(cx, store_, {key(Area::daemon_record), notes_key() + '\0'}));
   if (rows.entries.empty() || rows.entries[0].key == notes_key())
     co_return Stored{.record = {}, .stray_notes = !rows.entries.empty()};
   ASPEN_CO_TRY(Stored stored, stored_from(rows.entries[0].record, name_, rows.revision));

@@ -18,6 +18,12 @@ Result<> add_row(Rows& rows, const kv::Record& record) {
 
 }  // namespace
 
+Result<Rows> rows_of(const module::Mirror& mirror) {
+  Rows found{{}, mirror.revision()};
+  for (const auto& [key, record] : mirror.rows()) ASPEN_CHECK(add_row(found, record));
+  return found;
+}
+
 rt::Task<Result<Rows>> Catalog::find(rt::Cx& cx, std::string name) {
   ASPEN_CO_TRY(const kv::GetReply reply, co_await store_.get(cx, {key_of(name)}));
   Rows found{{}, reply.revision};
@@ -26,15 +32,10 @@ rt::Task<Result<Rows>> Catalog::find(rt::Cx& cx, std::string name) {
 }
 
 rt::Task<Result<Rows>> Catalog::list(rt::Cx& cx, bool stale) {
-  kv::RangeRequest rest{key_of(""), prefix_end(key_of(""))};
-  for (Rows found;;) {
-    ASPEN_CO_TRY(const kv::RangeReply page,
-                 co_await (stale ? store_.range_local(cx, rest) : store_.range(cx, rest)));
-    if (found.revision == 0) found.revision = page.revision;
-    for (const kv::KeyRecord& one : page.entries) ASPEN_CO_CHECK(add_row(found, one.record));
-    if (!page.more) co_return found;
-    rest.start = page.continuation;
-  }
+  ASPEN_CO_TRY(const kv::RangeReply all, co_await module::read_span(cx, store_, all_logs(), stale));
+  Rows found{{}, all.revision};
+  for (const kv::KeyRecord& one : all.entries) ASPEN_CO_CHECK(add_row(found, one.record));
+  co_return found;
 }
 
 rt::Task<Result<Rows>> Catalog::replace(rt::Cx& cx, uint64_t revision, Entry entry) {

@@ -4,7 +4,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/system_store.h"
+#include "core/module/mirror.h"
 #include "core/modules/eventlog/protocol.h"
 
 namespace aspen::eventlog {
@@ -18,6 +18,13 @@ struct Rows {
   std::vector<Row> rows;  // by name
   uint64_t revision = 0;  // at which they were read
 };
+
+inline module::Span all_logs() {
+  return module::Span::prefix(module::Area::event_log, {});
+}
+
+// Errors: PROTOCOL.
+Result<Rows> rows_of(const module::Mirror& mirror);
 
 class Catalog {
  public:

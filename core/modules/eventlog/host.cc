@@ -65,6 +65,7 @@ Host::Host(const module::Context& context, const Hosting& hosting, rt::Region& r
       writes(context.disk->open_lane()),
       region_(region),
       had_logs_(std::ranges::any_of(hosting.journal_groups(), is_log_group)) {
+  region_.spawn("log catalog rows", [this](rt::Cx& cx) { return mirror_.run(cx); });
   region_.spawn("log catalog", [this](rt::Cx& cx) { return follow_catalog(cx); });
 }
 
@@ -346,7 +347,9 @@ rt::Task<Result<>> Host::follow_catalog(rt::Cx& cx) {
 }
 
 rt::Task<Result<>> Host::compare_catalog(rt::Cx& cx) {
-  ASPEN_CO_TRY(const Rows local, co_await catalog.list(cx, true));
+  if (mirror_.revision() < std::max<uint64_t>(retired_at_, 1))
+    ASPEN_CO_CHECK(co_await mirror_.refresh(cx, /*local=*/true));
+  ASPEN_CO_TRY(const Rows local, rows_of(mirror_));
   // A node that has never had a log gets no folder for them.
   if (had_logs_ || !local.rows.empty()) ASPEN_CO_CHECK(co_await open_folder(cx));
   count_load(local);

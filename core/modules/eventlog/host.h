@@ -1,6 +1,6 @@
 // The replicas of logs on one member. It follows the catalog, creates logs, and passes requests on.
 //
-// The catalog is read from the member's own copy of the store, which may lag. That is enough to reopen a
+// The catalog is mirrored from the member's own copy of the store, which may lag. That is enough to reopen a
 // replica that has files, so logs keep working while the store has no quorum. Starting or discarding a
 // replica needs a linearizable read.
 //
@@ -89,6 +89,7 @@ class Host {
   rt::Task<Result<>> scrub(rt::Cx& cx);
 
   rt::Region& region_;
+  module::Mirror mirror_{*context.store, all_logs(), {.local = true}};
   const bool had_logs_;  // when the node started
   std::map<std::string, std::shared_ptr<Replica>> replicas_;
   std::map<uint64_t, Stored> stored_;

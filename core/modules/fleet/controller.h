@@ -7,7 +7,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/modules/daemon/lease.h"
+#include "core/module/lease.h"
 #include "core/modules/daemon/placement/placer.h"
 #include "core/modules/fleet/supervisor.h"
 
@@ -16,7 +16,7 @@ namespace aspen::daemon {
 class Controller {
  public:
   // `restarts` counts the members that it restarts.
-  Controller(Services& services, Lease& lease, std::string name, uint64_t& restarts)
+  Controller(Services& services, module::Lease& lease, std::string name, uint64_t& restarts)
       : services_(services),
         store_(*services.node.store),
         lease_(lease),
@@ -45,7 +45,7 @@ class Controller {
 
   Services& services_;
   module::SystemStore& store_;
-  Lease& lease_;
+  module::Lease& lease_;
   std::string name_;
   uint64_t& restarts_;
   uint64_t term_ = 0;  // the revision of the controller row while this node holds it

@@ -1,13 +1,14 @@
 #include "core/modules/fleet/monitors.h"
 
-#include "core/modules/daemon/placement/mirror.h"
+#include "core/modules/daemon/placement/edit.h"
 
 namespace aspen::daemon {
 
 struct Monitors::Monitor {
   Monitor(Services& services, const std::string& name)
-      : mirror(*services.node.store, Span::key(module::Area::daemon_record, name),
-               [this](const Bytes& key, const kv::Record* row) { observe(key, parse_record(row)); }),
+      : mirror(
+            *services.node.store, Span::key(module::Area::daemon_record, name),
+            {.on_row = [this](const Bytes& key, const kv::Record* row) { observe(key, parse_record(row)); }}),
         tasks(services.node.background) {}
 
   void observe(const std::string& name, const Stored& stored) {
@@ -26,7 +27,7 @@ struct Monitors::Monitor {
     changed.notify_all();
   }
 
-  Mirror mirror;
+  module::Mirror mirror;
   TaskSet tasks;
   uint64_t life = 0;
   uint64_t seen = 0;

@@ -23,24 +23,24 @@ void View::on_peer(const mesh::Change& change) {
 }
 
 void View::start() {
-  module::SystemStore& store = *services_.node.store;
-  mirrors_.emplace_back(store, Span::prefix(module::Area::placement, {}),
-                        [this](const Bytes& key, const kv::Record* row) {
-                          services_.placer->on_rule(key, row);
-                          on_hosts_changed();
-                        });
+  const auto mirror = [this](module::Area area, BytesView prefix, auto on_row) {
+    mirrors_.emplace_back(*services_.node.store, Span::prefix(area, prefix),
+                          module::MirrorOptions{.on_row = on_row});
+  };
+  mirror(module::Area::placement, {}, [this](const Bytes& key, const kv::Record* row) {
+    services_.placer->on_rule(key, row);
+    on_hosts_changed();
+  });
   for (const Bytes& prefix : services_.node.identity.membership.prefixes(crypto::Permission::daemon)) {
-    mirrors_.emplace_back(store, Span::prefix(module::Area::daemon_record, prefix),
-                          std::bind_front(&View::on_record, this));
-    mirrors_.emplace_back(store, Span::prefix(module::Area::daemon_group, prefix),
-                          std::bind_front(&View::on_group, this));
+    mirror(module::Area::daemon_record, prefix, std::bind_front(&View::on_record, this));
+    mirror(module::Area::daemon_group, prefix, std::bind_front(&View::on_group, this));
   }
   tasks_.spawn("daemon view", [this](rt::Cx& cx) { return load(cx); });
 }
 
 rt::Task<Result<>> View::load(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
-  for (Mirror& mirror : mirrors_) {
+  for (module::Mirror& mirror : mirrors_) {
     while (!co_await mirror.refresh(cx)) ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
     tasks_.spawn("daemon view", [&mirror](rt::Cx& task) { return mirror.run(task); });
   }
@@ -56,7 +56,7 @@ void View::poll_for_a_while() {
     return;
   tasks_.spawn("daemon view poll", [this](rt::Cx& cx) -> rt::Task<Result<>> {
     while (cx.now() < poll_until_) {
-      for (Mirror& mirror : mirrors_) std::ignore = co_await mirror.refresh(cx);
+      for (module::Mirror& mirror : mirrors_) std::ignore = co_await mirror.refresh(cx);
       ASPEN_CO_CHECK(co_await cx.sleep(kRecheckPeriod));
     }
     poll_until_ = 0;

@@ -7,7 +7,6 @@
 #include <list>
 
 #include "core/modules/daemon/placement/drainer.h"
-#include "core/modules/daemon/placement/mirror.h"
 #include "core/modules/fleet/controller.h"
 #include "core/modules/fleet/relations.h"
 
@@ -15,7 +14,7 @@ namespace aspen::daemon {
 
 class View {
  public:
-  View(Services& services, Host& host) : services_(services), host_(host), lease_(*services.node.store) {}
+  View(Services& services, Host& host) : services_(services), host_(host) {}
 
   void on_peer(const mesh::Change& change);
   // Lets other hosts take over its groups at once.
@@ -32,10 +31,10 @@ class View {
 
   Services& services_;
   Host& host_;
-  Lease lease_;
+  module::Lease lease_{*services_.node.store, {kLeaseTtl}};
   bool keeps_lease_ = false;
   ExitRelay relay_{services_, host_};
-  std::list<Mirror> mirrors_;
+  std::list<module::Mirror> mirrors_;
   std::map<std::string, Controller> controllers_;
   uint64_t restarts_ = 0;
   TimeNs poll_until_ = 0;  // 0: not polling

@@ -40,13 +40,13 @@ std::string ids_missing_from(const std::set<NodeId>& other, const std::set<NodeI
 // One hook on the leader. Any error ends its task, and the next one starts from the stored row.
 class Hook {
  public:
-  Hook(module::SystemStore& store, HookHost& host, uint64_t& submitted, const kv::KeyRecord& stored,
+  Hook(module::SystemStore& store, HookHost& host, uint64_t& submitted, Bytes key, uint64_t version,
        HookRow row)
       : store_(store),
         host_(host),
         submitted_(submitted),
-        key_(stored.key),
-        version_(stored.record.mod_revision),
+        key_(std::move(key)),
+        version_(version),
         row_(std::move(row)) {}
 
   uint64_t version() const { return version_; }
@@ -158,39 +158,50 @@ class HookRunner final : public module::Module {
   };
 
   rt::Task<Result<>> run(rt::Cx& cx) {
-    rt::Region region(cx);
     while (co_await cx.sleep_until(next_multiple(cx.now(), kHookPeriod))) {
-      Result<kv::RangeReply> rows;
-      if (host_->leads()) rows = co_await context_.store->range_local(cx, all_hooks());
-      if (rows) reconcile(region, rows->entries);
+      if (host_->leads()) std::ignore = co_await lead(cx);
     }
-    co_await region.close();
     co_return cx.checkpoint();
   }
 
-  void reconcile(rt::Region& region, const std::vector<kv::KeyRecord>& rows) {
+  // Each period also restarts the hooks that failed, and compares the members.
+  rt::Task<Result<>> lead(rt::Cx& cx) {
+    module::Mirror hooks(*context_.store, all_hooks(), {.local = true});
+    ASPEN_CO_CHECK(co_await hooks.refresh(cx, /*local=*/true));
+    rt::Region region(cx);
+    region.spawn("job hook rows", [&hooks](rt::Cx& task) { return hooks.run(task); });
+    do {
+      reconcile(region, hooks.rows());
+    } while (co_await cx.sleep_until(next_multiple(cx.now(), kHookPeriod)) && host_->leads());
+    running_.clear();
+    region.cancel({rt::CancelKind::user, "the leader has changed"});
+    co_await region.close();
+    co_return Result<>();
+  }
+
+  void reconcile(rt::Region& region, const std::map<Bytes, kv::Record>& rows) {
     std::map<Bytes, Running> before = std::exchange(running_, {});
-    for (const kv::KeyRecord& stored : rows) {
-      const auto known = before.find(stored.key);
+    for (const auto& [key, stored] : rows) {
+      const auto known = before.find(key);
       if (known != before.end() && !known->second.task.done() &&
-          (known->second.hook->writing() || known->second.hook->version() >= stored.record.mod_revision)) {
+          (known->second.hook->writing() || known->second.hook->version() >= stored.mod_revision)) {
         running_.insert(before.extract(known));
-      } else if (Result<HookRow> row = codec::decode<HookRow>(stored.record.value, "hook")) {
-        auto hook = std::make_shared<Hook>(*context_.store, *host_, submitted_, stored, *std::move(row));
-        auto task = region.spawn("job hook",
-                                 [this, hook, kind = kind_in(stored.key)](rt::Cx& cx) -> rt::Task<Result<>> {
-                                   const Result<> ended = co_await hook->run(cx);
-                                   if (!ended && !cx.cancelled() && !ended.error().retryable() &&
-                                       errors_++ % kErrorsPerWarning == 0)
-                                     log(LogLevel::warn, "a hook of job kind {} will try again: {}", kind,
-                                         ended.error().to_string());
-                                   co_return Result<>();
-                                 });
-        running_[stored.key] = {std::move(hook), std::move(task)};
+      } else if (Result<HookRow> row = codec::decode<HookRow>(stored.value, "hook")) {
+        auto hook = std::make_shared<Hook>(*context_.store, *host_, submitted_, key, stored.mod_revision,
+                                           *std::move(row));
+        auto task =
+            region.spawn("job hook", [this, hook, kind = kind_in(key)](rt::Cx& cx) -> rt::Task<Result<>> {
+              const Result<> ended = co_await hook->run(cx);
+              if (!ended && !cx.cancelled() && !ended.error().retryable() &&
+                  errors_++ % kErrorsPerWarning == 0)
+                log(LogLevel::warn, "a hook of job kind {} will try again: {}", kind,
+                    ended.error().to_string());
+              co_return Result<>();
+            });
+        running_[key] = {std::move(hook), std::move(task)};
       }
     }
-    for (auto& [key, old] : before)
-      old.task.cancel({rt::CancelKind::user, "the hook or the leader has changed"});
+    for (auto& [key, old] : before) old.task.cancel({rt::CancelKind::user, "the hook has changed"});
   }
 
   static constexpr uint64_t kErrorsPerWarning = 100;
@@ -209,9 +220,8 @@ Bytes hook_key(std::string_view kind, std::string_view name) {
   return (module::system_key(module::Area::job_hook, kind) + '\0').append(name);
 }
 
-kv::RangeRequest all_hooks() {
-  const Bytes area = module::system_key(module::Area::job_hook, {});
-  return {area, prefix_end(area)};
+module::Span all_hooks() {
+  return module::Span::prefix(module::Area::job_hook, {});
 }
 
 std::string kind_in(BytesView key) {

@@ -6,8 +6,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/mirror.h"
 #include "core/module/module.h"
-#include "core/module/system_store.h"
 #include "core/modules/jobs/types.h"
 
 namespace aspen::jobs {
@@ -33,7 +33,7 @@ struct HookRow {
 };
 
 Bytes hook_key(std::string_view kind, std::string_view name);
-kv::RangeRequest all_hooks();
+module::Span all_hooks();
 // Of a hook's or a schedule's key.
 std::string kind_in(BytesView key);
 

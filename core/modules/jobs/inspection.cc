@@ -1,5 +1,6 @@
 // The operator's part of Jobs: lists, logs and metrics.
 #include "core/base/utf8.h"
+#include "core/module/mirror.h"
 #include "core/module/object_name.h"
 #include "core/module/series.h"
 #include "core/modules/jobs/board/rows.h"
@@ -168,6 +169,8 @@ rt::Task<Result<>> Jobs::sample(rt::Cx& cx) {
       }
       if (state) sampled_[module::series("kind_workers", "kind", kind)] = state->workers;
     }
+    std::ignore =
+        co_await module::await_change(cx, *context_.store, {first.start, first.end}, rows->revision);
   }
 }
 

@@ -142,14 +142,10 @@ rt::Task<Result<>> Jobs::remove_hook(rt::Cx& cx, std::string kind, std::string n
 rt::Task<Result<std::vector<HookInfo>>> Jobs::hooks(rt::Cx& cx) {
   ASPEN_CO_CHECK(check_hook_access(context_.identity.membership));
   std::vector<HookInfo> all;
-  for (kv::RangeRequest rest = all_hooks(); rest.start < rest.end;) {
-    ASPEN_CO_TRY(const kv::RangeReply rows, co_await context_.store->range(cx, rest));
-    for (const kv::KeyRecord& row : rows.entries) {
-      ASPEN_CO_TRY(HookRow hook, codec::decode<HookRow>(row.record.value, "hook"));
-      all.push_back(
-          {kind_in(row.key), row.key.substr(row.key.find('\0') + 1), hook.members, std::move(hook.prefix)});
-    }
-    rest.start = rows.more ? rows.continuation : rest.end;
+  ASPEN_CO_TRY(const kv::RangeReply rows, co_await module::read_span(cx, *context_.store, all_hooks()));
+  for (const auto& [key, row] : rows.entries) {
+    ASPEN_CO_TRY(HookRow hook, codec::decode<HookRow>(row.value, "hook"));
+    all.push_back({kind_in(key), key.substr(key.find('\0') + 1), hook.members, std::move(hook.prefix)});
   }
   co_return all;
 }

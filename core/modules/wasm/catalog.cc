@@ -31,18 +31,11 @@ Result<Deployment> decode_deployment(BytesView bytes) {
 }
 
 rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store) {
-  Catalog catalog;
-  kv::RangeRequest request{.start = deployment_key(""), .end = prefix_end(deployment_key(""))};
-  for (bool more = true; more;) {
-    ASPEN_CO_TRY(const kv::RangeReply page, co_await store.range(cx, request));
-    if (catalog.revision == 0) request.revision = catalog.revision = page.revision;
-    for (const kv::KeyRecord& row : page.entries) {
-      const std::string name = row.key.substr(1);
-      ASPEN_CO_TRY(catalog.deployments[name], decode_deployment(row.record.value));
-      catalog.changed_at[name] = row.record.mod_revision;
-      request.start = row.key + '\0';
-    }
-    more = page.more;
+  ASPEN_CO_TRY(const kv::RangeReply rows, co_await module::read_span(cx, store, all_deployments()));
+  Catalog catalog{.revision = rows.revision};
+  for (const auto& [key, row] : rows.entries) {
+    ASPEN_CO_TRY(catalog.deployments[key.substr(1)], decode_deployment(row.value));
+    catalog.changed_at[key.substr(1)] = row.mod_revision;
   }
   co_return catalog;
 }

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "core/module/system_store.h"
+#include "core/module/mirror.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/modules/wasm/protocol.h"
 
@@ -11,6 +11,10 @@ namespace aspen::wasm {
 
 inline Bytes deployment_key(std::string_view name) {
   return module::system_key(module::Area::wasm, name);
+}
+
+inline module::Span all_deployments() {
+  return module::Span::prefix(module::Area::wasm, {});
 }
 
 // A versioned kind is stored without a pool, and `methods` holds its pool, version and form of state. So

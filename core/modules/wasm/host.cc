@@ -80,18 +80,13 @@ rt::Task<Result<>> Host::follow(rt::Cx& cx, rt::Region& region) {
 }
 
 rt::Task<Result<>> Host::follow_once(rt::Cx& cx, rt::Region& region) {
-  std::unique_ptr<module::SystemWatch> watch;
   for (;;) {
     ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
     const bool complete = co_await reconcile(cx, region, catalog);
     ASPEN_CO_CHECK(cx.checkpoint());
     announce(catalog.revision);
     if (!complete) co_return Result<>();
-    if (!watch) {
-      ASPEN_CO_TRY(watch, co_await context_.store->watch(
-                              cx, deployment_key(""), prefix_end(deployment_key("")), catalog.revision + 1));
-    }
-    ASPEN_CO_CHECK(co_await watch->next(cx));
+    ASPEN_CO_CHECK(co_await module::await_change(cx, *context_.store, all_deployments(), catalog.revision));
   }
 }
 

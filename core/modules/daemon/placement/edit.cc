@@ -5,26 +5,6 @@ namespace aspen::daemon {
 using module::Area;
 using module::system_key;
 
-Span Span::key(Area area, BytesView rest) {
-  return {system_key(area, rest), system_key(area, rest) + '\0'};
-}
-
-Span Span::prefix(Area area, BytesView rest) {
-  return {system_key(area, rest), prefix_end(system_key(area, rest))};
-}
-
-rt::Task<Result<kv::RangeReply>> read_span(rt::Cx& cx, module::SystemStore& store, Span span) {
-  kv::RangeRequest request{span.start, span.end};
-  kv::RangeReply all;
-  for (;;) {
-    ASPEN_CO_TRY(kv::RangeReply page, co_await store.range(cx, request));
-    if (request.revision == 0) all.revision = request.revision = page.revision;
-    std::ranges::move(page.entries, std::back_inserter(all.entries));
-    if (!page.more) co_return all;
-    request.start = page.continuation;
-  }
-}
-
 Stored parse_record(const kv::Record* row) {
   if (row == nullptr) return {};
   Result<Record> record = codec::decode<Record>(row->value, "daemon record");

@@ -1,20 +1,13 @@
-// Reads of whole ranges, and transactions over several daemons' rows.
+// Transactions over several daemons' rows.
 #pragma once
 
+#include "core/module/mirror.h"
 #include "core/modules/daemon/storage.h"
 
 namespace aspen::daemon {
 
-struct Span {
-  Bytes start;
-  Bytes end;
+using module::Span;
 
-  static Span key(module::Area area, BytesView rest);
-  static Span prefix(module::Area area, BytesView rest);
-};
-
-// All rows of `span` at one revision.
-rt::Task<Result<kv::RangeReply>> read_span(rt::Cx& cx, module::SystemStore& store, Span span);
 // A daemon's record, without its owner and notes. It does not exist if `row` is null or unreadable.
 Stored parse_record(const kv::Record* row);
 
