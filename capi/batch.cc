@@ -120,6 +120,14 @@ int32_t aspen_batch_ack(aspen_batch_t* batch, const char* queue, const char* rec
   return add_step(batch, aspen::capi::ack_op(queue, receipt));
 }
 
+int32_t aspen_batch_pin(aspen_batch_t* batch, const char* digest, const char* name, int64_t ttl_ns) {
+  return add_step(batch, aspen::capi::pin_op(digest, name, ttl_ns, false));
+}
+
+int32_t aspen_batch_unpin(aspen_batch_t* batch, const char* digest, const char* name) {
+  return add_step(batch, aspen::capi::pin_op(digest, name, 0, true));
+}
+
 int32_t aspen_batch_delete(aspen_batch_t* batch, const void* key, size_t key_size) {
   return aspen_batch_delete_with(batch, key, key_size, 0);
 }

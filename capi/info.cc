@@ -7,6 +7,7 @@
 #include "capi/limits_gen.h"
 #include "core/base/limits.h"
 #include "core/base/release.h"
+#include "core/crypto/statement.h"
 #include "core/crypto/ticket.h"
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
@@ -145,6 +146,19 @@ int32_t aspen_node_id_parse(const char* text, uint8_t id[32]) {
   if (!node) return ASPEN_INVALID_ARGUMENT;
   std::memcpy(id, node->key.data(), node->key.size());
   return ASPEN_OK;
+}
+
+uint8_t aspen_verify_signature(const char* node_id, const char* purpose, const void* data, size_t size,
+                               const void* signature, size_t signature_size) {
+  using aspen::capi::readable;
+  if (node_id == nullptr || purpose == nullptr || !readable(data, size) ||
+      !readable(signature, signature_size))
+    return 0;
+  aspen::crypto::initialize();
+  const auto node = aspen::NodeId::parse(node_id);
+  const aspen::Hash hash = aspen::crypto::statement_hash(purpose, {static_cast<const char*>(data), size});
+  return node && aspen::crypto::verify(*node, aspen::hash_view(hash),
+                                       {static_cast<const char*>(signature), signature_size});
 }
 
 int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op) {

@@ -127,3 +127,11 @@ int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_o
   in.options(options);
   return in.submit(&aspen::mesh::Mesh::next, std::tuple{in.handle_id()}, &export_peer);
 }
+
+int32_t aspen_sign(aspen_node_t* node, const char* purpose, const void* data, size_t data_size,
+                   const aspen_mesh_options_t* options, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "sign", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::mesh::Mesh::sign,
+                   std::tuple{in.text("purpose", purpose), in.bytes("data", data, data_size)}, capi::Plain{});
+}

@@ -16,6 +16,7 @@ void export_endpoint(capi::RecordStore& store, const aspen::collections::Endpoin
   store.set(from.metadata, to.metadata, to.metadata_count);
   store.set(from.healthy, to.healthy);
   store.set(from.removed, to.removed);
+  store.set(from.service, to.service);
 }
 
 }  // namespace
@@ -89,6 +90,25 @@ int32_t aspen_registry_watch_open(aspen_node_t* node, const char* service,
   capi::ModuleCall in({.name = "registry_watch_open", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::collections::Registry::watch, std::tuple{in.text("service", service)},
+                   &kRegistryWatchKind);
+}
+
+int32_t aspen_registry_lookup_prefix(aspen_node_t* node, const char* prefix,
+                                     const aspen_registry_lookup_options_t* options, aspen_cq_t* queue,
+                                     uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "registry_lookup_prefix", .read_only = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::collections::Registry::lookup_prefix,
+                   std::tuple{in.text("prefix", prefix), given.include_unhealthy != 0, given.local != 0},
+                   &export_endpoint);
+}
+
+int32_t aspen_registry_watch_prefix(aspen_node_t* node, const char* prefix,
+                                    const aspen_registry_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                    aspen_op_t** op) {
+  capi::ModuleCall in({.name = "registry_watch_prefix", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::collections::Registry::watch_prefix, std::tuple{in.text("prefix", prefix)},
                    &kRegistryWatchKind);
 }
 

@@ -41,6 +41,11 @@ void export_rpc_request(capi::RecordStore& store, const aspen::rpc::Request& fro
   store.set(from.idempotency_key, to.idempotency_key);
 }
 
+void export_allowed_prefix(capi::RecordStore& store, const aspen::rpc::AllowedPrefix& from,
+                           aspen_allowed_prefix_t& to) {
+  store.set(from.prefix, to.prefix, to.prefix_size);
+}
+
 void export_service_info(capi::RecordStore& store, const aspen::rpc::ServiceInfo& from,
                          aspen_service_info_t& to) {
   store.set(from.name, to.name);
@@ -96,6 +101,10 @@ const aspen_service_info_t* const* aspen_op_service_info_list(const aspen_op_t* 
 
 const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_rpc_request_t>(op, count);
+}
+
+const aspen_allowed_prefix_t* const* aspen_op_allowed_prefix_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_allowed_prefix_t>(op, count);
 }
 
 void aspen_rpc_options_init(aspen_rpc_options_t* options, size_t struct_size) {
@@ -256,6 +265,16 @@ int32_t aspen_service_receive(aspen_service_t* service, uint64_t call, const asp
                       service, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::rpc::Rpc::receive, std::tuple{in.handle_id(), call}, &export_rpc_body);
+}
+
+int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call, const char* permission,
+                                      const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op) {
+  capi::ModuleCall in({.name = "service_caller_prefixes", .read_only = true}, service, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::caller_prefixes,
+                   std::tuple{in.handle_id(), call, in.text("permission", permission)},
+                   &export_allowed_prefix);
 }
 
 int32_t aspen_service_send(aspen_service_t* service, uint64_t call, const void* part, size_t part_size,

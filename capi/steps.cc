@@ -2,6 +2,7 @@
 
 #include "capi/arguments.h"
 #include "core/module/access.h"
+#include "core/modules/blob/pin_step.h"
 #include "core/modules/queue/protocol.h"
 
 namespace aspen::capi {
@@ -37,6 +38,14 @@ Result<kv::Op> ack_op(const char* queue, const char* receipt) {
   ASPEN_CHECK(module::check_name("queue name", queue));
   ASPEN_TRY(const coord::Step step, coord::queue::ack_step(queue, receipt));
   return coord::to_op(step);
+}
+
+Result<kv::Op> pin_op(const char* digest, const char* name, int64_t ttl_ns, bool remove) {
+  Arguments in;
+  const std::string blob = in.text("digest", digest);
+  const blob::PinStep step{in.optional_text("name", name), in.duration("ttl_ns", ttl_ns), remove};
+  if (const std::optional<Error>& error = in.error()) return std::unexpected(*error);
+  return blob::pin_op(blob, step);
 }
 
 }  // namespace aspen::capi

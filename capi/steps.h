@@ -1,4 +1,4 @@
-// Turns a C caller's fences and queue operations into operations of a transaction.
+// Turns a C caller's fences, queue operations and pins into operations of a transaction.
 #pragma once
 
 #include "core/kv/transaction.h"
@@ -13,5 +13,6 @@ Result<std::vector<kv::Op>> fence_ops(const char* name, uint64_t token);
 Result<kv::Op> enqueue_op(const char* queue, const void* data, size_t size, int64_t delay_ns, const char* key,
                           const char* dedup_id);
 Result<kv::Op> ack_op(const char* queue, const char* receipt);
+Result<kv::Op> pin_op(const char* digest, const char* name, int64_t ttl_ns, bool remove);
 
 }  // namespace aspen::capi

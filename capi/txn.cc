@@ -182,6 +182,16 @@ int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt) 
   return changed(*txn, add_step(*txn, aspen::capi::ack_op(queue, receipt)));
 }
 
+int32_t aspen_txn_pin(aspen_txn_t* txn, const char* digest, const char* name, int64_t ttl_ns) {
+  if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
+  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, ttl_ns, false)));
+}
+
+int32_t aspen_txn_unpin(aspen_txn_t* txn, const char* digest, const char* name) {
+  if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
+  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, 0, true)));
+}
+
 const char* aspen_txn_message(const aspen_txn_t* txn) {
   return usable_txn(txn) ? txn->message.c_str() : "";
 }

@@ -9,6 +9,7 @@ import (
 	"context"
 	"runtime"
 	"time"
+	"unsafe"
 )
 
 const apiPeerStateAlive = 0 // answers probes
@@ -195,4 +196,25 @@ func apiMeshWatchNext(ctx context.Context, handle *apiMeshWatch) (result []apiPe
 	var count C.size_t
 	items := C.aspen_op_peer_list(op.result.op, &count)
 	return apiList(items, count, apiCopyPeer), nil
+}
+
+// apiSign signs up to 4 MiB with this node's key, and gives the 64 bytes that `aspen_verify_signature`
+// checks. `purpose` is a name such as myapp/release/1; the signature is valid for no other. It uses no
+// network.
+func apiSign(ctx context.Context, node *Node, purpose string, data []byte) (result []byte, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cPurpose := in.text("purpose", purpose)
+	cData := lend(data)
+	options := C.aspen_mesh_options_t{struct_size: C.sizeof_aspen_mesh_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_sign(node.pointer, cPurpose, unsafe.Pointer(&cData[0]), C.size_t(len(data)), &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_reply(op.result.op, &count)
+	return apiBytes(unsafe.Pointer(items), count), nil
 }

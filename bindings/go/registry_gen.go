@@ -17,6 +17,7 @@ type apiEndpoint struct {
 	metadata map[string]string
 	healthy  bool
 	removed  bool
+	service  string
 }
 
 func apiCopyEndpoint(from *C.aspen_endpoint_t) apiEndpoint {
@@ -25,6 +26,7 @@ func apiCopyEndpoint(from *C.aspen_endpoint_t) apiEndpoint {
 		apiHeaders(from.metadata, from.metadata_count),
 		apiBool(from.healthy),
 		apiBool(from.removed),
+		C.GoString(from.service),
 	}
 }
 
@@ -112,6 +114,48 @@ func apiRegistryWatchOpen(ctx context.Context, node *Node, service string) (resu
 	options := C.aspen_registry_options_t{struct_size: C.sizeof_aspen_registry_options_t, timeout_ns: timeout(ctx)}
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_registry_watch_open(node.pointer, cService, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	result = &apiRegistryWatch{node, C.aspen_op_take_registry_watch(op.result.op)}
+	runtime.SetFinalizer(result, (*apiRegistryWatch).free)
+	return result, nil
+}
+
+// apiRegistryLookupPrefix lists the healthy endpoints of all services whose names start with `prefix`, by
+// service and address.
+func apiRegistryLookupPrefix(ctx context.Context, node *Node, prefix string, includeUnhealthy bool, local bool) (result []apiEndpoint, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cPrefix := in.text("prefix", prefix)
+	cIncludeUnhealthy := apiFlag(includeUnhealthy)
+	cLocal := apiFlag(local)
+	options := C.aspen_registry_lookup_options_t{struct_size: C.sizeof_aspen_registry_lookup_options_t, timeout_ns: timeout(ctx)}
+	options.include_unhealthy = cIncludeUnhealthy
+	options.local = cLocal
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_registry_lookup_prefix(node.pointer, cPrefix, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_endpoint_list(op.result.op, &count)
+	return apiList(items, count, apiCopyEndpoint), nil
+}
+
+// apiRegistryWatchPrefix watches all services whose names start with `prefix`, including later ones.
+// Current endpoints come first.
+func apiRegistryWatchPrefix(ctx context.Context, node *Node, prefix string) (result *apiRegistryWatch, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cPrefix := in.text("prefix", prefix)
+	options := C.aspen_registry_options_t{struct_size: C.sizeof_aspen_registry_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_registry_watch_prefix(node.pointer, cPrefix, &options, queue, tag, op)
 	})
 	if err != nil {
 		return result, err

@@ -72,6 +72,17 @@ func apiCopyRpcRequest(from *C.aspen_rpc_request_t) apiRpcRequest {
 	}
 }
 
+// A ticket has a permission on the names that start with this.
+type apiAllowedPrefix struct {
+	prefix []byte
+}
+
+func apiCopyAllowedPrefix(from *C.aspen_allowed_prefix_t) apiAllowedPrefix {
+	return apiAllowedPrefix{
+		apiBytes(from.prefix, from.prefix_size),
+	}
+}
+
 // A service and the live nodes that provide it.
 type apiServiceInfo struct {
 	name      string
@@ -386,6 +397,26 @@ func apiServiceReceive(ctx context.Context, handle *apiService, call uint64) (re
 	var count C.size_t
 	items := C.aspen_op_rpc_body_list(op.result.op, &count)
 	return apiList(items, count, apiCopyRpcBody), nil
+}
+
+// apiServiceCallerPrefixes lists the prefixes on which the caller's verified ticket has a permission,
+// such as kv-read. It uses no network. Completes with CANCELLED once the call has ended.
+func apiServiceCallerPrefixes(ctx context.Context, handle *apiService, call uint64, permission string) (result []apiAllowedPrefix, err error) {
+	var in apiInputs
+	defer in.release(handle)
+	cCall := C.uint64_t(call)
+	cPermission := in.text("permission", permission)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, handle.node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_service_caller_prefixes(handle.pointer, cCall, cPermission, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_allowed_prefix_list(op.result.op, &count)
+	return apiList(items, count, apiCopyAllowedPrefix), nil
 }
 
 // apiServiceSend sends one part of a streamed reply. Completes when the caller has credit for more, or

@@ -364,6 +364,10 @@ ASPEN_API int32_t aspen_node_status(aspen_node_t* node, int64_t timeout_ns, aspe
 ASPEN_API void aspen_node_id_format(const uint8_t id[32], char text[53]);
 /* ASPEN_OK, or ASPEN_INVALID_ARGUMENT when `text` is not a node id in canonical form. */
 ASPEN_API int32_t aspen_node_id_parse(const char* text, uint8_t id[32]);
+/* 1 if aspen_sign on the node `node_id` made `signature` for this purpose and data. 0 otherwise, also for a
+ * malformed argument. It does not check that the node belongs to a network. */
+ASPEN_API uint8_t aspen_verify_signature(const char* node_id, const char* purpose, const void* data,
+                                         size_t size, const void* signature, size_t signature_size);
 /* Checks a ticket without using it. The operation is complete when this returns. Text: JSON
  * {"network_id","peers":[{"node_id","address"}],"roles","prefix_hex","not_after_unix_ns","version","allow",
  * "id"}, where `allow` lists its permissions, and `version` is 2 if it was made with `allow`. Errors:
@@ -547,6 +551,10 @@ ASPEN_API int32_t aspen_batch_enqueue(aspen_batch_t* batch, const char* queue, c
                                       int64_t delay_ns, const char* key, const char* dedup_id);
 /* Acknowledges a queue's item. A stale receipt fails the whole batch with FENCED. */
 ASPEN_API int32_t aspen_batch_ack(aspen_batch_t* batch, const char* queue, const char* receipt);
+/* As aspen_blob_pin and aspen_blob_unpin, whose errors fail the whole batch; `name` may be NULL. A batch has
+ * at most 256 of them, and each result is an empty change. Needs cluster version 4. */
+ASPEN_API int32_t aspen_batch_pin(aspen_batch_t* batch, const char* digest, const char* name, int64_t ttl_ns);
+ASPEN_API int32_t aspen_batch_unpin(aspen_batch_t* batch, const char* digest, const char* name);
 /* A delete whose result, if `previous` is 1, has the entry that was there. */
 ASPEN_API int32_t aspen_batch_delete_with(aspen_batch_t* batch, const void* key, size_t key_size,
                                           uint8_t previous);
@@ -783,6 +791,9 @@ ASPEN_API int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t t
 ASPEN_API int32_t aspen_txn_enqueue(aspen_txn_t* txn, const char* queue, const void* data, size_t size,
                                     int64_t delay_ns, const char* key, const char* dedup_id);
 ASPEN_API int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt);
+/* As aspen_batch_pin and aspen_batch_unpin, as part of the commit. */
+ASPEN_API int32_t aspen_txn_pin(aspen_txn_t* txn, const char* digest, const char* name, int64_t ttl_ns);
+ASPEN_API int32_t aspen_txn_unpin(aspen_txn_t* txn, const char* digest, const char* name);
 /* What the last of these that failed said; "" when none has. Borrowed until the next one that fails. */
 ASPEN_API const char* aspen_txn_message(const aspen_txn_t* txn);
 
@@ -3955,6 +3966,13 @@ ASPEN_API int32_t aspen_mesh_watch_open(aspen_node_t* node, const aspen_mesh_opt
 ASPEN_API int32_t aspen_mesh_watch_next(aspen_mesh_watch_t* mesh_watch, const aspen_mesh_options_t* options,
                                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* Signs up to 4 MiB with this node's key, and gives the 64 bytes that `aspen_verify_signature` checks.
+ * `purpose` is a name such as myapp/release/1; the signature is valid for no other. It uses no network.
+ * Result: aspen_op_reply. Errors: LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_sign(aspen_node_t* node, const char* purpose, const void* data, size_t data_size,
+                             const aspen_mesh_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                             aspen_op_t** op);
+
 /* ---- Monitoring ------------------------------------------------------------------------------------- */
 
 /* Health, diagnostics and metrics. They work without a quorum, and with any ticket. */
@@ -4326,7 +4344,8 @@ typedef struct aspen_endpoint {
   const aspen_header_t* metadata;
   size_t metadata_count;
   uint8_t healthy;
-  uint8_t removed; /* in a watch: deregistered or expired */
+  uint8_t removed;     /* in a watch: deregistered or expired */
+  const char* service; /* in a lookup or a watch by prefix; otherwise empty */
 } aspen_endpoint_t;
 ASPEN_API const aspen_endpoint_t* const* aspen_op_endpoint_list(const aspen_op_t* op, size_t* count);
 
@@ -4384,6 +4403,20 @@ ASPEN_API int32_t aspen_registry_lookup(aspen_node_t* node, const char* service,
 ASPEN_API int32_t aspen_registry_watch_open(aspen_node_t* node, const char* service,
                                             const aspen_registry_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
+
+/* Lists the healthy endpoints of all services whose names start with `prefix`, by service and address.
+ * `prefix`: must lie under one of the ticket's. Result: aspen_op_endpoint_list. Errors: LIMIT_EXCEEDED,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_registry_lookup_prefix(aspen_node_t* node, const char* prefix,
+                                               const aspen_registry_lookup_options_t* options,
+                                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Watches all services whose names start with `prefix`, including later ones. Current endpoints come
+ * first. `prefix`: must lie under one of the ticket's. Result: aspen_op_take_registry_watch. Errors:
+ * LIMIT_EXCEEDED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_registry_watch_prefix(aspen_node_t* node, const char* prefix,
+                                              const aspen_registry_options_t* options, aspen_cq_t* queue,
+                                              uint64_t tag, aspen_op_t** op);
 
 /* Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream.
  * Result: aspen_op_endpoint_list. Errors: COMPACTED. */
@@ -4565,6 +4598,14 @@ typedef struct aspen_rpc_request {
 } aspen_rpc_request_t;
 ASPEN_API const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count);
 
+/* A ticket has a permission on the names that start with this. */
+typedef struct aspen_allowed_prefix {
+  const void* prefix; /* empty: all names */
+  size_t prefix_size;
+} aspen_allowed_prefix_t;
+ASPEN_API const aspen_allowed_prefix_t* const* aspen_op_allowed_prefix_list(const aspen_op_t* op,
+                                                                            size_t* count);
+
 /* A service and the live nodes that provide it. */
 typedef struct aspen_service_info {
   const char* name;
@@ -4686,6 +4727,12 @@ ASPEN_API int32_t aspen_service_next(aspen_service_t* service, const aspen_rpc_o
 ASPEN_API int32_t aspen_service_receive(aspen_service_t* service, uint64_t call,
                                         const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                         aspen_op_t** op);
+
+/* Lists the prefixes on which the caller's verified ticket has a permission, such as kv-read. It uses no
+ * network. Completes with CANCELLED once the call has ended. Result: aspen_op_allowed_prefix_list. */
+ASPEN_API int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call,
+                                                const char* permission, const aspen_rpc_options_t* options,
+                                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. `encoding`: ASPEN_ENCODING_*. Errors: LIMIT_EXCEEDED. */

@@ -34,7 +34,7 @@
 // Version 7 adds the system keyspace, and the cluster version in the progress row. At cluster version 1 all
 // rows but the head are those of version 6, so older members can read snapshots.
 //
-// Version 8 has the same rows; its log may hold steps (extension.h).
+// Version 8 has the same rows; its log may hold steps (extension.h), and that of version 9 pins of blobs.
 //
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
@@ -54,7 +54,7 @@
 
 namespace aspen::kv::layout {
 
-inline constexpr uint64_t kFormatVersion = 8;
+inline constexpr uint64_t kFormatVersion = 9;
 inline constexpr uint64_t kFormatVersionMin = 2;
 
 enum class RowKind : uint8_t {

@@ -6,6 +6,7 @@
 #include "core/base/mutant.h"
 #include "core/module/object_name.h"
 #include "core/module/system_store.h"
+#include "core/modules/blob/pin_step.h"
 
 namespace aspen::node {
 namespace {
@@ -166,6 +167,7 @@ Result<> check_keys(const crypto::Membership& who, const kv::Op& op, kv::Keyspac
     case kv::Op::Kind::transaction:
       return check_keys(who, op.nested.at(0), keyspace);
     case kv::Op::Kind::step:
+      if (blob::is_pin_op(op)) return who.require_some(Permission::blob_write);  // and authorize_pin_ops
       return module::ObjectName(op.key).authorize(who);
     case kv::Op::Kind::get:
       return key(KeyUse::read);

@@ -8,6 +8,7 @@
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
 #include "core/module/steps/step_version.h"
+#include "core/modules/blob/pin_step.h"
 
 namespace aspen::node {
 namespace {
@@ -171,6 +172,11 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   Result<> valid = decoded ? authorize(caller, *decoded) : std::unexpected(decoded.error());
   if (valid && decoded->keyspace != keyspace) {
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
+  }
+  if (valid) {
+    const Result<bool> pins = blob::authorize_pin_ops(*caller.ticket, decoded->transaction);
+    if (!pins) return respond(failure(pins.error()));
+    if (*pins) command = kv::encode(*decoded);
   }
   if (valid) valid = kv::validate(*decoded);
   if (valid) valid = steps_.check(decoded->transaction);

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "core/modules/blob/pin_step.h"
 #include "core/modules/collections/endpoint.h"
 #include "core/modules/collections/protocol.h"
 #include "core/modules/coord/barrier_rules.h"
@@ -53,9 +54,9 @@ struct Grammar {
 // kClusterVersionMax, make step_version.cc return it for those steps, and only then update the text.
 TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
   Grammar grammar;
-  grammar.message(
-      std::variant<Step, LockRequest, BarrierRequest, CounterRequest, SequenceRequest, RateRequest,
-                   collections::Write, collections::Listing, queue::Request, board::Request>());
+  grammar.message(std::variant<Step, LockRequest, BarrierRequest, CounterRequest, SequenceRequest,
+                               RateRequest, collections::Write, collections::Listing, queue::Request,
+                               board::Request, blob::PinStep, blob::Entry>());
   EXPECT_EQ(grammar.text, R"(
 3: kind>=1<=16 action>=1<=3 claim( lease number ) body
 5: permits>=1 count>=1 waits value<=4096
@@ -97,7 +98,10 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    retention<=315360000000000000 )
 9: name<=255
 . atomic
-11: node [256] tags<=255 workflow)");
+11: node [256] tags<=255 workflow
+32: pin<=255 ttl remove [32] readable
+1: digest<=64 size<=68719476736 chunk_bytes>=1<=1048576 replicas<=7 [16]
+   holders [1024] pins( name<=255 expires ) released location<=4096)");
 }
 
 kv::Command command_of(std::vector<kv::Op> then, std::vector<kv::Op> otherwise = {}) {
@@ -121,6 +125,8 @@ TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
                            step_of(Kind::queue, codec::encode(batch))}) {
     EXPECT_EQ(version_with_steps(command_of({{.key = "key"}}, {to_op(step)})).value(), 3U);
   }
+  const kv::Op pin = blob::pin_op(std::string(blob::kDigestSize, '0'), {}).value();
+  EXPECT_EQ(version_with_steps(command_of({pin})).value(), 4U);
 }
 
 TEST(StepVersion, AnUnknownRequestHasNoVersionInAnyBranch) {

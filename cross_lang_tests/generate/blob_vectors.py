@@ -25,6 +25,7 @@ def blob() -> Row:
             valid("reply", "found", {"message": 18, "entry": entry, "index": b""}),
             valid("reply", "page", {"message": 19, "entries": [entry], "next": DIGEST}),
             valid("reply", "freed", {"message": 20, "blobs": 1, "bytes": 3}),
+            valid("step", "pin", {"message": 32, "pin": "a/b", "ttl": 0, "remove": False, "readable": [b"a/"]}),
             valid("saved", "chunk", {"message": 1, "digest": DIGEST, "size": 3, "offset": 0, "data": b"abc"}),
         ],
         "invalid": [

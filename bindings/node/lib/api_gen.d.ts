@@ -2009,6 +2009,12 @@ export function meshWatchNext(
   meshWatch: MeshWatchHandle, tag: number, timeoutNs: number,
 ): Promise<Peer[]>;
 
+/** Signs up to 4 MiB with this node's key, and gives the 64 bytes that `aspen_verify_signature` checks.
+ * `purpose` is a name such as myapp/release/1; the signature is valid for no other. It uses no network. */
+export function sign(
+  node: NodeHandle, tag: number, timeoutNs: number, purpose: string, data: Uint8Array,
+): Promise<Buffer>;
+
 /** every member works */
 export const HEALTH_STATE_HEALTHY: 0;
 
@@ -2283,6 +2289,8 @@ export interface Endpoint {
   healthy: boolean;
   /** in a watch: deregistered or expired */
   removed: boolean;
+  /** in a lookup or a watch by prefix; otherwise empty */
+  service: string;
 }
 
 /** Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes. */
@@ -2303,6 +2311,17 @@ export function registryLookup(
 /** Starts a stream of a service's current endpoints, followed by every change. */
 export function registryWatchOpen(
   node: NodeHandle, tag: number, timeoutNs: number, service: string,
+): Promise<RegistryWatchHandle>;
+
+/** Lists the healthy endpoints of all services whose names start with `prefix`, by service and address. */
+export function registryLookupPrefix(
+  node: NodeHandle, tag: number, timeoutNs: number, prefix: string, includeUnhealthy: boolean, local: boolean,
+): Promise<Endpoint[]>;
+
+/** Watches all services whose names start with `prefix`, including later ones. Current endpoints come
+ * first. */
+export function registryWatchPrefix(
+  node: NodeHandle, tag: number, timeoutNs: number, prefix: string,
 ): Promise<RegistryWatchHandle>;
 
 /** Waits for endpoints that were added, changed or removed. An empty batch is the end of the stream. */
@@ -2475,6 +2494,12 @@ export interface RpcRequest {
   idempotencyKey: string;
 }
 
+/** A ticket has a permission on the names that start with this. */
+export interface AllowedPrefix {
+  /** empty: all names */
+  prefix: Buffer;
+}
+
 /** A service and the live nodes that provide it. */
 export interface ServiceInfo {
   name: string;
@@ -2537,6 +2562,12 @@ export function serviceNext(
 export function serviceReceive(
   service: ServiceHandle, tag: number, timeoutNs: number, call: bigint,
 ): Promise<RpcBody[]>;
+
+/** Lists the prefixes on which the caller's verified ticket has a permission, such as kv-read. It uses no
+ * network. Completes with CANCELLED once the call has ended. */
+export function serviceCallerPrefixes(
+  service: ServiceHandle, tag: number, timeoutNs: number, call: bigint, permission: string,
+): Promise<AllowedPrefix[]>;
 
 /** Sends one part of a streamed reply. Completes when the caller has credit for more, or with CANCELLED
  * once the call has ended. */

@@ -1454,6 +1454,7 @@ exports.meshSetCapabilities = native.meshSetCapabilities;
 exports.meshWatchOpen = native.meshWatchOpen;
 /** @param {unknown[]} args */
 exports.meshWatchNext = (...args) => native.meshWatchNext(...args).then(readPeerList);
+exports.sign = native.sign;
 
 /** @param {unknown[]} flat */
 function readHealth(flat) {
@@ -1655,12 +1656,13 @@ exports.workerFail = native.workerFail;
 /** @param {unknown[]} flat */
 function readEndpointList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 4) {
+  for (let at = 0; at < flat.length; at += 5) {
     records.push({
       address: flat[at + 0],
       metadata: flat[at + 1] ?? {},
       healthy: flat[at + 2],
       removed: flat[at + 3],
+      service: flat[at + 4],
     });
   }
   return records;
@@ -1672,6 +1674,9 @@ exports.registryDeregister = native.registryDeregister;
 /** @param {unknown[]} args */
 exports.registryLookup = (...args) => native.registryLookup(...args).then(readEndpointList);
 exports.registryWatchOpen = native.registryWatchOpen;
+/** @param {unknown[]} args */
+exports.registryLookupPrefix = (...args) => native.registryLookupPrefix(...args).then(readEndpointList);
+exports.registryWatchPrefix = native.registryWatchPrefix;
 /** @param {unknown[]} args */
 exports.registryWatchNext = (...args) => native.registryWatchNext(...args).then(readEndpointList);
 
@@ -1826,6 +1831,17 @@ function readRpcRequestList(flat) {
   return records;
 }
 
+/** @param {unknown[]} flat */
+function readAllowedPrefixList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      prefix: flat[at + 0],
+    });
+  }
+  return records;
+}
+
 exports.ENCODING_RAW = 0;
 exports.ENCODING_JSON = 1;
 exports.REQUEST_KIND_UNARY = 1;
@@ -1853,6 +1869,8 @@ exports.rpcServe = native.rpcServe;
 exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcRequestList);
 /** @param {unknown[]} args */
 exports.serviceReceive = (...args) => native.serviceReceive(...args).then(readRpcBodyList);
+/** @param {unknown[]} args */
+exports.serviceCallerPrefixes = (...args) => native.serviceCallerPrefixes(...args).then(readAllowedPrefixList);
 exports.serviceSend = native.serviceSend;
 exports.serviceReply = native.serviceReply;
 exports.serviceFinish = native.serviceFinish;

@@ -4017,6 +4017,23 @@ Napi::Value mesh_watch_next(Info info) {
   return Instance::of(info.Env()).promise(c_tag, convert_records<aspen_op_peer_list, flatten_peer>, start);
 }
 
+Napi::Value sign(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_purpose = in.text("purpose");
+  const auto c_data = in.bytes("data");
+  if (!in.valid()) return in.throw_error();
+  aspen_mesh_options_t options;
+  aspen_mesh_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_sign(node, c_purpose, c_data.data(), c_data.size(), &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
 void flatten_health(FlatArray& to, const aspen_health_t& from) {
   to.add(from.state);
   to.add(from.problems, from.problems_count);
@@ -4606,6 +4623,7 @@ void flatten_endpoint(FlatArray& to, const aspen_endpoint_t& from) {
   to.add(from.metadata, from.metadata_count);
   to.add(from.healthy);
   to.add(from.removed);
+  to.add(from.service);
 }
 
 Napi::Value registry_register(Info info) {
@@ -4682,6 +4700,45 @@ Napi::Value registry_watch_open(Info info) {
   options.timeout_ns = c_timeout_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_registry_watch_open(node, c_service, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_registry_watch, aspen_registry_watch_free>,
+                  start);
+}
+
+Napi::Value registry_lookup_prefix(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_prefix = in.text("prefix");
+  const auto c_include_unhealthy = in.flag("includeUnhealthy");
+  const auto c_local = in.flag("local");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_lookup_options_t options;
+  aspen_registry_lookup_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.include_unhealthy = c_include_unhealthy;
+  options.local = c_local;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_lookup_prefix(node, c_prefix, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_endpoint_list, flatten_endpoint>, start);
+}
+
+Napi::Value registry_watch_prefix(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_prefix = in.text("prefix");
+  if (!in.valid()) return in.throw_error();
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_registry_watch_prefix(node, c_prefix, &options, queue, tag, op);
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_handle<aspen_op_take_registry_watch, aspen_registry_watch_free>,
@@ -4837,6 +4894,10 @@ void flatten_rpc_request(FlatArray& to, const aspen_rpc_request_t& from) {
   to.add(from.timeout_ns);
   to.add(from.headers, from.headers_count);
   to.add(from.idempotency_key);
+}
+
+void flatten_allowed_prefix(FlatArray& to, const aspen_allowed_prefix_t& from) {
+  to.add(from.prefix, from.prefix_size);
 }
 
 void flatten_service_info(FlatArray& to, const aspen_service_info_t& from) {
@@ -5112,6 +5173,24 @@ Napi::Value service_receive(Info info) {
   };
   return Instance::of(info.Env())
       .promise(c_tag, convert_records<aspen_op_rpc_body_list, flatten_rpc_body>, start);
+}
+
+Napi::Value service_caller_prefixes(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_service_t>("service");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_call = in.bigint("call");
+  const auto c_permission = in.text("permission");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_service_caller_prefixes(handle, c_call, c_permission, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_allowed_prefix_list, flatten_allowed_prefix>, start);
 }
 
 Napi::Value service_send(Info info) {
@@ -5577,6 +5656,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "meshSetCapabilities", mesh_set_capabilities);
   add_function(exports, "meshWatchOpen", mesh_watch_open);
   add_function(exports, "meshWatchNext", mesh_watch_next);
+  add_function(exports, "sign", sign);
   add_function(exports, "meshWatchClose", close_handle<aspen_mesh_watch_t, aspen_mesh_watch_close>);
   add_function(exports, "healthCheck", health_check);
   add_function(exports, "healthReady", health_ready);
@@ -5611,6 +5691,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "registryDeregister", registry_deregister);
   add_function(exports, "registryLookup", registry_lookup);
   add_function(exports, "registryWatchOpen", registry_watch_open);
+  add_function(exports, "registryLookupPrefix", registry_lookup_prefix);
+  add_function(exports, "registryWatchPrefix", registry_watch_prefix);
   add_function(exports, "registryWatchNext", registry_watch_next);
   add_function(exports, "registryWatchClose",
                close_handle<aspen_registry_watch_t, aspen_registry_watch_close>);
@@ -5629,6 +5711,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "rpcServe", rpc_serve);
   add_function(exports, "serviceNext", service_next);
   add_function(exports, "serviceReceive", service_receive);
+  add_function(exports, "serviceCallerPrefixes", service_caller_prefixes);
   add_function(exports, "serviceSend", service_send);
   add_function(exports, "serviceReply", service_reply);
   add_function(exports, "serviceFinish", service_finish);

@@ -3127,6 +3127,20 @@ Op mesh_watch_next(MeshWatch& mesh_watch, int64_t timeout_ns, Queue* queue, uint
   return made(status, op, "aspen_mesh_watch_next");
 }
 
+Op sign(Node& node, const py::str& purpose, const py::bytes& data, int64_t timeout_ns, Queue* queue,
+        uint64_t tag) {
+  const auto c_purpose = c_text("purpose", purpose);
+  const auto c_data = std::string_view(data);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_mesh_options_t options;
+  aspen_mesh_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_sign(node.handle(), c_purpose, c_data.data(), c_data.size(), &options,
+                                    queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_sign");
+}
+
 py::tuple health_tuple(const aspen_health_t& from) {
   return py::make_tuple(to_python(from.state), to_python(from.problems, from.problems_count));
 }
@@ -3574,7 +3588,7 @@ using RegistryWatch = Handle<aspen_registry_watch_t, aspen_registry_watch_free>;
 
 py::tuple endpoint_tuple(const aspen_endpoint_t& from) {
   return py::make_tuple(to_python(from.address), to_python(from.metadata, from.metadata_count),
-                        to_python(from.healthy), to_python(from.removed));
+                        to_python(from.healthy), to_python(from.removed), to_python(from.service));
 }
 
 Op registry_register(Node& node, const py::str& service, const py::str& address, const py::dict& metadata,
@@ -3639,6 +3653,35 @@ Op registry_watch_open(Node& node, const py::str& service, int64_t timeout_ns, Q
   const int32_t status =
       aspen_registry_watch_open(node.handle(), c_service, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_registry_watch_open");
+}
+
+Op registry_lookup_prefix(Node& node, const py::str& prefix, bool include_unhealthy, bool local,
+                          int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_prefix = c_text("prefix", prefix);
+  const auto c_include_unhealthy = static_cast<uint8_t>(include_unhealthy);
+  const auto c_local = static_cast<uint8_t>(local);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_lookup_options_t options;
+  aspen_registry_lookup_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.include_unhealthy = c_include_unhealthy;
+  options.local = c_local;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_registry_lookup_prefix(node.handle(), c_prefix, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_lookup_prefix");
+}
+
+Op registry_watch_prefix(Node& node, const py::str& prefix, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_prefix = c_text("prefix", prefix);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_registry_options_t options;
+  aspen_registry_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_registry_watch_prefix(node.handle(), c_prefix, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_registry_watch_prefix");
 }
 
 Op registry_watch_next(RegistryWatch& registry_watch, int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -3742,6 +3785,10 @@ py::tuple rpc_request_tuple(const aspen_rpc_request_t& from) {
                         to_python(from.data, from.data_size), to_python(from.encoding),
                         to_python(from.caller), to_python(from.timeout_ns),
                         to_python(from.headers, from.headers_count), to_python(from.idempotency_key));
+}
+
+py::tuple allowed_prefix_tuple(const aspen_allowed_prefix_t& from) {
+  return py::make_tuple(to_python(from.prefix, from.prefix_size));
 }
 
 py::tuple service_info_tuple(const aspen_service_info_t& from) {
@@ -3980,6 +4027,20 @@ Op service_receive(Service& service, uint64_t call, int64_t timeout_ns, Queue* q
   const int32_t status =
       aspen_service_receive(service.get(), c_call, &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_service_receive");
+}
+
+Op service_caller_prefixes(Service& service, uint64_t call, const py::str& permission, int64_t timeout_ns,
+                           Queue* queue, uint64_t tag) {
+  const auto c_call = call;
+  const auto c_permission = c_text("permission", permission);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_service_caller_prefixes(service.get(), c_call, c_permission, &options,
+                                                       queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_service_caller_prefixes");
 }
 
 Op service_send(Service& service, uint64_t call, const py::bytes& part, int32_t encoding, int64_t timeout_ns,
@@ -4560,6 +4621,7 @@ void bind_api(py::module_& module) {
   module.def("mesh_set_capabilities", &mesh_set_capabilities);
   module.def("mesh_watch_open", &mesh_watch_open);
   module.def("mesh_watch_next", &mesh_watch_next);
+  module.def("sign", &sign);
   module.attr("HEALTH_STATE_HEALTHY") = 0;
   module.attr("HEALTH_STATE_DEGRADED") = 1;
   module.attr("HEALTH_STATE_UNHEALTHY") = 2;
@@ -4614,6 +4676,8 @@ void bind_api(py::module_& module) {
   module.def("registry_deregister", &registry_deregister);
   module.def("registry_lookup", &registry_lookup);
   module.def("registry_watch_open", &registry_watch_open);
+  module.def("registry_lookup_prefix", &registry_lookup_prefix);
+  module.def("registry_watch_prefix", &registry_watch_prefix);
   module.def("registry_watch_next", &registry_watch_next);
   module.attr("PATH_KIND_DIRECT") = 0;
   module.attr("PATH_KIND_RELAYED") = 1;
@@ -4649,6 +4713,7 @@ void bind_api(py::module_& module) {
   module.def("read_rpc_body_list", &read_records<aspen_op_rpc_body_list, rpc_body_tuple>);
   module.def("read_service_info_list", &read_records<aspen_op_service_info_list, service_info_tuple>);
   module.def("read_rpc_request_list", &read_records<aspen_op_rpc_request_list, rpc_request_tuple>);
+  module.def("read_allowed_prefix_list", &read_records<aspen_op_allowed_prefix_list, allowed_prefix_tuple>);
   module.def("rpc_call", &rpc_call);
   module.def("rpc_call_stream", &rpc_call_stream);
   module.def("rpc_open", &rpc_open);
@@ -4659,6 +4724,7 @@ void bind_api(py::module_& module) {
   module.def("rpc_serve", &rpc_serve);
   module.def("service_next", &service_next);
   module.def("service_receive", &service_receive);
+  module.def("service_caller_prefixes", &service_caller_prefixes);
   module.def("service_send", &service_send);
   module.def("service_reply", &service_reply);
   module.def("service_finish", &service_finish);

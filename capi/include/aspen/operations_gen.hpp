@@ -2724,14 +2724,15 @@ struct Endpoint {
   std::string address{};
   Headers metadata{};
   bool healthy{};
-  bool removed{};  // in a watch: deregistered or expired
+  bool removed{};         // in a watch: deregistered or expired
+  std::string service{};  // in a lookup or a watch by prefix; otherwise empty
 };
 
 template <>
 struct detail::From<Endpoint> {
   static Endpoint convert(const aspen_endpoint_t& c) {
     return {c.address, to_header_list(c.metadata, c.metadata_count), static_cast<bool>(c.healthy),
-            static_cast<bool>(c.removed)};
+            static_cast<bool>(c.removed), c.service};
   }
   static constexpr auto list = aspen_op_endpoint_list;
 };
@@ -2964,6 +2965,19 @@ struct detail::From<RpcRequest> {
             c.idempotency_key};
   }
   static constexpr auto list = aspen_op_rpc_request_list;
+};
+
+// A ticket has a permission on the names that start with this.
+struct AllowedPrefix {
+  std::string prefix{};  // empty: all names
+};
+
+template <>
+struct detail::From<AllowedPrefix> {
+  static AllowedPrefix convert(const aspen_allowed_prefix_t& c) {
+    return {to_bytes(c.prefix, c.prefix_size)};
+  }
+  static constexpr auto list = aspen_op_allowed_prefix_list;
 };
 
 // A service and the live nodes that provide it.
@@ -4082,6 +4096,16 @@ class Service : public detail::Handle<aspen_service_t, aspen_service_free>,
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
       return aspen_service_receive(handle(), call, &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists the prefixes on which the caller's verified ticket has a permission, such as kv-read. It uses no
+  // network. Completes with CANCELLED once the call has ended.
+  Op<std::vector<AllowedPrefix>> caller_prefixes(uint64_t call, std::string_view permission,
+                                                 const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_options(in, options);
+      return aspen_service_caller_prefixes(handle(), call, in.text(permission), &c, nullptr, 0, op);
     });
   }
 
@@ -5285,6 +5309,16 @@ class ModuleOperations {
     });
   }
 
+  // Signs up to 4 MiB with this node's key, and gives the 64 bytes that `aspen_verify_signature` checks.
+  // `purpose` is a name such as myapp/release/1; the signature is valid for no other. It uses no network.
+  // Errors: LIMIT_EXCEEDED.
+  Op<std::string> sign(std::string_view purpose, std::string_view data, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::mesh_options(in, options);
+      return aspen_sign(handle(), in.text(purpose), detail::data(data), data.size(), &c, nullptr, 0, op);
+    });
+  }
+
   // Asks every member to confirm the quorum. An unreachable member is a result, not an error.
   Op<Health> health_check(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
@@ -5542,6 +5576,25 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::registry_options(in, options);
       return aspen_registry_watch_open(handle(), in.text(service), &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists the healthy endpoints of all services whose names start with `prefix`, by service and address.
+  // `prefix`: must lie under one of the ticket's. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<std::vector<Endpoint>> registry_lookup_prefix(std::string_view prefix,
+                                                   const RegistryLookupOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::registry_lookup_options(in, options);
+      return aspen_registry_lookup_prefix(handle(), in.text(prefix), &c, nullptr, 0, op);
+    });
+  }
+
+  // Watches all services whose names start with `prefix`, including later ones. Current endpoints come
+  // first. `prefix`: must lie under one of the ticket's. Errors: LIMIT_EXCEEDED, PERMISSION_DENIED.
+  Op<RegistryWatch> registry_watch_prefix(std::string_view prefix, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::registry_options(in, options);
+      return aspen_registry_watch_prefix(handle(), in.text(prefix), &c, nullptr, 0, op);
     });
   }
 

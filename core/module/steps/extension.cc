@@ -4,6 +4,7 @@
 #include "core/kv/state_machine.h"
 #include "core/module/steps/object.h"
 #include "core/module/system_store.h"
+#include "core/modules/blob/pin_step.h"
 #include "core/modules/coord/limits.h"
 #include "core/modules/coord/lock_rules.h"
 #include "core/modules/jobs/board/rules.h"
@@ -71,6 +72,7 @@ Result<> check_stored_bytes(Object::Stored stored, const Step& step) {
 }
 
 Result<Bytes> run_client_step(kv::StepContext& context, const kv::Op& op) {
+  if (blob::is_pin_op(op)) return blob::run_pin_op(context, op);
   ASPEN_TRY(const Step step, to_step(op));
   Object object(context, step.name);
   ASPEN_CHECK(object.load(step.kind));
@@ -132,11 +134,13 @@ Result<Bytes> run_tick(kv::StepContext& context) {
 class ObjectExtension final : public kv::Extension {
  public:
   Result<> check(const kv::Op& op) const override {
+    if (blob::is_pin_op(op)) return {};  // authorize_pin_ops has decoded it
     ASPEN_CHECK(to_step(op));
     return {};
   }
 
   bool adds_data(const kv::Op& op) const override {
+    if (blob::is_pin_op(op)) return !blob::to_pin_step(op).value_or(blob::PinStep{}).remove;
     const Result<Step> step = to_step(op);
     return step && step_adds_data(*step);
   }

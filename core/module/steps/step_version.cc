@@ -1,5 +1,6 @@
 #include "core/module/steps/step_version.h"
 
+#include "core/modules/blob/pin_step.h"
 #include "core/modules/collections/endpoint.h"
 #include "core/modules/collections/protocol.h"
 #include "core/modules/coord/barrier_rules.h"
@@ -68,6 +69,8 @@ template <>
 constexpr uint32_t kVersionOf<board::SetSchedule> = 3;
 template <>
 constexpr uint32_t kVersionOf<board::RemoveSchedule> = 3;
+template <>
+constexpr uint32_t kVersionOf<blob::PinStep> = 4;
 
 template <typename T>
 uint32_t request_version(const T& request) {
@@ -124,6 +127,10 @@ Result<uint32_t> apply_version(const Step& step) {
 }
 
 Result<uint32_t> step_version(const kv::Op& op) {
+  if (blob::is_pin_op(op)) {
+    ASPEN_TRY(const blob::PinStep pin, blob::to_pin_step(op));
+    return request_version(pin);
+  }
   ASPEN_TRY(const Step step, to_step(op));
   switch (step.action) {
     case Step::Action::apply:

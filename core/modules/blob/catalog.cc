@@ -5,12 +5,14 @@
 namespace aspen::blob {
 namespace {
 
-Bytes entry_key(std::string_view digest) {
-  return module::system_key(module::Area::blob, digest);
-}
-
 Bytes index_key(std::string_view digest) {
   return module::system_key(module::Area::blob_index, digest);
+}
+
+}  // namespace
+
+Bytes entry_key(std::string_view digest) {
+  return module::system_key(module::Area::blob, digest);
 }
 
 Result<Entry> decode_entry(BytesView row) {
@@ -18,8 +20,6 @@ Result<Entry> decode_entry(BytesView row) {
   ASPEN_CHECK(parse_digest(entry.digest));
   return entry;
 }
-
-}  // namespace
 
 rt::Task<Result<kv::RangeReply>> Catalog::range(rt::Cx& cx, kv::RangeRequest request, From from) {
   co_return co_await rt::timeout(cx, kStoreTime, [&](rt::Cx& task) {

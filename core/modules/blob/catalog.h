@@ -1,7 +1,8 @@
 // The catalog of blobs in the system keyspace: an Entry and an index of chunk hashes for each digest.
 //
-// Only members write it, and only hashes that they have computed, so a client cannot bind a digest to other
-// bytes. A member lists itself as a holder after its file is durable, and unlists itself before deleting it.
+// Only members add entries, and only hashes that they have computed, so a client cannot bind a digest to
+// other bytes. A member lists itself as a holder after its file is durable, and unlists itself before
+// deleting it.
 //
 // Each call takes at most kStoreTime per use of the store.
 // Thread safety: none; the engine thread.
@@ -11,6 +12,9 @@
 #include "core/modules/blob/protocol.h"
 
 namespace aspen::blob {
+
+Bytes entry_key(std::string_view digest);
+Result<Entry> decode_entry(BytesView row);
 
 class Catalog {
  public:

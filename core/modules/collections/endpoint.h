@@ -10,7 +10,8 @@ struct Endpoint {
   std::string address;
   module::Headers metadata = {};
   bool healthy = false;
-  bool removed = false;  // only in a watch
+  bool removed = false;      // only in a watch
+  std::string service = {};  // only in a lookup or a watch by prefix
 
   static void fields(auto& self, auto& field) {
     field("address", self.address, {.max = module::kNameBytesMax, .text = true});

@@ -12,5 +12,6 @@ inline constexpr size_t kBatchItemsMax = 2048;
 inline constexpr size_t kBatchBytesMax = 3u << 20;
 inline constexpr size_t kFeedsMax = 1024;      // open on one node, for collections and for the registry each
 inline constexpr size_t kEndpointsMax = 4096;  // of one service, and registered by one node
+inline constexpr size_t kLookupBytesMax = 128u << 20;  // of the rows that one lookup reads
 
 }  // namespace aspen::collections

@@ -7,21 +7,24 @@ namespace {
 
 constexpr DurationNs kRegisterRetry = kSecond;
 
-rt::Task<Result<std::vector<Endpoint>>> next_endpoints(rt::Cx& cx, Feed* feed) {
-  ASPEN_CO_TRY(const kv::ChangeSet changes, co_await feed->next(cx));
+}  // namespace
+
+rt::Task<Result<std::vector<Endpoint>>> Registry::Selection::next_endpoints(rt::Cx& cx) {
+  ASPEN_CO_TRY(const kv::ChangeSet changes, co_await next(cx));
   std::vector<Endpoint> endpoints;
   for (const kv::Event& event : changes.events) {
+    const size_t separator = event.key.find('\0');
     if (event.record) {
       ASPEN_CO_TRY(Listing listing, codec::decode<Listing>(event.record->value, "endpoint"));
       endpoints.push_back(std::move(listing.endpoint));
+      bytes_read += event.key.size() + event.record->value.size();
     } else {
-      endpoints.push_back({.address = event.key.substr(event.key.find('\0') + 1), .removed = true});
+      endpoints.push_back({.address = event.key.substr(separator + 1), .removed = true});
     }
+    if (by_prefix) endpoints.back().service = event.key.substr(1, separator - 1);
   }
   co_return endpoints;
 }
-
-}  // namespace
 
 // Its task is cancelled before it is destroyed, so the task checks for a cancel after every suspension.
 struct Registry::Entry {
@@ -141,32 +144,44 @@ rt::Task<Result<>> Registry::remove(rt::Cx& cx, std::string service, std::string
   co_return !released && released.error().code == code::FENCED ? Result<>() : released;
 }
 
-rt::Task<Result<std::vector<Endpoint>>> Registry::lookup(rt::Cx& cx, std::string service,
-                                                         bool include_unhealthy, bool local) {
-  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
-  Feed feed(*context_.store, endpoint_key(service), {.initial = true, .local = local});
-  ASPEN_CO_CHECK(co_await feed.open(cx, coord::Kind::registry, service));
-  for (std::vector<Endpoint> found;;) {
-    ASPEN_CO_TRY(std::vector<Endpoint> page, co_await next_endpoints(cx, &feed));
+rt::Task<Result<std::shared_ptr<Registry::Selection>>> Registry::select(rt::Cx& cx, Services services,
+                                                                        FeedOptions options) {
+  const auto& [service, prefix] = services;
+  ASPEN_CO_CHECK(prefix && service.empty()
+                     ? context_.identity.membership.require(crypto::Permission::coordinate, {})
+                     : client_.check(coord::Kind::registry, service));
+  auto feed = std::make_shared<Selection>(
+      *context_.store, prefix ? module::system_key(module::Area::registry, service) : endpoint_key(service),
+      options);
+  feed->by_prefix = prefix;
+  // A prefix may equal the name of another kind of object. No name has a zero byte.
+  ASPEN_CO_CHECK(co_await feed->open(cx, coord::Kind::registry, prefix ? service + '\0' : service));
+  co_return feed;
+}
+
+rt::Task<Result<std::vector<Endpoint>>> Registry::list(rt::Cx& cx, Services services, bool include_unhealthy,
+                                                       bool local) {
+  ASPEN_CO_TRY(const auto feed, co_await select(cx, services, {.initial = true, .local = local}));
+  for (std::vector<Endpoint> found; feed->bytes_read <= kLookupBytesMax;) {
+    ASPEN_CO_TRY(std::vector<Endpoint> page, co_await feed->next_endpoints(cx));
     if (page.empty()) co_return found;
     for (Endpoint& endpoint : page) {
       if (endpoint.healthy || include_unhealthy) found.push_back(std::move(endpoint));
     }
   }
+  co_return fail(Code::LIMIT_EXCEEDED, "the endpoints come to over {} MiB; use a longer prefix, or a watch",
+                 kLookupBytesMax >> 20U);
 }
 
-rt::Task<Result<uint64_t>> Registry::watch(rt::Cx& cx, std::string service) {
-  ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
-  auto feed = std::make_shared<Feed>(*context_.store, endpoint_key(service),
-                                     FeedOptions{.initial = true, .follow = true});
-  ASPEN_CO_CHECK(co_await feed->open(cx, coord::Kind::registry, service));
+rt::Task<Result<uint64_t>> Registry::follow(rt::Cx& cx, Services services) {
+  ASPEN_CO_TRY(auto feed, co_await select(cx, services, {.initial = true, .follow = true}));
   co_return feeds_.add(std::move(feed));
 }
 
 rt::Task<Result<std::vector<Endpoint>>> Registry::next(rt::Cx& cx, uint64_t id) {
-  const std::shared_ptr<Feed> feed = feeds_.find(id);
+  const std::shared_ptr<Selection> feed = feeds_.find(id);
   if (!feed) co_return std::vector<Endpoint>();
-  co_return co_await next_endpoints(cx, feed.get());
+  co_return co_await feed->next_endpoints(cx);
 }
 
 }  // namespace aspen::collections

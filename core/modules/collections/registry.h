@@ -23,15 +23,41 @@ class Registry final : public module::Module {
                          bool unhealthy, DurationNs ttl);
   rt::Task<Result<>> remove(rt::Cx& cx, std::string service, std::string address);
   rt::Task<Result<std::vector<Endpoint>>> lookup(rt::Cx& cx, std::string service, bool include_unhealthy,
-                                                 bool local);
+                                                 bool local) {
+    return list(cx, {std::move(service)}, include_unhealthy, local);
+  }
+  rt::Task<Result<std::vector<Endpoint>>> lookup_prefix(rt::Cx& cx, std::string prefix,
+                                                        bool include_unhealthy, bool local) {
+    return list(cx, {std::move(prefix), true}, include_unhealthy, local);
+  }
 
-  rt::Task<Result<uint64_t>> watch(rt::Cx& cx, std::string service);
+  rt::Task<Result<uint64_t>> watch(rt::Cx& cx, std::string service) {
+    return follow(cx, {std::move(service)});
+  }
+  rt::Task<Result<uint64_t>> watch_prefix(rt::Cx& cx, std::string prefix) {
+    return follow(cx, {std::move(prefix), true});
+  }
   rt::Task<Result<std::vector<Endpoint>>> next(rt::Cx& cx, uint64_t id);
   void close(uint64_t id) { feeds_.close(id); }
 
  private:
   struct Entry;
 
+  struct Services {
+    std::string name;
+    bool is_prefix = false;
+  };
+  struct Selection : Feed {
+    using Feed::Feed;
+    bool by_prefix = false;
+    size_t bytes_read = 0;
+    rt::Task<Result<std::vector<Endpoint>>> next_endpoints(rt::Cx& cx);
+  };
+
+  rt::Task<Result<std::shared_ptr<Selection>>> select(rt::Cx& cx, Services services, FeedOptions options);
+  rt::Task<Result<std::vector<Endpoint>>> list(rt::Cx& cx, Services services, bool include_unhealthy,
+                                               bool local);
+  rt::Task<Result<uint64_t>> follow(rt::Cx& cx, Services services);
   rt::Task<Result<>> keep(rt::Cx& cx, Entry* entry);
   rt::Task<Result<>> announce(rt::Cx& cx, Entry* entry);
   // Ends the entry's task and drops its claim.
@@ -40,7 +66,7 @@ class Registry final : public module::Module {
   const module::Context context_;
   coord::Client& client_;
   std::map<Bytes, std::shared_ptr<Entry>> entries_;  // by row key
-  Feeds<Feed> feeds_;
+  Feeds<Selection> feeds_;
   uint64_t attempts_ = 0;
   uint64_t leases_lost_ = 0;
 };

@@ -1,1 +1,1 @@
-aspen_module(coord aspen_module TEST_LINKS aspen_node)
+aspen_module(coord aspen_module aspen_blob TEST_LINKS aspen_node)

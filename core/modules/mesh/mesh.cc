@@ -1,7 +1,10 @@
 // Runs Gossip on the node's clock and connections.
 #include "core/modules/mesh/mesh.h"
 
+#include "core/base/limits.h"
+#include "core/crypto/statement.h"
 #include "core/crypto/tag_rules.h"
+#include "core/module/access.h"
 #include "core/modules/mesh/capabilities.h"
 #include "core/modules/mesh/finder.h"
 #include "core/modules/mesh/gossip.h"
@@ -68,6 +71,16 @@ class MeshDriver final : public Mesh {
     return finder_.explain(cx, std::move(tags), std::move(options));
   }
   module::Ordered<> set_capabilities(std::string json) override;
+  rt::Task<Result<Bytes>> sign(rt::Cx& /*cx*/, std::string purpose, Bytes data) override {
+    ASPEN_CO_CHECK(module::check_name("purpose", purpose));
+    if (data.size() > limits::kValueBytesMax) {
+      co_return fail(Code::LIMIT_EXCEEDED, "the data is {} bytes; at most {}: sign its digest instead",
+                     data.size(), limits::kValueBytesMax);
+    }
+    const crypto::Signature signature =
+        context_.identity.key.sign(hash_view(crypto::statement_hash(purpose, data)));
+    co_return Bytes(as_bytes(signature.data(), signature.size()));
+  }
   rt::Task<Result<uint64_t>> watch(rt::Cx& cx) override {
     ASPEN_CO_CHECK(co_await sync(cx));
     co_return watches_.open();

@@ -46,6 +46,8 @@ class Mesh : public module::Module {
   // Waits for a change; empty once the watch is closed.
   virtual rt::Task<Result<std::vector<PeerInfo>>> next(rt::Cx& cx, uint64_t watch) = 0;
   virtual void close(uint64_t watch) = 0;
+  // With the node's key. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+  virtual rt::Task<Result<Bytes>> sign(rt::Cx& cx, std::string purpose, Bytes data) = 0;
 
   // For modules. Adds to this node's record; the local catalog shows it at once. Offers are counted: one that
   // was made twice is withdrawn twice. Errors: LIMIT_EXCEEDED.

@@ -56,6 +56,9 @@ class Provider {
   // Parts of the request: an empty list at its end, nothing if the handler must wait. Errors: as
   // has_credit().
   Result<std::optional<std::vector<Body>>> take_parts(uint64_t service, uint64_t call);
+  // As in Rpc.
+  Result<std::vector<AllowedPrefix>> caller_prefixes(uint64_t service, uint64_t call,
+                                                     const std::string& permission);
 
   // Errors: OVERLOADED, SHUTDOWN.
   Result<uint64_t> open_session(const NodeId& caller, const crypto::Membership& membership);

@@ -72,6 +72,11 @@ class RpcModule final : public Rpc {
   rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) override {
     return server_.receive(cx, service, call);
   }
+  rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& /*cx*/, uint64_t service,
+                                                               uint64_t call,
+                                                               std::string permission) override {
+    co_return server_.provider().caller_prefixes(service, call, permission);
+  }
   void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
     server_.provider().reply(service, call, {data, encoding});
   }

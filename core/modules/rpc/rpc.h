@@ -43,6 +43,10 @@ class Rpc : public module::Module {
   virtual rt::Task<Result<std::vector<Request>>> next_requests(rt::Cx& cx, uint64_t service) = 0;
   // Waits for parts of a request; empty at its end. Errors: CANCELLED once the call has ended.
   virtual rt::Task<Result<std::vector<Body>>> receive(rt::Cx& cx, uint64_t service, uint64_t call) = 0;
+  // Where the caller's ticket has the permission of that name. Errors: INVALID_ARGUMENT; as receive().
+  virtual rt::Task<Result<std::vector<AllowedPrefix>>> caller_prefixes(rt::Cx& cx, uint64_t service,
+                                                                       uint64_t call,
+                                                                       std::string permission) = 0;
   // These five ignore a call that has ended. An oversized reply fails the call with LIMIT_EXCEEDED.
   virtual void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) = 0;
   virtual void finish(uint64_t service, uint64_t call) = 0;

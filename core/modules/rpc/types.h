@@ -63,6 +63,10 @@ struct ServeOptions {
   DurationNs grace = 0;
 };
 
+struct AllowedPrefix {
+  Bytes prefix;
+};
+
 struct ServiceInfo {
   std::string name;
   std::vector<std::string> methods;

@@ -1,0 +1,72 @@
+#include "core/modules/blob/pin_step.h"
+
+#include "core/modules/blob/catalog.h"
+
+namespace aspen::blob {
+namespace {
+
+// Otherwise a pin would give access to any blob whose digest the caller knows.
+bool may_pin(const Entry& entry, const PinStep& step, WallNs now) {
+  const auto readable = [&](BytesView name) {
+    return std::ranges::any_of(step.readable, [&](const Bytes& prefix) { return name.starts_with(prefix); });
+  };
+  return readable("") || std::ranges::any_of(entry.pins, [&](const Pin& one) {
+           return one.live(now) && (one.name == step.pin || readable(one.name));
+         });
+}
+
+}  // namespace
+
+Result<kv::Op> pin_op(std::string digest, const PinStep& step) {
+  ASPEN_TRY(digest, parse_digest(std::move(digest)));
+  if (!step.pin.empty()) ASPEN_CHECK(module::check_name("pin name", step.pin));
+  return kv::Op{.kind = kv::Op::Kind::step, .key = entry_key(digest), .value = codec::encode(step)};
+}
+
+bool is_pin_op(const kv::Op& op) {
+  return op.key.starts_with(static_cast<char>(module::Area::blob));
+}
+
+Result<PinStep> to_pin_step(const kv::Op& op) {
+  if (!is_digest(BytesView(op.key).substr(1)))
+    return fail(Code::INVALID_ARGUMENT, "a pin has an invalid digest");
+  return codec::decode<PinStep>(op.value, "pin");
+}
+
+Result<bool> authorize_pin_ops(const crypto::Membership& who, kv::Transaction& transaction) {
+  size_t count = 0;
+  for (const kv::Op* op : kv::steps_of(transaction)) {
+    if (!is_pin_op(*op)) continue;
+    if (++count > kPinStepsMax) {
+      return fail(Code::LIMIT_EXCEEDED, "the transaction has more than {} pins and unpins; split it",
+                  kPinStepsMax);
+    }
+    ASPEN_TRY(PinStep step, to_pin_step(*op));
+    ASPEN_TRY(step.pin, authorize_pin(who, step.pin, step.ttl));
+    step.readable = reads_all_blobs(who) ? std::vector{Bytes()} : who.prefixes(crypto::Permission::blob_read);
+    const_cast<kv::Op*>(op)->value = codec::encode(step);  // part of `transaction`
+  }
+  return count > 0;
+}
+
+Result<Bytes> run_pin_op(kv::StepContext& context, const kv::Op& op) {
+  ASPEN_TRY(const PinStep step, to_pin_step(op));
+  Result<kv::Found> found = context.revision.find(op.key);
+  if (!found) return std::unexpected(context.store_failure.emplace(found.error()));
+  if (!found->exists()) return no_such_blob(op.key.substr(1));
+  ASPEN_TRY(Entry entry, decode_entry(found->value()));
+  if (step.remove) {
+    entry.unpin(step.pin, context.now);
+  } else if (may_pin(entry, step, context.now)) {
+    ASPEN_CHECK(entry.pin(step.pin, step.ttl, context.now));
+  } else {
+    return fail(
+        Code::PERMISSION_DENIED,
+        "blob {} has no pin that the ticket may read; put it with this pin, or use a ticket with blob-read",
+        entry.digest);
+  }
+  ASPEN_CHECK(context.revision.put(op.key, *std::move(found), codec::encode(entry), 0));
+  return Bytes();
+}
+
+}  // namespace aspen::blob

@@ -1,0 +1,46 @@
+// A step of a store transaction that adds or removes a pin (docs/blobs.md).
+//
+// Its key is that of the blob's entry, which it rewrites in the transaction's revision. The collector erases
+// an entry only if it is unchanged since it was read, so either the pin keeps the blob or the step finds
+// none.
+//
+// Members of two releases apply the same log: never change the effect of the step, Entry::pin or
+// Entry::unpin. Thread safety: none; values.
+#pragma once
+
+#include "core/kv/extension.h"
+#include "core/modules/blob/entry.h"
+
+namespace aspen::blob {
+
+struct PinStep {
+  static constexpr uint64_t kKind = 32;
+  std::string pin;
+  DurationNs ttl = 0;
+  bool remove = false;
+  // The caller's blob-read prefixes, set by the leader. The right to pin depends on the blob's other pins,
+  // which are known only when the step is applied.
+  std::vector<Bytes> readable = {};
+
+  static void fields(auto& self, auto& field) {
+    field("pin", self.pin, {.max = module::kNameBytesMax, .text = true});
+    field("ttl", self.ttl);
+    field("remove", self.remove);
+    field("readable", self.readable, {.count = crypto::kAllowEntriesMax});
+  }
+};
+
+// An empty pin name is the default one. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+Result<kv::Op> pin_op(std::string digest, const PinStep& step);
+// Requires: `op` is a step.
+bool is_pin_op(const kv::Op& op);
+// Errors: PROTOCOL, INVALID_ARGUMENT.
+Result<PinStep> to_pin_step(const kv::Op& op);
+
+// For the leader: checks the names of the pins, and fills in what depends on the ticket. True if there are
+// any. Errors: as authorize_pin; LIMIT_EXCEEDED.
+Result<bool> authorize_pin_ops(const crypto::Membership& who, kv::Transaction& transaction);
+// Errors: NOT_FOUND, PERMISSION_DENIED, LIMIT_EXCEEDED.
+Result<Bytes> run_pin_op(kv::StepContext& context, const kv::Op& op);
+
+}  // namespace aspen::blob
