@@ -180,6 +180,20 @@ TEST_F(Hpp, TasksAndMethodsRunConcurrently) {
   EXPECT_EQ(thrown([&] { call(node, "pair.fail").get(); }).status, 404U);
 }
 
+TEST_F(Hpp, PinsPermissionsAndSignatures) {
+  const std::string digest = node.blob_put("pack").get().digest;
+  node.kv_apply(aspen::Batch().pin(digest, "a", 1min).unpin(digest)).get();
+  node.transact([&](aspen::Transaction& txn) { txn.pin(digest, "b"), txn.unpin(digest, "a"); });
+  EXPECT_EQ(node.blob_stat(digest).get().pins, aspen::Strings{"b"});
+  const auto sign = [&](aspen::Call& asked) {
+    return asked.allows("admin", "") ? node.sign("app/1", "data").get() : "";
+  };
+  const aspen::Server notary = node.serve("notary", {{"sign", sign}});
+  const std::string signature = call(node, "notary.sign").get();
+  EXPECT_TRUE(aspen::verify_signature(node.id(), "app/1", "data", signature));
+  EXPECT_FALSE(aspen::verify_signature(node.id(), "app/2", "data", signature));
+}
+
 TEST_F(Hpp, DestroyingATaskCancelsItsCall) {
   std::latch started(1), cancelled(1);
   const auto hang = [&](aspen::Call& running) {

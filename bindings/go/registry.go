@@ -12,11 +12,12 @@ type Endpoint struct {
 	Address  string
 	Metadata map[string]string
 	Healthy  bool
-	Removed  bool // in a watch: it was deregistered, or its lease expired
+	Removed  bool   // in a watch: it was deregistered, or its lease expired
+	Service  string // in a lookup or a watch by prefix
 }
 
 func toEndpoint(e apiEndpoint) Endpoint {
-	return Endpoint{Address: e.address, Metadata: e.metadata, Healthy: e.healthy, Removed: e.removed}
+	return Endpoint{Address: e.address, Metadata: e.metadata, Healthy: e.healthy, Removed: e.removed, Service: e.service}
 }
 
 // Registry holds the addresses of services outside the mesh.
@@ -54,10 +55,24 @@ func (r *Registry) Lookup(ctx context.Context, service string, options LookupOpt
 	return convertAll(endpoints, toEndpoint), err
 }
 
+// LookupPrefix is Lookup for all services whose names start with prefix, sorted by service first.
+func (r *Registry) LookupPrefix(ctx context.Context, prefix string, options LookupOptions) ([]Endpoint, error) {
+	endpoints, err := apiRegistryLookupPrefix(ctx, r.node, prefix, options.IncludeUnhealthy, options.Local)
+	return convertAll(endpoints, toEndpoint), err
+}
+
 // Watch delivers the current endpoints, and then each one that is added, changed or removed. The context applies only
 // to opening the watch.
 func (r *Registry) Watch(ctx context.Context, service string) (*Stream[Endpoint], error) {
-	handle, err := apiRegistryWatchOpen(ctx, r.node, service)
+	return endpointStream(apiRegistryWatchOpen(ctx, r.node, service))
+}
+
+// WatchPrefix is Watch for all services whose names start with prefix, including later ones.
+func (r *Registry) WatchPrefix(ctx context.Context, prefix string) (*Stream[Endpoint], error) {
+	return endpointStream(apiRegistryWatchPrefix(ctx, r.node, prefix))
+}
+
+func endpointStream(handle *apiRegistryWatch, err error) (*Stream[Endpoint], error) {
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 )
 
 // A Handler answers the calls of one method. Unary, Streaming, ClientStreaming and Duplex make one.
@@ -186,6 +187,28 @@ func requestOf(ctx context.Context) apiRpcRequest {
 
 // Caller returns the caller's node id from a handler's context, and "" from any other context.
 func Caller(ctx context.Context) string { return requestOf(ctx).caller }
+
+// CallerPrefixes returns, from a handler's context, the prefixes on which the caller's ticket has a permission such as
+// "kv-read". It fails once the call has ended.
+func CallerPrefixes(ctx context.Context, permission string) ([]string, error) {
+	call, ok := ctx.Value(incomingCallKey{}).(*incomingCall)
+	if !ok {
+		return nil, localError(ErrInvalidArgument, "the context has no caller; pass that of an RPC handler")
+	}
+	allowed, err := apiServiceCallerPrefixes(ctx, call.service, call.call, permission)
+	return convertAll(allowed, func(one apiAllowedPrefix) string { return string(one.prefix) }), err
+}
+
+// CallerAllows reports whether name starts with one of CallerPrefixes.
+func CallerAllows(ctx context.Context, permission, name string) (bool, error) {
+	prefixes, err := CallerPrefixes(ctx, permission)
+	for _, prefix := range prefixes {
+		if strings.HasPrefix(name, prefix) {
+			return true, nil
+		}
+	}
+	return false, err
+}
 
 // CallHeaders returns the call's headers from a handler's context; nil if there are none.
 func CallHeaders(ctx context.Context) map[string]string { return requestOf(ctx).headers }

@@ -68,6 +68,10 @@ export interface Operations {
   enqueue(queue: Queue | string, data: Bytes, options?: EnqueueOptions): this;
   /** Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with FENCED. */
   ack(item: QueueItem): this;
+  /** As `blobs.pin`, atomically with the writes. If the blob is missing, all fail with NOT_FOUND. */
+  pin(digest: string, name?: string, options?: { ttlMs?: number | undefined }): this;
+  /** As `blobs.unpin`, atomically with the writes. */
+  unpin(digest: string, name?: string): this;
   range(options?: RangeSelection): this;
   /**
    * A transaction of its own, at this place; at most `limits.transactionDepth` inside each other. `build` is called

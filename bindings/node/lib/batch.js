@@ -6,6 +6,7 @@
 'use strict';
 
 const native = require('./native.js');
+const { pinStep } = require('./blob.js');
 const { attachedLease, bytes, checkOptions, leaseNumber } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { comparison } = require('./compare.js');
@@ -108,6 +109,16 @@ class Operations {
   ack(item) {
     const { queue, receipt } = QueueItem.delivery(item);
     native.batchAck(this.#assembly.batch(this), queue, receipt);
+    return this;
+  }
+
+  pin(digest, name, options) {
+    native.batchPin(this.#assembly.batch(this), ...pinStep(digest, name, options), false);
+    return this;
+  }
+
+  unpin(digest, name) {
+    native.batchPin(this.#assembly.batch(this), ...pinStep(digest, name), true);
     return this;
   }
 

@@ -197,4 +197,12 @@ class Blobs {
   }
 }
 
-module.exports = { Blobs };
+/**
+ * @param {string} digest
+ * @param {aspen.CallOptions & { ttlMs?: number }} options
+ */
+function pinStep(digest, name = '', options = {}) {
+  return [text(digest, 'digest'), text(name, 'name'), nanoseconds(knownOptions(options, 'ttlMs').ttlMs, 'ttlMs')];
+}
+
+module.exports = { Blobs, pinStep };

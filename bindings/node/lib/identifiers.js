@@ -2,7 +2,7 @@
 
 const native = require('./native.js');
 const { AspenError } = require('./error.js');
-const { text } = require('./call.js');
+const { bytes, text } = require('./call.js');
 
 function parseNodeId(id) {
   if (typeof id !== 'string') throw new TypeError('a node id is a string');
@@ -19,6 +19,11 @@ function formatNodeId(bytes) {
     throw AspenError.local('INVALID_ARGUMENT', `a node id is 32 bytes; this is ${bytes.length}`);
   }
   return native.formatNodeId(bytes);
+}
+
+function verifySignature(nodeId, purpose, data, signature) {
+  return native.verifySignature(
+    text(nodeId, 'nodeId'), text(purpose, 'purpose'), bytes(data, 'data'), bytes(signature, 'signature'));
 }
 
 function inspectTicket(ticket) {
@@ -38,4 +43,4 @@ function inspectTicket(ticket) {
   };
 }
 
-module.exports = { parseNodeId, formatNodeId, inspectTicket };
+module.exports = { parseNodeId, formatNodeId, inspectTicket, verifySignature };

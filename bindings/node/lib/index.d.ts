@@ -452,6 +452,8 @@ export class Node {
 export interface Node
   extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
     RpcMethods {
+  /** Signs up to 4 MiB with this node's key, for `verifySignature` with the same `purpose`. */
+  sign(purpose: string, data: Bytes, options?: CallOptions): Promise<Buffer>;
   readonly blobs: Blobs;
   readonly wasm: Wasm;
   readonly mesh: Mesh;
@@ -626,6 +628,8 @@ export class Subspace {
 export function parseNodeId(text: string): Buffer;
 /** The text form of a node id's 32 bytes. */
 export function formatNodeId(bytes: Uint8Array): string;
+/** Whether `node.sign` on that node made `signature` for this purpose and data. False for a malformed id too. */
+export function verifySignature(nodeId: string, purpose: string, data: Bytes, signature: Uint8Array): boolean;
 
 export type Role = 'client' | 'member';
 

@@ -15,7 +15,7 @@ const { Group } = require('./group.js');
 const { Daemon } = require('./daemon.js');
 const { verify } = require('./keeping.js');
 const { tuple, Subspace } = require('./tuple.js');
-const { parseNodeId, formatNodeId, inspectTicket } = require('./identifiers.js');
+const { parseNodeId, formatNodeId, inspectTicket, verifySignature } = require('./identifiers.js');
 const { logToStderr } = require('./log.js');
 const { logToCallback } = require('./monitor.js');
 
@@ -55,6 +55,7 @@ exports.errors = errors;
 exports.parseNodeId = parseNodeId;
 exports.formatNodeId = formatNodeId;
 exports.inspectTicket = inspectTicket;
+exports.verifySignature = verifySignature;
 exports.logToCallback = logToCallback;
 exports.logToStderr = logToStderr;
 exports.limits = limits;

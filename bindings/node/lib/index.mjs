@@ -7,7 +7,7 @@ export const {
   Lease,
   Directory,
   Group,
-  verify,
+  verify, verifySignature,
   StatusError, typed, typedParts,
   PermanentError,
   Daemon,

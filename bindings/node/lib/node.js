@@ -1,5 +1,6 @@
 'use strict';
 
+const api = require('./api_gen.js');
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
 const { Admin } = require('./admin.js');
@@ -19,7 +20,7 @@ const { Registry } = require('./registry.js');
 const locks = require('./lock.js');
 const { Mesh, capabilityJson } = require('./mesh.js');
 const numbers = require('./number.js');
-const { knownOptions, tagList } = require('./operation.js');
+const { invoke, knownOptions, tagList } = require('./operation.js');
 const monitor = require('./monitor.js');
 const revocation = require('./revocation.js');
 const rpc = require('./rpc.js');
@@ -172,6 +173,10 @@ class Node {
 
   async metrics(options) {
     return monitor.metrics(this.#owner, options);
+  }
+
+  async sign(purpose, data, options) {
+    return invoke(api.sign, this.#owner.handle, options, text(purpose, 'purpose'), bytes(data, 'data'));
   }
 
   async revoke(target, options) {

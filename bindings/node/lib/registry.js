@@ -8,6 +8,9 @@ const { Reader } = require('./reader.js');
 
 /** @import * as aspen from './index.js' */
 
+/** @type {(rows: api.Endpoint[]) => aspen.Endpoint[]} */
+const toEndpoints = (rows) => rows.map(({ service, ...endpoint }) => (service ? { ...endpoint, service } : endpoint));
+
 /** @implements {aspen.Registry} */
 class Registry {
   #owner;
@@ -32,16 +35,44 @@ class Registry {
 
   /** @type {aspen.Registry['lookup']} */
   async lookup(service, options) {
-    const { includeUnhealthy = false, local = false, ...call } = knownOptions(options, 'includeUnhealthy', 'local');
-    return invoke(api.registryLookup, this.#owner.handle, call, text(service, 'service'), includeUnhealthy, local);
+    return this.#lookup(api.registryLookup, text(service, 'service'), options);
+  }
+
+  /** @type {aspen.Registry['lookupPrefix']} */
+  async lookupPrefix(prefix, options) {
+    return this.#lookup(api.registryLookupPrefix, text(prefix, 'prefix'), options);
   }
 
   /** @type {aspen.Registry['watch']} */
   async watch(service, options) {
-    const watch = await invoke(api.registryWatchOpen, this.#owner.handle, options, text(service, 'service'));
+    return this.#watch(api.registryWatchOpen, text(service, 'service'), options);
+  }
+
+  /** @type {aspen.Registry['watchPrefix']} */
+  async watchPrefix(prefix, options) {
+    return this.#watch(api.registryWatchPrefix, text(prefix, 'prefix'), options);
+  }
+
+  /**
+   * @param {typeof api.registryLookup} lookup
+   * @param {string} name
+   * @param {aspen.LookupOptions} [options]
+   */
+  async #lookup(lookup, name, options) {
+    const { includeUnhealthy = false, local = false, ...call } = knownOptions(options, 'includeUnhealthy', 'local');
+    return toEndpoints(await invoke(lookup, this.#owner.handle, call, name, includeUnhealthy, local));
+  }
+
+  /**
+   * @param {typeof api.registryWatchOpen} open
+   * @param {string} name
+   * @param {aspen.CallOptions} [options]
+   */
+  async #watch(open, name, options) {
+    const watch = await invoke(open, this.#owner.handle, options, name);
     return new Reader(
       this.#owner,
-      (read) => invoke(api.registryWatchNext, watch, read),
+      async (read) => toEndpoints(await invoke(api.registryWatchNext, watch, read)),
       () => api.registryWatchClose(watch),
       options?.signal);
   }

@@ -2,7 +2,7 @@
 'use strict';
 
 const api = require('./api_gen.js');
-const { count, nanoseconds, text } = require('./call.js');
+const { bytes, count, nanoseconds, text } = require('./call.js');
 const { AspenError } = require('./error.js');
 const { describe, receive } = require('./inbound.js');
 const { invoke, knownOptions } = require('./operation.js');
@@ -17,14 +17,19 @@ const { traced } = require('./rpc_options.js');
 
 /** @implements {aspen.CallContext} */
 class CallContext {
+  #service;
+  #call;
   #controller;
   #deadline;
 
   /**
    * @param {api.RpcRequest} request
    * @param {AbortController} controller
+   * @param {api.ServiceHandle} service
    */
-  constructor({ caller, timeoutNs, headers, idempotencyKey }, controller) {
+  constructor({ call, caller, timeoutNs, headers, idempotencyKey }, controller, service) {
+    this.#service = service;
+    this.#call = call;
     this.caller = caller;
     this.headers = headers;
     this.idempotencyKey = idempotencyKey || undefined;
@@ -39,6 +44,14 @@ class CallContext {
 
   get timeLeftMs() {
     return Math.max(0, this.#deadline - performance.now());
+  }
+
+  // Not `allows(permission, name)`, whose promise would count as true if a handler forgot to await it.
+  /** @type {aspen.CallContext['permission']} */
+  async permission(permission) {
+    const rows = await invoke(api.serviceCallerPrefixes, this.#service, {}, this.#call, text(permission, 'permission'));
+    const prefixes = rows.map((row) => row.prefix);
+    return { prefixes, allows: (name) => prefixes.some((one) => one.equals(bytes(name, 'name').subarray(0, one.length))) };
   }
 }
 
@@ -123,7 +136,7 @@ class Service {
         ? fromParts(type, this.#receive(call))
         : fromValue(type, decode(request));
       started = true;
-      const result = await run(argument, new CallContext(request, controller));
+      const result = await run(argument, new CallContext(request, controller, this.#handle));
       if (kind === api.REQUEST_KIND_STREAM || kind === api.REQUEST_KIND_DUPLEX) {
         for await (const part of isStream(result) ? result : [result]) {
           await invoke(api.serviceSend, this.#handle, {}, call, ...encode(part));

@@ -23,6 +23,10 @@ export interface Draft {
   enqueue(queue: Queue | string, data: Bytes, options?: EnqueueOptions): void;
   /** Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with FENCED. */
   ack(item: QueueItem): void;
+  /** As `blobs.pin`, atomically with the writes. If the blob is missing, all fail with NOT_FOUND. */
+  pin(digest: string, name?: string, options?: { ttlMs?: number | undefined }): void;
+  /** As `blobs.unpin`, atomically with the writes. */
+  unpin(digest: string, name?: string): void;
 }
 
 export interface TransactOptions extends CallOptions, FenceOptions {

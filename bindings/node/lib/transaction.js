@@ -4,6 +4,7 @@
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const native = require('./native.js');
+const { pinStep } = require('./blob.js');
 const { bytes, checkOptions, checkSignal, count, fenceOf, leaseNumber, runOn } = require('./call.js');
 const { AspenError, ConflictError } = require('./error.js');
 const { bounds } = require('./keys.js');
@@ -66,6 +67,14 @@ class Draft {
   ack(item) {
     const { queue, receipt } = QueueItem.delivery(item);
     this.#changed(native.txnAck(this._draft(), queue, receipt));
+  }
+
+  pin(digest, name, options) {
+    this.#changed(native.txnPin(this._draft(), ...pinStep(digest, name, options), false));
+  }
+
+  unpin(digest, name) {
+    this.#changed(native.txnPin(this._draft(), ...pinStep(digest, name), true));
   }
 
   fence(fence) {

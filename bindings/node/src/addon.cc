@@ -295,6 +295,16 @@ Napi::Value parse_node_id(Info info) {
   return Napi::Buffer<uint8_t>::Copy(info.Env(), id, sizeof id);
 }
 
+// verifySignature(nodeId, purpose, data, signature) -> boolean
+Napi::Value verify_signature(Info info) {
+  const auto id = get_text(info[0]), purpose = get_text(info[1]);
+  const auto data = get_bytes(info[2]), signature = get_bytes(info[3]);
+  if (!id || !purpose || !data || !signature) return type_error(info.Env(), "verifySignature: arguments");
+  return Napi::Boolean::New(info.Env(),
+                            aspen_verify_signature(id->c_str(), purpose->c_str(), data->data, data->size,
+                                                   signature->data, signature->size) != 0);
+}
+
 // formatNodeId(bytes) -> string
 Napi::Value format_node_id(Info info) {
   auto id = get_bytes(info[0]);
@@ -375,6 +385,7 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_group_functions(env, exports);
   add_api_functions(exports);
   add("parseNodeId", parse_node_id);
+  add("verifySignature", verify_signature);
   add("formatNodeId", format_node_id);
   add("inspectTicket", inspect_ticket);
   add("logPipe", log_pipe);

@@ -100,6 +100,17 @@ Napi::Value ack(Info info) {
   return added(info, status, receipt->size(), "ack: arguments");
 }
 
+// batchPin(batch, digest, name, ttlNs, remove)
+Napi::Value pin(Info info) {
+  const auto digest = get_text(info[1]), name = get_text(info[2]);
+  if (!digest || !name) return type_error(info.Env(), "pin: arguments");
+  aspen_batch_t* batch = get_batch(info[0]);
+  const int32_t status = get_flag(info[4])
+                             ? aspen_batch_unpin(batch, digest->c_str(), name->c_str())
+                             : aspen_batch_pin(batch, digest->c_str(), name->c_str(), get_integer(info[3]));
+  return added(info, status, digest->size() + name->size(), "pin: arguments");
+}
+
 // batchAttach(batch, key, lease)
 Napi::Value attach(Info info) {
   auto key = get_bytes(info[1]);
@@ -176,6 +187,7 @@ void add_batch_functions(Napi::Env env, Napi::Object exports) {
   add("batchPut", put);
   add("batchEnqueue", enqueue);
   add("batchAck", ack);
+  add("batchPin", pin);
   add("batchAttach", attach);
   add("batchDelete", remove);
   add("batchDeleteRange", remove_range);

@@ -136,6 +136,17 @@ Napi::Value ack(Info info) {
   return changed(info, draft, status, receipt->size());
 }
 
+// txnPin(txn, digest, name, ttlNs, remove)
+Napi::Value pin(Info info) {
+  Draft* draft = get_draft(info[0]);
+  const auto digest = get_text(info[1]), name = get_text(info[2]);
+  if (draft == nullptr || !digest || !name) return type_error(info.Env(), "pin: arguments");
+  const int32_t status =
+      get_flag(info[4]) ? aspen_txn_unpin(draft->txn, digest->c_str(), name->c_str())
+                        : aspen_txn_pin(draft->txn, digest->c_str(), name->c_str(), get_integer(info[3]));
+  return changed(info, draft, status, digest->size() + name->size());
+}
+
 // txnFence(draft, name, token)
 Napi::Value fence(Info info) {
   Draft* draft = get_draft(info[0]);
@@ -170,6 +181,7 @@ void add_txn_functions(Napi::Env env, Napi::Object exports) {
   add("txnDelete", remove);
   add("txnEnqueue", enqueue);
   add("txnAck", ack);
+  add("txnPin", pin);
   add("txnFence", fence);
   add("txnDeleteRange", remove_range);
 }

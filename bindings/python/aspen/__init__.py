@@ -73,7 +73,7 @@ from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
 from ._monitor._log import log_to_logging
 from ._groups._machine import Command, GroupLeader, StateMachine
-from ._mesh._mesh import FindOptions, MeshPeer, PeerVerdict
+from ._mesh._mesh import FindOptions, MeshPeer, PeerVerdict, verify_signature
 from ._daemons._daemon_node import DaemonHandle, Daemons, Registration
 from ._mesh._mesh_node import Mesh, MeshWatch
 from ._base._network import NetworkOptions
@@ -417,6 +417,7 @@ __all__ = [
     "open",
     "parse_node_id",
     "verify",
+    "verify_signature",
 ]
 
 for _public in map(globals().get, __all__):

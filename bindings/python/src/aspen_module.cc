@@ -171,6 +171,10 @@ void bind_batch(py::module_& module) {
            })
       .def("ack", [](Batch& batch, const char* queue,
                      const char* receipt) { aspen_batch_ack(batch.handle(), queue, receipt); })
+      .def("pin", [](Batch& batch, const char* digest, const char* name,
+                     int64_t ttl_ns) { aspen_batch_pin(batch.handle(), digest, name, ttl_ns); })
+      .def("unpin", [](Batch& batch, const char* digest,
+                       const char* name) { aspen_batch_unpin(batch.handle(), digest, name); })
       .def("delete", &Batch::remove)
       .def("delete_range", &Batch::remove_range)
       .def("get", &Batch::get)
@@ -241,6 +245,14 @@ void bind_txn(py::module_& module) {
       .def("ack",
            [](Txn& txn, const char* queue, const char* receipt) {
              return changed(txn.changed(aspen_txn_ack(txn.handle(), queue, receipt)));
+           })
+      .def("pin",
+           [](Txn& txn, const char* digest, const char* name, int64_t ttl_ns) {
+             return changed(txn.changed(aspen_txn_pin(txn.handle(), digest, name, ttl_ns)));
+           })
+      .def("unpin",
+           [](Txn& txn, const char* digest, const char* name) {
+             return changed(txn.changed(aspen_txn_unpin(txn.handle(), digest, name)));
            })
       .def("commit", [](Txn& txn, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
         return txn.commit(timeout_ns, {queue, tag});
@@ -371,6 +383,11 @@ PYBIND11_MODULE(_native, module) {
   module.def("log_pipe", &aspen_log_pipe);
   module.def("node_id_format", &node_id_format);
   module.def("node_id_parse", &node_id_parse);
+  module.def("verify_signature",
+             [](const char* node_id, const char* purpose, std::string_view data, std::string_view signature) {
+               return aspen_verify_signature(node_id, purpose, data.data(), data.size(), signature.data(),
+                                             signature.size()) != 0;
+             });
 }
 
 }  // namespace aspen::python

@@ -250,6 +250,14 @@ inline Op<std::string> ticket_inspect(std::string_view ticket) {
       [&](detail::Arguments& in, aspen_op_t** op) { return aspen_ticket_inspect(in.text(ticket), op); });
 }
 
+// Whether Node::sign on that node made `signature` for this purpose and data.
+inline bool verify_signature(std::string_view node_id, std::string_view purpose, std::string_view data,
+                             std::string_view signature) {
+  detail::Arguments in;
+  return aspen_verify_signature(in.text(node_id), in.text(purpose), data.data(), data.size(),
+                                signature.data(), signature.size()) != 0;
+}
+
 // Checks a data directory that no node is using, or a backup. Gives a JSON document.
 inline Op<std::string> verify(std::string_view dir) {
   return detail::start(

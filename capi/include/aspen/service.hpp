@@ -1,6 +1,8 @@
 // Functions as the methods of an RPC service (Node::serve).
 #pragma once
 
+#include <algorithm>
+
 #include "operations_gen.hpp"
 #include "server.hpp"
 
@@ -46,6 +48,19 @@ class Call : public RpcRequest, public Cancellable {
   void send(const Body& part) const {
     if (!streams_reply()) throw std::runtime_error("the method streams its reply; make a streaming call");
     service_.send(call, part.data, part.encoding).get();
+  }
+
+  // The prefixes on which the caller's ticket has a permission, such as kv-read. Throws once the call has
+  // ended.
+  Strings prefixes(std::string_view permission) const {
+    Strings all;
+    for (const AllowedPrefix& one : service_.caller_prefixes(call, permission).get())
+      all.push_back(one.prefix);
+    return all;
+  }
+  bool allows(std::string_view permission, std::string_view name) const {
+    return std::ranges::any_of(prefixes(permission),
+                               [&](const std::string& one) { return name.starts_with(one); });
   }
 
  private:

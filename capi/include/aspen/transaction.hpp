@@ -101,6 +101,15 @@ class Batch : public detail::Handle<aspen_batch_t, aspen_batch_free> {
     detail::Arguments in;
     return added(aspen_batch_ack(handle(), in.text(queue), in.text(receipt)));
   }
+  // As Node::blob_pin and blob_unpin, whose errors fail the whole batch.
+  Batch& pin(std::string_view digest, std::string_view name = {}, Duration ttl = {}) {
+    detail::Arguments in;
+    return added(aspen_batch_pin(handle(), in.text(digest), in.text(name), ttl.count()));
+  }
+  Batch& unpin(std::string_view digest, std::string_view name = {}) {
+    detail::Arguments in;
+    return added(aspen_batch_unpin(handle(), in.text(digest), in.text(name)));
+  }
 
  private:
   static aspen_batch_t* make() {
@@ -153,6 +162,14 @@ class Transaction : public detail::Handle<aspen_txn_t, aspen_txn_free> {
   void ack(std::string_view queue, std::string_view receipt) {
     detail::Arguments in;
     check(aspen_txn_ack(handle(), in.text(queue), in.text(receipt)));
+  }
+  void pin(std::string_view digest, std::string_view name = {}, Duration ttl = {}) {
+    detail::Arguments in;
+    check(aspen_txn_pin(handle(), in.text(digest), in.text(name), ttl.count()));
+  }
+  void unpin(std::string_view digest, std::string_view name = {}) {
+    detail::Arguments in;
+    check(aspen_txn_unpin(handle(), in.text(digest), in.text(name)));
   }
   // Does not succeed if something that was read has changed.
   Op<Outcome> commit(const KvOptions& options = {}) {

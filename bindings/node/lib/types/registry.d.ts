@@ -9,6 +9,8 @@ export interface Endpoint {
   readonly healthy: boolean;
   /** In a watch: it was deregistered, or its lease expired. */
   readonly removed: boolean;
+  /** In a lookup or a watch by prefix. */
+  readonly service?: string;
 }
 
 export interface EndpointOptions extends CallOptions {
@@ -19,6 +21,8 @@ export interface EndpointOptions extends CallOptions {
   ttlMs?: number | undefined;
 }
 
+export type LookupOptions = LocalOptions & { includeUnhealthy?: boolean | undefined };
+
 /** The addresses of services outside the mesh. */
 export interface Registry {
   /** Adds or replaces an endpoint, until it is deregistered or this node closes. */
@@ -26,7 +30,11 @@ export interface Registry {
   /** Fails with NOT_FOUND if this node did not register it. */
   deregister(service: string, address: string, options?: CallOptions): Promise<void>;
   /** The healthy endpoints, sorted by address. */
-  lookup(service: string, options?: LocalOptions & { includeUnhealthy?: boolean | undefined }): Promise<Endpoint[]>;
+  lookup(service: string, options?: LookupOptions): Promise<Endpoint[]>;
+  /** The same for all services whose names start with `prefix`, sorted by service first. */
+  lookupPrefix(prefix: string, options?: LookupOptions): Promise<Endpoint[]>;
   /** Delivers the current endpoints, and then each one that is added, changed or removed. */
   watch(service: string, options?: CallOptions): Promise<Reader<Endpoint>>;
+  /** The same for all services whose names start with `prefix`, including later ones. */
+  watchPrefix(prefix: string, options?: CallOptions): Promise<Reader<Endpoint>>;
 }

@@ -1,4 +1,4 @@
-import type { CallOptions } from '../index.js';
+import type { Bytes, CallOptions } from '../index.js';
 import type { Handle } from './handle.js';
 import type { Infer, Schema } from './schema.js';
 
@@ -67,6 +67,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** Until the caller's deadline; Infinity for a stream without one. */
   readonly timeLeftMs: number;
+  /** Where the caller's ticket has a permission, such as 'kv-read'. Fails with CANCELLED once the call has ended. */
+  permission(permission: string): Promise<{ readonly prefixes: readonly Buffer[], allows(name: Bytes): boolean }>;
 }
 
 /**

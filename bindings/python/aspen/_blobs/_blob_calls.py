@@ -62,6 +62,10 @@ def _digest(op: _native.Op) -> str:
     return _info(op).digest
 
 
+def to_pin(digest: str, name: str | None) -> tuple[str, str]:
+    return to_name(digest, "digest"), _optional_name(name, "pin")
+
+
 def _optional_name(name: str | None, what: str) -> str:
     return "" if name is None else to_name(name, what)
 
@@ -222,12 +226,11 @@ class BlobsBase:
         return Call(self._submit(_native.blob_stat, timeout, to_name(digest, "digest")), _info)
 
     def _pin(self, digest: str, name: str | None, ttl: float | None, timeout: float | None) -> Call[BlobInfo]:
-        arguments = to_name(digest, "digest"), _optional_name(name, "pin"), to_nanoseconds(ttl, "ttl")
+        arguments = *to_pin(digest, name), to_nanoseconds(ttl, "ttl")
         return Call(self._submit(_native.blob_pin, timeout, *arguments), _info)
 
     def _unpin(self, digest: str, name: str | None, timeout: float | None) -> Call[BlobInfo]:
-        arguments = to_name(digest, "digest"), _optional_name(name, "pin")
-        return Call(self._submit(_native.blob_unpin, timeout, *arguments), _info)
+        return Call(self._submit(_native.blob_unpin, timeout, *to_pin(digest, name)), _info)
 
     def _gc(self, grace: float, timeout: float | None) -> Call[BlobsCollected]:
         submit = self._submit(_native.blob_collect, timeout, to_nanoseconds(grace or None, "grace"))

@@ -63,6 +63,8 @@ class Endpoint:
     healthy: bool
     removed: bool
     """In a watch: it was deregistered, or its lease expired."""
+    service: str = ""
+    """Set in a lookup or a watch by prefix."""
 
 
 class Outcome(NamedTuple):
@@ -202,14 +204,16 @@ class RegistryCalls:
         arguments = to_name(service, "service"), to_name(address, "address"), to_nanoseconds(timeout)
         return Call(partial(_native.registry_deregister, self._node._native, *arguments), _nothing)
 
-    def _lookup(self, service: str, unhealthy: bool, local: bool, timeout: float | None) -> Call[list[Endpoint]]:
+    def _lookup(
+        self, lookup: Callable[..., _native.Op], service: str, unhealthy: bool, local: bool, timeout: float | None
+    ) -> Call[list[Endpoint]]:
         arguments = to_name(service, "service"), unhealthy, local, to_nanoseconds(timeout)
-        return Call(partial(_native.registry_lookup, self._node._native, *arguments), _endpoints)
+        return Call(partial(lookup, self._node._native, *arguments), _endpoints)
 
-    def _watch(self, service: str, timeout: float | None) -> Call[Source[Endpoint]]:
+    def _watch(self, start: Callable[..., _native.Op], service: str, timeout: float | None) -> Call[Source[Endpoint]]:
         def opened(op: _native.Op) -> Source[Endpoint]:
             watch = _native.take_registry_watch(op)
             return Source(self._node, "the watch", watch, partial(_native.registry_watch_next, watch), _endpoints)
 
         arguments = to_name(service, "service"), to_nanoseconds(timeout)
-        return Call(partial(_native.registry_watch_open, self._node._native, *arguments), opened)
+        return Call(partial(start, self._node._native, *arguments), opened)

@@ -235,11 +235,21 @@ class Registry(RegistryCalls):
         self, service: str, *, include_unhealthy: bool = False, local: bool = False, timeout: float | None = None
     ) -> list[Endpoint]:
         """The healthy endpoints, sorted by address."""
-        return run(self._lookup(service, include_unhealthy, local, timeout))
+        return run(self._lookup(_native.registry_lookup, service, include_unhealthy, local, timeout))
 
     def watch(self, service: str, *, timeout: float | None = None) -> RegistryWatch:
         """Watches a service, starting with its current endpoints. `timeout` limits only this call."""
-        return RegistryWatch(run(self._watch(service, timeout)))
+        return RegistryWatch(run(self._watch(_native.registry_watch_open, service, timeout)))
+
+    def lookup_prefix(
+        self, prefix: str = "", *, include_unhealthy: bool = False, local: bool = False, timeout: float | None = None
+    ) -> list[Endpoint]:
+        """The healthy endpoints of all services whose names start with `prefix`, sorted by service and address."""
+        return run(self._lookup(_native.registry_lookup_prefix, prefix, include_unhealthy, local, timeout))
+
+    def watch_prefix(self, prefix: str = "", *, timeout: float | None = None) -> RegistryWatch:
+        """Watches all services whose names start with `prefix`, including later ones."""
+        return RegistryWatch(run(self._watch(_native.registry_watch_prefix, prefix, timeout)))
 
 
 class Collections(NodeBase):

@@ -15,6 +15,7 @@ from .. import _native
 from .._base._calls import RANGE_ENTRIES_MAX, Call, expectation, to_nanoseconds, to_number, to_optional_number
 from .._base._fence import Fence, to_fence
 from .._base._keys import KeyRange, to_bounds, to_bytes, to_deleted
+from .._blobs._blob_calls import to_pin
 from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from .._base._types import (
     BatchResult,
@@ -151,6 +152,16 @@ class Builder:
         """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
         step = ack_step(item)
         return self._step(lambda batch: batch.ack(*step))
+
+    def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> Self:
+        """As `Blobs.pin`, atomically with the writes. If the blob is missing, all fail with NotFound."""
+        step = *to_pin(digest, name), to_nanoseconds(ttl, "ttl")
+        return self._step(lambda batch: batch.pin(*step))
+
+    def unpin(self, digest: str, name: str | None = None) -> Self:
+        """As `Blobs.unpin`, atomically with the writes."""
+        step = to_pin(digest, name)
+        return self._step(lambda batch: batch.unpin(*step))
 
     def delete(self, key: Bytes, *, previous: bool = False) -> Self:
         """Deletes; as a Change. `previous` asks for the entry that was there."""

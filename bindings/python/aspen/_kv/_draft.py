@@ -14,6 +14,7 @@ from .._base._calls import Call, Scan, first_entry, to_nanoseconds, to_optional_
 from .._base._fence import Fence, to_fence
 from .._base._keys import KeyRange, to_bytes, to_deleted
 from .._base._lifetime import NodeBase
+from .._blobs._blob_calls import to_pin
 from .._queue._queue_calls import AnyQueue, ItemBase, ack_step, enqueue_step
 from .._base._types import Bytes, Entry
 from ..errors import Conflict, InvalidArgument, make
@@ -93,6 +94,14 @@ class Draft:
         """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
         step = ack_step(item)
         self._changed(self._draft.ack(*step))
+
+    def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> None:
+        """As `Blobs.pin`, as part of the commit. If the blob is missing, the commit raises NotFound."""
+        self._changed(self._draft.pin(*to_pin(digest, name), to_nanoseconds(ttl, "ttl")))
+
+    def unpin(self, digest: str, name: str | None = None) -> None:
+        """As `Blobs.unpin`, as part of the commit."""
+        self._changed(self._draft.unpin(*to_pin(digest, name)))
 
     def fence(self, fence: Fence) -> None:
         """Makes the commit raise Fenced unless `fence` still holds its lock."""

@@ -11,9 +11,11 @@ from typing import Any, Literal, TypedDict
 from .. import _native
 from .._base._arguments import require_list, to_name, to_tags
 from .._base._calls import Call, _nothing, to_nanoseconds
+from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._network import Capabilities, to_capabilities
 from .._base._reader import Source
+from .._base._types import Bytes
 from .._channels._channels import Options
 
 PeerState = Literal["alive", "suspect", "failed", "left"]
@@ -109,6 +111,17 @@ def explain(
 ) -> Call[list[PeerVerdict]]:
     submit = _query(_native.mesh_explain, node, tags, options, timeout)
     return Call(submit, lambda op: [PeerVerdict(*row) for row in _native.read_peer_verdict_list(op)])
+
+
+def sign(node: NodeBase, purpose: str, data: Bytes, timeout: float | None) -> Call[bytes]:
+    arguments = to_name(purpose, "purpose"), to_bytes(data, "data"), to_nanoseconds(timeout)
+    return Call(partial(_native.sign, node._native, *arguments), lambda op: op.reply())
+
+
+def verify_signature(node_id: str, purpose: str, data: Bytes, signature: Bytes) -> bool:
+    """Whether `Node.sign` on that node made `signature` for this purpose and data. False for a malformed id too."""
+    names = to_name(node_id, "node_id"), to_name(purpose, "purpose")
+    return _native.verify_signature(*names, to_bytes(data, "data"), to_bytes(signature, "signature"))
 
 
 def set_capabilities(node: NodeBase, changes: Capabilities, timeout: float | None) -> Call[None]:

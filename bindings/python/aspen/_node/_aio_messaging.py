@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from .._admin._aio_admin import Admin
 from .._base._aio_run import run
+from .._base._types import Bytes
 from .._blobs._aio_blobs import Blobs
 from .._bus._aio_bus import Buses
 from .._channels._aio_pubsub import PubSub
 from .._daemons._aio_daemon_node import Daemons
 from .._event_log._aio_event_log import EventLogs
 from .._jobs._aio_jobs import Jobs
-from .._mesh import _revocation
+from .._mesh import _mesh, _revocation
 from .._mesh._aio_mesh_node import Mesh
 from .._mesh._revocation import Revocation, RevokedMember
 from .._monitor import _monitor
@@ -68,6 +69,10 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     async def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
         """As `aspen.Node.metrics`."""
         return await run(_monitor.metrics(self, of, timeout))
+
+    async def sign(self, purpose: str, data: Bytes, *, timeout: float | None = None) -> bytes:
+        """As `aspen.Node.sign`."""
+        return await run(_mesh.sign(self, purpose, data, timeout))
 
     async def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
         """As `aspen.Node.revoke`."""

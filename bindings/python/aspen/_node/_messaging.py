@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from .._admin._admin import Admin
 from .._base._run import run
+from .._base._types import Bytes
 from .._blobs._blobs import Blobs
 from .._bus._bus import Buses
 from .._channels._pubsub import PubSub
 from .._daemons._daemon_node import Daemons
 from .._event_log._event_log import EventLogs
 from .._jobs._jobs import Jobs
-from .._mesh import _revocation
+from .._mesh import _mesh, _revocation
 from .._mesh._mesh_node import Mesh
 from .._mesh._revocation import Revocation, RevokedMember
 from .._monitor import _monitor
@@ -73,6 +74,10 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def metrics(self, of: str = "self", *, timeout: float | None = None) -> str:
         """Metrics in Prometheus's text format, of "self", "members", "peers" (all other nodes) or a node id."""
         return run(_monitor.metrics(self, of, timeout))
+
+    def sign(self, purpose: str, data: Bytes, *, timeout: float | None = None) -> bytes:
+        """Signs up to 4 MiB with this node's key, for `aspen.verify_signature` with the same `purpose`."""
+        return run(_mesh.sign(self, purpose, data, timeout))
 
     def revoke(self, target: str, *, timeout: float | None = None) -> Revocation:
         """Revokes a ticket, with everything made from it, or one node, for good. Needs the admin permission.

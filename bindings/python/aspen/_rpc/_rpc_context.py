@@ -7,8 +7,14 @@ import contextvars
 import threading
 import time
 from concurrent.futures import Future
+from functools import partial
 
 from .. import _native
+from .._base._arguments import to_name
+from .._base._calls import Call
+from .._base._keys import to_bytes
+from .._base._run import run
+from .._base._types import Bytes
 
 _STATUS_MAX = 65535
 _TRACE_HEADERS = ("traceparent", "tracestate")
@@ -31,7 +37,10 @@ class StatusError(Exception):
 class CallContext:
     """The call that a handler is serving: `aspen.current_call()`."""
 
-    def __init__(self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str]) -> None:
+    def __init__(
+        self, request: tuple[int, int, str, bytes, int, str, int, dict[str, str], str], service: _native.Service
+    ) -> None:
+        self._service = service
         self._id, kind, method, _, _, caller, timeout_ns, headers, idempotency_key = request
         self.method = method
         #: The caller's node id, proven by the connection's handshake.
@@ -63,6 +72,18 @@ class CallContext:
         if not self._cancelled and self._running.acquire(timeout=-1 if timeout is None else max(0, timeout)):
             self._running.release()
         return self._cancelled
+
+    def prefixes(self, permission: str) -> list[bytes]:
+        """The prefixes on which the caller's ticket has a permission, such as "kv-read".
+
+        It uses no network, so async handlers call it without `await`. Raises Cancelled once the call has ended.
+        """
+        submit = partial(_native.service_caller_prefixes, self._service, self._id, to_name(permission, "permission"), 0)
+        return [prefix for (prefix,) in run(Call(submit, _native.read_allowed_prefix_list))]
+
+    def allows(self, permission: str, name: Bytes) -> bool:
+        """Whether `name` starts with one of `prefixes(permission)`."""
+        return to_bytes(name, "name").startswith(tuple(self.prefixes(permission)))
 
     def _cancel(self) -> None:
         """Requires: called once."""

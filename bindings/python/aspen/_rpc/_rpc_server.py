@@ -58,7 +58,7 @@ class Server(Dispatcher):
             if kind == _native.REQUEST_KIND_CANCEL:
                 self._cancel(id)
                 continue
-            call = self._calls[id] = CallContext(request)
+            call = self._calls[id] = CallContext(request, self._handle)
             invoke = partial(self._invoke, call, data, encoding)
             if pool := self._pools.get(method):
                 try:
