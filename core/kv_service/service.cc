@@ -8,6 +8,7 @@
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
 #include "core/module/steps/step_version.h"
+#include "core/module/steps/step_kind.h"
 
 namespace aspen::node {
 namespace {
@@ -173,6 +174,11 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
       decoded ? authorize(replica_.schema(), caller, *decoded) : std::unexpected(decoded.error());
   if (valid && decoded->keyspace != keyspace) {
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
+  }
+  if (valid) {
+    const Result<bool> rewritten = coord::admit_row_steps(replica_.schema(), *caller.ticket, decoded->transaction);
+    if (!rewritten) return respond(failure(rewritten.error()));
+    if (*rewritten) command = kv::encode(*decoded);
   }
   if (valid) valid = kv::validate(*decoded);
   if (valid) valid = steps_.check(decoded->transaction);

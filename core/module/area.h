@@ -4,6 +4,10 @@
 #include "core/crypto/grant.h"
 #include "core/kv/transaction.h"
 
+namespace aspen::kv {
+struct StepContext;
+}
+
 namespace aspen::module {
 
 enum class Area : uint8_t {
@@ -41,6 +45,18 @@ OnFullDisk every_put(const kv::Op& /*put*/) {
   return kRule;
 }
 
+// A step whose key is a row of the area, which it rewrites inside a user's transaction. Steps on named
+// objects are in steps/step_kind.h, and the same rules hold: `run` is deterministic and never changes.
+struct RowStep {
+  uint32_t cluster_version;
+  size_t count_max;  // in one transaction
+  const char* noun;  // plural, for errors
+  // On the leader: checks the step and the caller's right to it, and may rewrite its value.
+  Result<> (*admit)(const crypto::Membership& who, kv::Op& step);
+  bool (*adds_data)(const kv::Op& step);
+  Result<Bytes> (*run)(kv::StepContext& context, const kv::Op& step);
+};
+
 // An area without one is denied to every caller.
 struct AreaRule {
   Area area;
@@ -49,6 +65,8 @@ struct AreaRule {
   OnFullDisk (*on_full_disk)(const kv::Op& put) = every_put<OnFullDisk::refused>;
   // What else the writer of a value needs. Errors: PERMISSION_DENIED.
   Result<> (*authorize_value)(const crypto::Membership& who, BytesView value) = nullptr;
+  // Requires: the area's number is below 32, so that no object's name starts with it.
+  const RowStep* step = nullptr;
 };
 
 }  // namespace aspen::module

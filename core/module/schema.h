@@ -26,6 +26,10 @@ class Schema {
   const AreaRule* area_of(BytesView key) const {
     return key.empty() ? nullptr : areas_[static_cast<uint8_t>(key.front())];
   }
+  const RowStep* row_step(const kv::Op& step) const {
+    const AreaRule* area = area_of(step.key);
+    return area != nullptr ? area->step : nullptr;
+  }
   const coord::StepKind* step_kind(uint8_t number) const { return steps_[number]; }
   std::string_view help(std::string_view metric) const;
 

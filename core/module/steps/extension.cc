@@ -73,6 +73,7 @@ Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const S
 }
 
 Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, const kv::Op& op) {
+  if (const module::RowStep* row = schema.row_step(op)) return row->run(context, op);
   ASPEN_TRY(const Step step, to_step(op));
   Object object(context, step.name);
   ASPEN_CHECK(object.load(step.kind));
@@ -136,11 +137,12 @@ class ObjectExtension final : public kv::Extension {
   explicit ObjectExtension(const Schema& schema) : schema_(schema) {}
 
   Result<> check(const kv::Op& op) const override {
-    ASPEN_CHECK(to_step(op));
+    if (schema_.row_step(op) == nullptr) ASPEN_CHECK(to_step(op));  // else admit_row_steps has decoded it
     return {};
   }
 
   bool adds_data(const kv::Op& op) const override {
+    if (const module::RowStep* row = schema_.row_step(op)) return row->adds_data(op);
     const Result<Step> step = to_step(op);
     return step && step_adds_data(schema_, *step);
   }

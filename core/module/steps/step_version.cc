@@ -6,6 +6,7 @@ namespace aspen::coord {
 namespace {
 
 Result<uint32_t> step_version(const module::Schema& schema, const kv::Op& op) {
+  if (const module::RowStep* row = schema.row_step(op)) return row->cluster_version;
   ASPEN_TRY(const Step step, to_step(op));
   const StepKind* kind = find_kind(schema, step.kind);
   if (kind == nullptr) return fail(Code::UNSUPPORTED, "this build has no {}", to_string(step.kind));

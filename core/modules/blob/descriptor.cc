@@ -3,6 +3,7 @@
 #include "core/modules/blob/blobs.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/rpc/rpc.h"
+#include "core/modules/blob/pin_step.h"
 
 namespace aspen::blob {
 namespace {
@@ -10,7 +11,7 @@ namespace {
 constexpr module::AreaRule kAreas[] = {
     // Other clients ask a member (server.h).
     {module::Area::blob, module::kOnlyAdmin, module::kOnlyAdmin,
-     module::every_put<module::OnFullDisk::rewritten>},
+     module::every_put<module::OnFullDisk::rewritten>, nullptr, &kPinStep},
     {module::Area::blob_index, module::kOnlyAdmin, module::kOnlyAdmin},
 };
 
