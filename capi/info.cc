@@ -18,6 +18,7 @@ namespace {
 struct Limit {
   const char* name;
   uint64_t value;
+  int32_t number = 0;  // 0: its position, from 1
 };
 
 namespace limits = aspen::limits;
@@ -54,15 +55,10 @@ constexpr Limit kLimits[] = {{"KEY_BYTES", limits::kKeyBytesMax},
                              {"REVISION_KEY_BYTES", limits::kRevisionKeyBytesMax},
                              {"LEASE_VALUE_BYTES", limits::kLeaseValueBytesMax},
                              {"ARGUMENT_BYTES", aspen::capi::kArgumentBytesMax},
-#define ASPEN_LIMIT(limit, value) {#limit, value},
+#define ASPEN_LIMIT(limit, value) {#limit, value, ASPEN_LIMIT_##limit},
                              ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
 #undef ASPEN_LIMIT
 };
-
-#define ASPEN_LIMIT(limit, value) \
-  static_assert(std::string_view(kLimits[ASPEN_LIMIT_##limit - 1].name) == #limit);
-ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
-#undef ASPEN_LIMIT
 
 #define ASPEN_ERROR(name, number, applied, retryable, text) static_assert(ASPEN_##name == (number));
 #include "capi/errors.def"
@@ -76,7 +72,10 @@ constexpr int32_t kErrorCount = 0
 static_assert(kErrorCount == ASPEN_BACKPRESSURE);
 
 const Limit* find_limit(int32_t limit) {
-  return limit >= 1 && limit <= aspen_limit_count() ? &kLimits[limit - 1] : nullptr;
+  for (const Limit& one : kLimits) {
+    if ((one.number != 0 ? one.number : &one - kLimits + 1) == limit) return &one;
+  }
+  return nullptr;
 }
 
 }  // namespace
@@ -123,7 +122,7 @@ int32_t aspen_error_code(const char* name) {
 }
 
 int32_t aspen_limit_count(void) {
-  return static_cast<int32_t>(std::size(kLimits));
+  return std::end(kLimits)[-1].number;
 }
 uint64_t aspen_limit_get(int32_t limit) {
   return find_limit(limit) != nullptr ? find_limit(limit)->value : 0;
