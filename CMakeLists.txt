@@ -39,9 +39,10 @@ include(cmake/aspen.cmake)
 include(cmake/blake3.cmake)
 include(cmake/release.cmake)
 
-foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm admin discovery group kv_service copies backup eventlog projection node lab)
+foreach(folder base rt actor crypto net store journal raft kv module coord bus revocation mesh relay monitor rpc channel blob daemon jobs wasm plugin admin discovery group kv_service copies backup eventlog projection node lab)
   add_subdirectory(core/${folder})
 endforeach()
+set(ASPEN_TEST_PLUGINS ${CMAKE_BINARY_DIR}/plugins)  # of tests and examples; the layers go beside libaspen
 add_subdirectory(capi)
 if(ASPEN_TESTS)
   add_subdirectory(cross_lang_tests)

@@ -32,6 +32,17 @@ if(ASPEN_TESTS)
   set_source_files_properties(header_test_cxx.cc PROPERTIES COMPILE_OPTIONS -std=c++20)
   add_test(NAME capi_header COMMAND capi_header_test)
 
+  add_custom_target(aspen_test_plugins)
+  foreach(name probe entryless future newer)
+    add_library(test_plugin_${name} MODULE test_plugin.c)
+    target_link_libraries(test_plugin_${name} PRIVATE aspen aspen_options)
+    target_compile_definitions(test_plugin_${name} PRIVATE NAME="${name}" FAULT_${name})
+    # No search path for libaspen: they must bind to the one that is loaded.
+    set_target_properties(test_plugin_${name} PROPERTIES
+      PREFIX "" OUTPUT_NAME aspen-${name} LIBRARY_OUTPUT_DIRECTORY ${ASPEN_TEST_PLUGINS} SKIP_BUILD_RPATH ON)
+    add_dependencies(aspen_test_plugins test_plugin_${name})
+  endforeach()
+
   add_executable(capi_c_test capi_test.c)
   target_link_libraries(capi_c_test PRIVATE aspen aspen_options Threads::Threads)
   if(ASPEN_SANITIZE)  # a C program links no C++ runtime, but the sanitizers' C++ parts live in the executable
@@ -59,7 +70,10 @@ if(ASPEN_TESTS)
   target_compile_options(capi_hpp_test PRIVATE -pedantic $<$<CONFIG:Release>:-O0>)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
   add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
-  set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
+  set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX}
+    ENVIRONMENT ASPEN_PLUGIN_PATH=${ASPEN_TEST_PLUGINS})
+  add_dependencies(capi_c_test aspen_test_plugins)
+  add_dependencies(capi_hpp_test aspen_test_plugins)
 
   # What the library exports, against the committed list and the committed ABI.
   aspen_shared(aspen_unstripped)

@@ -107,6 +107,18 @@ static void constants(void) {
   CHECK(strlen(aspen_version()) > 0 && aspen_abi_version() >= 1);
 }
 
+/* It is still loaded when the node is freed. */
+static void plugin(aspen_node_t* node) {
+  aspen_op_t* op = NULL;
+  CHECK(aspen_plugin_load(node, "probe", NULL, NULL, 0, &op) == ASPEN_OK && finish(op) == ASPEN_OK);
+  CHECK(strcmp(aspen_op_plugin_info(op)->version, "1.2.3") == 0);
+  aspen_op_free(op);
+  CHECK(aspen_plugin_call(node, "probe.echo", "hi", 2, 0, NULL, NULL, 0, &op) == ASPEN_OK &&
+        finish(op) == ASPEN_OK);
+  CHECK(aspen_op_plugin_body(op)->data_size == 2 && memcmp(aspen_op_plugin_body(op)->data, "hi", 2) == 0);
+  aspen_op_free(op);
+}
+
 static void null_is_safe(void) {
   aspen_op_t* op = NULL;
   aspen_op_free(NULL);
@@ -133,6 +145,7 @@ int main(int argc, char** argv) {
   CHECK(aspen_node_address(node)[0] == '\0');
   put_and_get(node);
   queue(node);
+  plugin(node);
   aspen_node_free(node);
   if (system(command) != 0) return 2;
   printf("%d passed, %d failed\n", passed, failed);

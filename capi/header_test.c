@@ -1,5 +1,6 @@
 /* The header as C99, and the sizes and offsets that callers compiled against it rely on (64-bit). */
 #include <aspen.h>
+#include <aspen_plugin.h>
 
 #define SAME(name, condition) typedef char name[(condition) ? 1 : -1]
 

@@ -307,4 +307,79 @@ TEST_F(Hpp, AStateMachineIsRebuiltWhenItsGroupReopens) {
   }
 }
 
+// The plug-ins are those of test_plugin.c.
+void expect_error(const aspen::Error& error, Code code, const std::string& words) {
+  EXPECT_EQ(error.code, code) << error.what();
+  EXPECT_NE(std::string(error.what()).find(words), std::string::npos) << error.what();
+}
+
+uint64_t metric(const aspen::Node& node, const std::string& name) {
+  for (const aspen::MetricSample& sample : node.metrics_samples().get()) {
+    if (sample.name == name) return sample.value;
+  }
+  throw std::logic_error("there is no metric " + name);
+}
+
+TEST_F(Hpp, APluginThatCannotBeLoadedIsNamed) {
+  const auto refusal = [&](const char* name, const aspen::PluginLoadOptions& options = {}) {
+    return thrown([&] { node.plugin_load(name, options).get(); });
+  };
+  const std::string folder = getenv("ASPEN_PLUGIN_PATH");
+  expect_error(refusal("absent"), Code::kUnsupported, "there is no aspen-absent.so in " + folder + " or /");
+  expect_error(refusal("../plugins/aspen-probe"), Code::kInvalidArgument, "is not a plug-in's name");
+  expect_error(refusal("entryless"), Code::kUnsupported, "aspen-entryless.so is not a plug-in");
+  expect_error(refusal("text", {.path = __FILE__}), Code::kUnsupported, "cannot load plug-in text");
+  expect_error(refusal("other", {.path = folder + "/aspen-probe.so"}), Code::kUnsupported,
+               "is the plug-in probe");
+  expect_error(refusal("future"), Code::kUnsupported, "aspen-future.so was built for plug-in interface 2");
+  expect_error(refusal("newer"), Code::kUnsupported, "aspen-newer.so was built for ABI");
+  expect_error(refusal("probe", {.version = "1.23"}), Code::kUnsupported, "has version 1.2.3, not 1.23");
+  expect_error(refusal("probe", {.settings = {{"x", ""}}}), Code::kInvalidArgument, "it has: fail_in");
+  expect_error(refusal("probe", {.settings = {{"fail_in", "start"}}}), Code::kRemoteError, "probe: as asked");
+  EXPECT_EQ(node.kv_get("probe").get()->value, "start");  // no stop follows a failed start
+  expect_error(node.plugin_call("probe.echo", "").result().error(), Code::kInvalidArgument, "is not loaded");
+}
+
+TEST_F(Hpp, APluginsCallsAreBoundedAndCancelled) {
+  EXPECT_EQ(node.plugin_load("probe", {.version = "1.2", .alias = "p"}).get().methods.size(), 4U);
+  EXPECT_TRUE(node.plugin_load("probe", {.alias = "p"}).result());
+  expect_error(node.plugin_load("probe", {.settings = {{"fail_in", "stop"}}, .alias = "p"}).result().error(),
+               Code::kAlreadyExists, "plug-in p is loaded with other settings");
+  expect_error(node.plugin_call("p.ecko", "").result().error(), Code::kUnsupported, "it has: echo, fail");
+  expect_error(node.plugin_call("p.count", "").result().error(), Code::kInvalidArgument, "replies in parts");
+  expect_error(node.plugin_call("p.block", "", false, {.timeout = 10ms}).result().error(),
+               Code::kDeadlineExceeded, "plug-in p, method block");
+  aspen::PluginStream late = node.plugin_call_stream("p.block", "", false, {.duration_max = 1ms}).get();
+  expect_error(thrown([&] { late.read(); }), Code::kDeadlineExceeded, "plug-in p, method block");
+
+  // A part costs 65 bytes or more, so an endless stream stalls before this many.
+  const uint64_t parts_max = aspen_limit_get(ASPEN_LIMIT_PLUGIN_WINDOW_BYTES) / 65;
+  aspen::PluginStream endless = node.plugin_call_stream("p.count", "").get();
+  while (metric(node, "plugins_p_sent_total") < parts_max * 9 / 10) std::this_thread::yield();
+  EXPECT_LE(endless.next().get().size(), parts_max);
+  endless.close();
+  while (metric(node, "plugins_calls_running") > 0) std::this_thread::yield();
+
+  std::vector<aspen::PluginStream> blocked;
+  while (blocked.size() < aspen_limit_get(ASPEN_LIMIT_PLUGIN_CALLS))
+    blocked.push_back(node.plugin_call_stream("p.block", "").get());
+  EXPECT_EQ(node.plugin_call("p.echo", "").result().error().code, Code::kOverloaded);
+  node.plugin_unload("p").get();
+  expect_error(thrown([&] { blocked[0].read(); }), Code::kCancelled, "was unloaded");
+  EXPECT_EQ(node.kv_get("probe").get()->value, "stop");
+}
+
+TEST_F(Hpp, APluginStopsWhileItsNodeStillWorks) {
+  for (const bool closes : {true, false}) {
+    std::optional<aspen::Node> own = aspen::open(dir + "/own").get();
+    own->plugin_load("probe", {.settings = {{"fail_in", "stop"}}}).get();
+    aspen::PluginStream blocked = own->plugin_call_stream("probe.block", "").get();
+    if (closes)
+      expect_error(own->close().result().error(), Code::kRemoteError, "probe is unloaded, but its stop");
+    own.reset();
+    EXPECT_EQ(thrown([&] { blocked.read(); }).code, Code::kShutdown);
+    EXPECT_EQ(aspen::open(dir + "/own").get().kv_get("probe").get()->value, "stop");
+  }
+}
+
 }  // namespace

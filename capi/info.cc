@@ -84,7 +84,7 @@ const char* aspen_version(void) {
   return aspen::release_version();
 }
 uint32_t aspen_abi_version(void) {
-  return 9;
+  return ASPEN_ABI_VERSION;
 }
 
 int32_t aspen_error_count(void) {

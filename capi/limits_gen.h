@@ -11,6 +11,7 @@
 #include "core/modules/eventlog/limits.h"
 #include "core/modules/mesh/limits.h"
 #include "core/modules/monitor/limits.h"
+#include "core/modules/plugin/limits.h"
 #include "core/modules/projection/limits.h"
 #include "core/modules/queue/limits.h"
 #include "core/modules/rpc/limits.h"
@@ -60,5 +61,11 @@
   X(EVENT_LOG_BATCH_RECORDS, aspen::eventlog::kBatchRecordsMax) \
   X(EVENT_LOG_UNLIMITED, aspen::eventlog::kUnlimited) \
   X(FOLD_STATE_BYTES, aspen::projection::kStateBytesMax) \
-  X(WASM_MODULE_BYTES, aspen::wasm::kModuleBytesMax)
+  X(WASM_MODULE_BYTES, aspen::wasm::kModuleBytesMax) \
+  X(PLUGINS, aspen::plugin::kPluginsMax) \
+  X(PLUGIN_ITEMS, aspen::plugin::kItemsMax) \
+  X(PLUGIN_CALLS, aspen::plugin::kCallsMax) \
+  X(PLUGIN_STREAMS, aspen::plugin::kStreamsMax) \
+  X(PLUGIN_BODY_BYTES, aspen::plugin::kBodyBytesMax) \
+  X(PLUGIN_WINDOW_BYTES, aspen::plugin::kWindowBytes)
 // clang-format on

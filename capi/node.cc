@@ -11,6 +11,7 @@
 #include "capi/arguments.h"
 #include "capi/node_handle.h"
 #include "capi/options.h"
+#include "capi/plugin_library.h"
 #include "core/base/limits.h"
 #include "core/modules/fleet/fleet.h"
 
@@ -237,11 +238,14 @@ int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_t* queue, 
   });
   // Whoever hears of the completion may take the node, on any thread: it has to be in place by then.
   auto in_place = std::make_shared<std::latch>(1);
-  auto opened = [state, in_place, facts = &handle->facts](Result<NodeFacts> opened) {
+  auto opened = [state, in_place, raw = handle.get()](Result<NodeFacts> opened) {
     in_place->wait();
     // Cancelling an open closes the node, also one that has just come up.
     if (state->cancel_requested()) opened = aspen::fail(Code::CANCELLED, "the open was cancelled");
-    if (opened) *facts = std::move(*opened);
+    if (opened) {
+      raw->facts = std::move(*opened);
+      aspen::capi::enable_plugins(*raw);
+    }
     state->complete(opened ? OpResult{} : failed(opened.error()));
   };
   try {
@@ -263,22 +267,31 @@ aspen_node_t* aspen_op_take_node(aspen_op_t* op) {
 int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
-  if (node == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
+  if (node == nullptr || node->handle->forked() || node->of_plugin) return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
-  // The node outlives its callbacks. Daemons that have not moved restart on other hosts.
-  const auto close = [state, engine = node->handle->node.get()](const Result<>& /*moved*/) {
-    engine->close(
-        [state](Result<> closed) { state->complete(closed ? OpResult{} : failed(closed.error())); });
+  // The node outlives its callbacks. They may run on the engine thread, which must not own the handle.
+  aspen::node::Node* engine = node->handle->node.get();
+  const auto moving = std::make_shared<std::atomic<aspen::node::Node::OperationId>>(0);
+  state->set_cancel([weak = std::weak_ptr(node->handle), moving] {
+    if (auto handle = weak.lock(); handle != nullptr && !handle->forked()) handle->node->cancel(*moving);
+  });
+  const auto leave = [state, engine, moving,
+                      &hosts_daemons = node->handle->hosts_daemons](const Result<>& stopped) {
+    // Daemons that have not moved restart on other hosts.
+    const auto close = [state, engine, stopped](const Result<>& /*moved*/) {
+      engine->close([state, stopped](Result<> closed) {
+        if (closed) closed = stopped;
+        state->complete(closed ? OpResult{} : failed(closed.error()));
+      });
+    };
+    if (!hosts_daemons) return close({});
+    const auto hand_over = [](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
+      return [&modules](aspen::rt::Cx& cx) { return modules.get<aspen::daemon::Fleet>().hand_over(cx); };
+    };
+    *moving = engine->call<void>("hand over", 0, true, hand_over, close);
+    if (state->cancel_requested()) engine->cancel(*moving);
   };
-  if (!node->handle->hosts_daemons) {
-    close({});
-    return ASPEN_OK;
-  }
-  const auto hand_over = [](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
-    return [&modules](aspen::rt::Cx& cx) { return modules.get<aspen::daemon::Fleet>().hand_over(cx); };
-  };
-  aspen::capi::cancel_with(*state, node->handle,
-                           node->handle->node->call<void>("hand over", 0, true, hand_over, close));
+  aspen::capi::stop_plugins(*node->handle, leave);
   return ASPEN_OK;
 }
 

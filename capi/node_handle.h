@@ -7,6 +7,7 @@
 
 struct aspen_node {
   std::shared_ptr<aspen::capi::NodeHandle> handle;
+  bool of_plugin = false;  // then it does not own the handle (plugin_library.h)
 };
 
 namespace aspen::capi {

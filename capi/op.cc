@@ -1,5 +1,8 @@
 #include "capi/op.h"
 
+#include <future>
+
+#include "capi/plugin_library.h"
 #include "capi/publish_buffer.h"
 #include "core/base/printable.h"
 
@@ -18,9 +21,14 @@ uint32_t this_process() {
 NodeHandle::NodeHandle() : publishes(std::make_unique<PublishBuffer>()), process_(this_process()) {}
 
 NodeHandle::~NodeHandle() {
-  if (!forked()) return;
-  (void)node.release();
-  (void)publishes.release();
+  if (forked()) {
+    (void)node.release();
+    (void)publishes.release();
+    return;
+  }
+  const auto stopped = std::make_shared<std::promise<void>>();
+  stop_plugins(*this, [stopped](const Result<>& /*logged*/) { stopped->set_value(); });
+  stopped->get_future().wait();
 }
 
 bool NodeHandle::forked() const {

@@ -42,7 +42,9 @@ struct NodeHandle {
   node::NodeFacts facts;
   std::unique_ptr<PublishBuffer> publishes;  // destroyed after the node
   std::unique_ptr<node::Node> node;
-  std::atomic<bool> hosts_daemons = false;  // then it has to keep serving while they move away
+  std::atomic<bool> hosts_daemons = false;                 // then it has to keep serving while they move away
+  enum class PluginUse : uint8_t { none, some, refused };  // refused: it began to close with none
+  std::atomic<PluginUse> plugins = PluginUse::none;
 
  private:
   uint32_t process_;

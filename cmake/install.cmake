@@ -6,7 +6,8 @@ install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION 
 if(TARGET aspen_dht)
   install(TARGETS aspen_dht LIBRARY DESTINATION lib OPTIONAL)
 endif()
-install(FILES capi/include/aspen.h capi/include/aspen.hpp capi/include/aspen_guest.h DESTINATION include)
+install(FILES capi/include/aspen.h capi/include/aspen.hpp capi/include/aspen_guest.h capi/include/aspen_plugin.h
+  DESTINATION include)
 install(DIRECTORY capi/include/aspen DESTINATION include)
 install(FILES LICENSE DESTINATION share/doc/aspen)
 if(TARGET aspen_command)

@@ -42,6 +42,12 @@ type ModuleLimits struct {
 	MeshWatches          uint64 // open watches on one node
 	MetricSeries         uint64 // label values of one metric on one node
 	MetricNodes          uint64 // nodes that one call asks for metrics
+	Plugins              uint64 // plug-ins loaded into one node
+	PluginItems          uint64 // methods, metrics, settings and commands of one plug-in
+	PluginCalls          uint64 // running calls of one loaded plug-in
+	PluginStreams        uint64 // open streams from the plug-ins of one node
+	PluginBodyBytes      uint64 // size of a request to a plug-in, a reply or a part
+	PluginWindowBytes    uint64 // unread parts of a stream at which its plug-in waits
 	QueueItemBytes       uint64 // size of one item, and of one batch
 	QueueBatchItems      uint64 // items in one put, take or ack, and a worker's concurrency
 	RegistryEndpoints    uint64 // endpoints of one service, and registered by one node
@@ -88,6 +94,12 @@ func moduleLimits() (limits ModuleLimits) {
 	limits.MeshWatches = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_MESH_WATCHES))
 	limits.MetricSeries = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_SERIES))
 	limits.MetricNodes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_METRIC_NODES))
+	limits.Plugins = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGINS))
+	limits.PluginItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGIN_ITEMS))
+	limits.PluginCalls = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGIN_CALLS))
+	limits.PluginStreams = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGIN_STREAMS))
+	limits.PluginBodyBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGIN_BODY_BYTES))
+	limits.PluginWindowBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_PLUGIN_WINDOW_BYTES))
 	limits.QueueItemBytes = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_ITEM_BYTES))
 	limits.QueueBatchItems = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_QUEUE_BATCH_ITEMS))
 	limits.RegistryEndpoints = uint64(C.aspen_limit_get(C.ASPEN_LIMIT_REGISTRY_ENDPOINTS))

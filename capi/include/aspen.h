@@ -68,6 +68,8 @@ typedef struct aspen_machine aspen_machine_t; /* a replicated state machine of t
 ASPEN_API const char* aspen_version(void);
 /* Grows when functions or trailing struct fields are added; never shrinks within a major version. */
 ASPEN_API uint32_t aspen_abi_version(void);
+/* That of this header. */
+enum { ASPEN_ABI_VERSION = 9 };
 
 /* ---- errors ----------------------------------------------------------------------------------------- */
 
@@ -301,7 +303,8 @@ ASPEN_API int32_t aspen_node_open(const aspen_node_options_t* options, aspen_cq_
                                   aspen_op_t** op);
 /* Leaves: hands leadership on when it has it, completes all operations of the node (SHUTDOWN), flushes and
  * closes its data. Later calls with the node complete with SHUTDOWN. A host of daemons first moves them, as
- * aspen_daemon_hand_over does, and serves until then; cancelling the operation skips the rest of that. */
+ * aspen_daemon_hand_over does, and serves until then; cancelling the operation skips the rest of that.
+ * Plug-ins stop before all this. If one fails to, the node closes and the operation has that error. */
 ASPEN_API int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 /* Closes an open node first, waiting for it. One whose transactions are not freed yet stays open until they
  * are. It does not move daemons. */
@@ -4127,6 +4130,108 @@ ASPEN_API int32_t aspen_rate_limiter_acquire(aspen_node_t* node, const char* nam
 ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, int64_t interval_ns,
                                          uint32_t count, const aspen_rate_limiter_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* ---- Plug-ins --------------------------------------------------------------------------------------- */
+
+/* Shared libraries that run in this process with this node's ticket; aspen_plugin.h is their side. A
+ * target is `plugin.method`. A method's error keeps its code, and its message names the plug-in. */
+
+/* For aspen_limit_get. */
+enum {
+  ASPEN_LIMIT_PLUGINS = 78,            /* plug-ins loaded into one node */
+  ASPEN_LIMIT_PLUGIN_ITEMS = 79,       /* methods, metrics, settings and commands of one plug-in */
+  ASPEN_LIMIT_PLUGIN_CALLS = 80,       /* running calls of one loaded plug-in */
+  ASPEN_LIMIT_PLUGIN_STREAMS = 81,     /* open streams from the plug-ins of one node */
+  ASPEN_LIMIT_PLUGIN_BODY_BYTES = 82,  /* size of a request to a plug-in, a reply or a part */
+  ASPEN_LIMIT_PLUGIN_WINDOW_BYTES = 83 /* unread parts of a stream at which its plug-in waits */
+};
+
+/* A loaded plug-in. */
+typedef struct aspen_plugin_info {
+  const char* name; /* in targets: the alias, if it has one */
+  const char* version;
+  const char* summary;
+  const char* path;
+  const char* const* methods;
+  size_t methods_count;
+} aspen_plugin_info_t;
+ASPEN_API const aspen_plugin_info_t* aspen_op_plugin_info(const aspen_op_t* op);
+
+/* A plug-in's reply, or one part of it. */
+typedef struct aspen_plugin_body {
+  const void* data;
+  size_t data_size;
+  uint8_t json;
+} aspen_plugin_body_t;
+ASPEN_API const aspen_plugin_body_t* aspen_op_plugin_body(const aspen_op_t* op);
+ASPEN_API const aspen_plugin_body_t* const* aspen_op_plugin_body_list(const aspen_op_t* op, size_t* count);
+
+/* A reply that comes in parts. Closing it cancels the call. */
+typedef struct aspen_plugin_stream aspen_plugin_stream_t;
+ASPEN_API aspen_plugin_stream_t* aspen_op_take_plugin_stream(aspen_op_t* op);
+ASPEN_API void aspen_plugin_stream_close(aspen_plugin_stream_t* plugin_stream);
+ASPEN_API void aspen_plugin_stream_free(aspen_plugin_stream_t* plugin_stream);
+
+typedef struct aspen_plugin_load_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;             /* 0: the default */
+  const aspen_header_t* settings; /* values for the settings that its manifest lists */
+  size_t settings_count;
+  const char* version; /* only this version; 1.2 also accepts 1.2.3 */
+  const char* path;    /* this file, instead of a search */
+  const char* alias;   /* another name for targets, to load it more than once */
+} aspen_plugin_load_options_t;
+ASPEN_API void aspen_plugin_load_options_init(aspen_plugin_load_options_t* options, size_t struct_size);
+
+/* Finds aspen-NAME.so in the directories of ASPEN_PLUGIN_PATH or else beside libaspen, and starts it. It
+ * runs until it is unloaded or the node closes. Loading it again with the same options changes nothing.
+ * Result: aspen_op_plugin_info. Errors: UNSUPPORTED, ALREADY_EXISTS, LIMIT_EXCEEDED, REMOTE_ERROR. */
+ASPEN_API int32_t aspen_plugin_load(aspen_node_t* node, const char* name,
+                                    const aspen_plugin_load_options_t* options, aspen_cq_t* queue,
+                                    uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_plugin_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_plugin_options_t;
+ASPEN_API void aspen_plugin_options_init(aspen_plugin_options_t* options, size_t struct_size);
+
+/* Cancels a plug-in's calls, waits for them and stops it. It is unloaded even if its stop fails. Errors:
+ * NOT_FOUND, REMOTE_ERROR. */
+ASPEN_API int32_t aspen_plugin_unload(aspen_node_t* node, const char* name,
+                                      const aspen_plugin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
+
+typedef struct aspen_plugin_call_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;      /* 0: the default */
+  uint8_t load;            /* 1: if it is not loaded, load it with its default settings */
+  int64_t duration_max_ns; /* deadline of a whole streaming call; 0: none */
+} aspen_plugin_call_options_t;
+ASPEN_API void aspen_plugin_call_options_init(aspen_plugin_call_options_t* options, size_t struct_size);
+
+/* Calls a plug-in's method and waits for its reply. The timeout and a cancellation reach the method.
+ * `request`: at most ASPEN_LIMIT_PLUGIN_BODY_BYTES. Result: aspen_op_plugin_body. Errors: UNSUPPORTED,
+ * OVERLOADED, BAD_REQUEST, REMOTE_ERROR. */
+ASPEN_API int32_t aspen_plugin_call(aspen_node_t* node, const char* target, const void* request,
+                                    size_t request_size, uint8_t json,
+                                    const aspen_plugin_call_options_t* options, aspen_cq_t* queue,
+                                    uint64_t tag, aspen_op_t** op);
+
+/* Calls a plug-in's method that replies in parts. Any other method gives one part at most. `request`: at
+ * most ASPEN_LIMIT_PLUGIN_BODY_BYTES. Result: aspen_op_take_plugin_stream. Errors: UNSUPPORTED,
+ * OVERLOADED, LIMIT_EXCEEDED. */
+ASPEN_API int32_t aspen_plugin_call_stream(aspen_node_t* node, const char* target, const void* request,
+                                           size_t request_size, uint8_t json,
+                                           const aspen_plugin_call_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
+
+/* Waits for parts of the reply. A failure of the method is reported after the parts sent before it. An
+ * empty batch is the end of the stream. Result: aspen_op_plugin_body_list. Errors: BAD_REQUEST,
+ * REMOTE_ERROR. */
+ASPEN_API int32_t aspen_plugin_stream_next(aspen_plugin_stream_t* plugin_stream,
+                                           const aspen_plugin_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
 
 /* ---- Queues ----------------------------------------------------------------------------------------- */
 

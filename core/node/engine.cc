@@ -19,6 +19,7 @@
 #include "core/modules/group_reads/group_reads.h"
 #include "core/modules/monitor/monitor.h"
 #include "core/modules/monitor/monitor_host.h"
+#include "core/modules/plugin/plugins.h"
 #include "core/modules/relay/relays.h"
 #include "core/modules/revocation/revocation_host.h"
 #include "core/modules/wasm/wasm.h"
@@ -267,6 +268,7 @@ Result<> Engine::make_modules() {
   modules_->add(std::make_unique<admin::Admin>(context, make_revocation_host(*this),
                                                modules_->get<daemon::Fleet>().orders()));
   modules_->add(wasm::Wasm::make(context, *modules_, make_user_store(*router_), platform_.loop()));
+  modules_->add(std::make_unique<plugin::Plugins>(context, platform_.loop()));
   if (has_replica()) modules_->add(jobs::make_hook_runner(context, make_job_hook_host(*this)));
   modules_->add(std::make_unique<copies::ProgramGroups>(context, host_copies()));
   modules_->add(copies::Copies::make(context, host_copies()));

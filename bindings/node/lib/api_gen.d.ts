@@ -2137,6 +2137,53 @@ export function rateLimiterTry(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
 ): Promise<RateDecision>;
 
+/** A reply that comes in parts. Closing it cancels the call. */
+export interface PluginStreamHandle { readonly opaque: 'plugin_stream' }
+export function pluginStreamClose(handle: PluginStreamHandle): void;
+
+/** A loaded plug-in. */
+export interface PluginInfo {
+  /** in targets: the alias, if it has one */
+  name: string;
+  version: string;
+  summary: string;
+  path: string;
+  methods: string[];
+}
+
+/** A plug-in's reply, or one part of it. */
+export interface PluginBody {
+  data: Buffer;
+  json: boolean;
+}
+
+/** Finds aspen-NAME.so in the directories of ASPEN_PLUGIN_PATH or else beside libaspen, and starts it. It
+ * runs until it is unloaded or the node closes. Loading it again with the same options changes nothing. */
+export function pluginLoad(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, settings: readonly string[], version: string, path: string, alias: string,
+): Promise<PluginInfo>;
+
+/** Cancels a plug-in's calls, waits for them and stops it. It is unloaded even if its stop fails. */
+export function pluginUnload(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** Calls a plug-in's method and waits for its reply. The timeout and a cancellation reach the method. */
+export function pluginCall(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, json: boolean, load: boolean, durationMaxNs: number,
+): Promise<PluginBody>;
+
+/** Calls a plug-in's method that replies in parts. Any other method gives one part at most. */
+export function pluginCallStream(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string, request: Uint8Array, json: boolean, load: boolean, durationMaxNs: number,
+): Promise<PluginStreamHandle>;
+
+/** Waits for parts of the reply. A failure of the method is reported after the parts sent before it. An
+ * empty batch is the end of the stream. */
+export function pluginStreamNext(
+  pluginStream: PluginStreamHandle, tag: number, timeoutNs: number,
+): Promise<PluginBody[]>;
+
 /** deliver it again after a delay, unless this was its last attempt */
 export const NACK_ACTION_RETRY: 0;
 

@@ -1551,6 +1551,55 @@ exports.rateLimiterAcquire = native.rateLimiterAcquire;
 exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRateDecision);
 
 /** @param {unknown[]} flat */
+function readPluginInfo(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 5) {
+    records.push({
+      name: flat[at + 0],
+      version: flat[at + 1],
+      summary: flat[at + 2],
+      path: flat[at + 3],
+      methods: flat[at + 4],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readPluginBody(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      data: flat[at + 0],
+      json: flat[at + 1],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
+function readPluginBodyList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 2) {
+    records.push({
+      data: flat[at + 0],
+      json: flat[at + 1],
+    });
+  }
+  return records;
+}
+
+exports.pluginStreamClose = native.pluginStreamClose;
+/** @param {unknown[]} args */
+exports.pluginLoad = (...args) => native.pluginLoad(...args).then(readPluginInfo);
+exports.pluginUnload = native.pluginUnload;
+/** @param {unknown[]} args */
+exports.pluginCall = (...args) => native.pluginCall(...args).then(readPluginBody);
+exports.pluginCallStream = native.pluginCallStream;
+/** @param {unknown[]} args */
+exports.pluginStreamNext = (...args) => native.pluginStreamNext(...args).then(readPluginBodyList);
+
+/** @param {unknown[]} flat */
 function readQueueChange(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 2) {

@@ -71,6 +71,18 @@ export interface ModuleLimits {
   readonly metricSeries: number;
   /** nodes that one call asks for metrics */
   readonly metricNodes: number;
+  /** plug-ins loaded into one node */
+  readonly plugins: number;
+  /** methods, metrics, settings and commands of one plug-in */
+  readonly pluginItems: number;
+  /** running calls of one loaded plug-in */
+  readonly pluginCalls: number;
+  /** open streams from the plug-ins of one node */
+  readonly pluginStreams: number;
+  /** size of a request to a plug-in, a reply or a part */
+  readonly pluginBodyBytes: number;
+  /** unread parts of a stream at which its plug-in waits */
+  readonly pluginWindowBytes: number;
   /** size of one item, and of one batch */
   readonly queueItemBytes: number;
   /** items in one put, take or ack, and a worker's concurrency */

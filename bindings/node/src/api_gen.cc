@@ -4276,6 +4276,126 @@ Napi::Value rate_limiter_try(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_rate_decision, flatten_rate_decision>, start);
 }
 
+void flatten_plugin_info(FlatArray& to, const aspen_plugin_info_t& from) {
+  to.add(from.name);
+  to.add(from.version);
+  to.add(from.summary);
+  to.add(from.path);
+  to.add(from.methods, from.methods_count);
+}
+
+void flatten_plugin_body(FlatArray& to, const aspen_plugin_body_t& from) {
+  to.add(from.data, from.data_size);
+  to.add(from.json);
+}
+
+Napi::Value plugin_load(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_settings = in.headers("settings");
+  const auto c_version = in.text("version");
+  const auto c_path = in.text("path");
+  const auto c_alias = in.text("alias");
+  if (!in.valid()) return in.throw_error();
+  aspen_plugin_load_options_t options;
+  aspen_plugin_load_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.settings = c_settings.data();
+  options.settings_count = c_settings.size();
+  options.version = c_version;
+  options.path = c_path;
+  options.alias = c_alias;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_plugin_load(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_plugin_info, flatten_plugin_info>, start);
+}
+
+Napi::Value plugin_unload(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_plugin_options_t options;
+  aspen_plugin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_plugin_unload(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value plugin_call(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  const auto c_request = in.bytes("request");
+  const auto c_json = in.flag("json");
+  const auto c_load = in.flag("load");
+  const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_plugin_call_options_t options;
+  aspen_plugin_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.load = c_load;
+  options.duration_max_ns = c_duration_max_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_plugin_call(node, c_target, c_request.data(), c_request.size(), c_json, &options, queue, tag,
+                             op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_plugin_body, flatten_plugin_body>, start);
+}
+
+Napi::Value plugin_call_stream(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  const auto c_request = in.bytes("request");
+  const auto c_json = in.flag("json");
+  const auto c_load = in.flag("load");
+  const auto c_duration_max_ns = in.number<int64_t>("durationMaxNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_plugin_call_options_t options;
+  aspen_plugin_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.load = c_load;
+  options.duration_max_ns = c_duration_max_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_plugin_call_stream(node, c_target, c_request.data(), c_request.size(), c_json, &options,
+                                    queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_handle<aspen_op_take_plugin_stream, aspen_plugin_stream_free>,
+                  start);
+}
+
+Napi::Value plugin_stream_next(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<aspen_plugin_stream_t>("pluginStream");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_plugin_options_t options;
+  aspen_plugin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_plugin_stream_next(handle, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise(c_tag, convert_records<aspen_op_plugin_body_list, flatten_plugin_body>, start);
+}
+
 void flatten_queue_item(FlatArray& to, const aspen_queue_item_t& from) {
   to.add(from.id);
   to.add(from.data, from.data_size);
@@ -5591,6 +5711,12 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "sequenceReserve", sequence_reserve);
   add_function(exports, "rateLimiterAcquire", rate_limiter_acquire);
   add_function(exports, "rateLimiterTry", rate_limiter_try);
+  add_function(exports, "pluginLoad", plugin_load);
+  add_function(exports, "pluginUnload", plugin_unload);
+  add_function(exports, "pluginCall", plugin_call);
+  add_function(exports, "pluginCallStream", plugin_call_stream);
+  add_function(exports, "pluginStreamNext", plugin_stream_next);
+  add_function(exports, "pluginStreamClose", close_handle<aspen_plugin_stream_t, aspen_plugin_stream_close>);
   add_function(exports, "queuePut", queue_put);
   add_function(exports, "queueTake", queue_take);
   add_function(exports, "queueTryTake", queue_try_take);

@@ -1910,6 +1910,52 @@ def rate_limiter_try(
 ) -> Op:
     """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
 
+class PluginStream:
+    """A reply that comes in parts. Closing it cancels the call."""
+
+    def close(self) -> None: ...
+
+def take_plugin_stream(op: Op, /) -> PluginStream: ...
+
+def read_plugin_info(op: Op, /) -> tuple[str, str, str, str, list[str]]:
+    """(name, version, summary, path, methods)"""
+
+def read_plugin_body(op: Op, /) -> tuple[bytes, bool]:
+    """(data, json)"""
+
+def read_plugin_body_list(op: Op, /) -> list[tuple[bytes, bool]]:
+    """(data, json)"""
+
+def plugin_load(
+    node: Node, name: str, settings: dict[str, str], version: str, path: str, alias: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Finds aspen-NAME.so in the directories of ASPEN_PLUGIN_PATH or else beside libaspen, and starts it.
+    It runs until it is unloaded or the node closes. Loading it again with the same options changes
+    nothing. Result: read_plugin_info."""
+
+def plugin_unload(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Cancels a plug-in's calls, waits for them and stops it. It is unloaded even if its stop fails."""
+
+def plugin_call(
+    node: Node, target: str, request: bytes, json: bool, load: bool, duration_max_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Calls a plug-in's method and waits for its reply. The timeout and a cancellation reach the method.
+    Result: read_plugin_body."""
+
+def plugin_call_stream(
+    node: Node, target: str, request: bytes, json: bool, load: bool, duration_max_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Calls a plug-in's method that replies in parts. Any other method gives one part at most. Result:
+    take_plugin_stream."""
+
+def plugin_stream_next(
+    plugin_stream: PluginStream, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits for parts of the reply. A failure of the method is reported after the parts sent before it.
+    An empty batch is the end of the stream. Result: read_plugin_body_list."""
+
 NACK_ACTION_RETRY: int
 NACK_ACTION_REJECT: int
 NACK_ACTION_RELEASE: int

@@ -3317,6 +3317,99 @@ Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32
   return made(status, op, "aspen_rate_limiter_try");
 }
 
+using PluginStream = Handle<aspen_plugin_stream_t, aspen_plugin_stream_free>;
+
+py::tuple plugin_info_tuple(const aspen_plugin_info_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.version), to_python(from.summary),
+                        to_python(from.path), to_python(from.methods, from.methods_count));
+}
+
+py::tuple plugin_body_tuple(const aspen_plugin_body_t& from) {
+  return py::make_tuple(to_python(from.data, from.data_size), to_python(from.json));
+}
+
+Op plugin_load(Node& node, const py::str& name, const py::dict& settings, const py::str& version,
+               const py::str& path, const py::str& alias, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_settings = c_header_list("settings", settings);
+  const auto c_version = c_text("version", version);
+  const auto c_path = c_text("path", path);
+  const auto c_alias = c_text("alias", alias);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_plugin_load_options_t options;
+  aspen_plugin_load_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.settings = c_settings.data();
+  options.settings_count = c_settings.size();
+  options.version = c_version;
+  options.path = c_path;
+  options.alias = c_alias;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_plugin_load(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_plugin_load");
+}
+
+Op plugin_unload(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_plugin_options_t options;
+  aspen_plugin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_plugin_unload(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_plugin_unload");
+}
+
+Op plugin_call(Node& node, const py::str& target, const py::bytes& request, bool json, bool load,
+               int64_t duration_max_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_request = std::string_view(request);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_load = static_cast<uint8_t>(load);
+  const auto c_duration_max_ns = duration_max_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_plugin_call_options_t options;
+  aspen_plugin_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.load = c_load;
+  options.duration_max_ns = c_duration_max_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_plugin_call(node.handle(), c_target, c_request.data(), c_request.size(),
+                                           c_json, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_plugin_call");
+}
+
+Op plugin_call_stream(Node& node, const py::str& target, const py::bytes& request, bool json, bool load,
+                      int64_t duration_max_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_request = std::string_view(request);
+  const auto c_json = static_cast<uint8_t>(json);
+  const auto c_load = static_cast<uint8_t>(load);
+  const auto c_duration_max_ns = duration_max_ns;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_plugin_call_options_t options;
+  aspen_plugin_call_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.load = c_load;
+  options.duration_max_ns = c_duration_max_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_plugin_call_stream(node.handle(), c_target, c_request.data(), c_request.size(),
+                                                  c_json, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_plugin_call_stream");
+}
+
+Op plugin_stream_next(PluginStream& plugin_stream, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_plugin_options_t options;
+  aspen_plugin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_plugin_stream_next(plugin_stream.get(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_plugin_stream_next");
+}
+
 using Worker = Handle<aspen_worker_t, aspen_worker_free>;
 
 py::tuple queue_item_tuple(const aspen_queue_item_t& from) {
@@ -4584,6 +4677,16 @@ void bind_api(py::module_& module) {
   module.def("sequence_reserve", &sequence_reserve);
   module.def("rate_limiter_acquire", &rate_limiter_acquire);
   module.def("rate_limiter_try", &rate_limiter_try);
+  bind_handle<PluginStream, aspen_op_take_plugin_stream, aspen_plugin_stream_close>(module, "PluginStream",
+                                                                                    "take_plugin_stream");
+  module.def("read_plugin_info", &read_record<aspen_op_plugin_info, plugin_info_tuple>);
+  module.def("read_plugin_body", &read_record<aspen_op_plugin_body, plugin_body_tuple>);
+  module.def("read_plugin_body_list", &read_records<aspen_op_plugin_body_list, plugin_body_tuple>);
+  module.def("plugin_load", &plugin_load);
+  module.def("plugin_unload", &plugin_unload);
+  module.def("plugin_call", &plugin_call);
+  module.def("plugin_call_stream", &plugin_call_stream);
+  module.def("plugin_stream_next", &plugin_stream_next);
   module.attr("NACK_ACTION_RETRY") = 0;
   module.attr("NACK_ACTION_REJECT") = 1;
   module.attr("NACK_ACTION_RELEASE") = 2;

@@ -24,6 +24,7 @@ class Held;
 class LeaderWatch;
 class Barrier;
 class MeshWatch;
+class PluginStream;
 class Worker;
 class RegistryWatch;
 class RpcStream;
@@ -2579,6 +2580,86 @@ inline aspen_rate_limiter_options_t rate_limiter_options(Arguments&, const RateL
 }
 }  // namespace detail
 
+// A loaded plug-in.
+struct PluginInfo {
+  std::string name{};  // in targets: the alias, if it has one
+  std::string version{};
+  std::string summary{};
+  std::string path{};
+  Strings methods{};
+};
+
+template <>
+struct detail::From<PluginInfo> {
+  static PluginInfo convert(const aspen_plugin_info_t& c) {
+    return {c.name, c.version, c.summary, c.path, to_text_list(c.methods, c.methods_count)};
+  }
+  static PluginInfo read(aspen_op_t* op) { return convert(*aspen_op_plugin_info(op)); }
+};
+
+// A plug-in's reply, or one part of it.
+struct PluginBody {
+  std::string data{};
+  bool json{};
+};
+
+template <>
+struct detail::From<PluginBody> {
+  static PluginBody convert(const aspen_plugin_body_t& c) {
+    return {to_bytes(c.data, c.data_size), static_cast<bool>(c.json)};
+  }
+  static PluginBody read(aspen_op_t* op) { return convert(*aspen_op_plugin_body(op)); }
+  static constexpr auto list = aspen_op_plugin_body_list;
+};
+
+namespace detail {
+inline aspen_plugin_options_t plugin_options(Arguments&, const Options& options) {
+  aspen_plugin_options_t c;
+  aspen_plugin_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
+struct PluginLoadOptions {
+  Duration timeout{};     // 0: the default
+  Headers settings{};     // values for the settings that its manifest lists
+  std::string version{};  // only this version; 1.2 also accepts 1.2.3
+  std::string path{};     // this file, instead of a search
+  std::string alias{};    // another name for targets, to load it more than once
+};
+
+namespace detail {
+inline aspen_plugin_load_options_t plugin_load_options(Arguments& in, const PluginLoadOptions& options) {
+  aspen_plugin_load_options_t c;
+  aspen_plugin_load_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.settings = in.header_list(options.settings);
+  c.settings_count = options.settings.size();
+  c.version = in.optional_text(options.version);
+  c.path = in.optional_text(options.path);
+  c.alias = in.optional_text(options.alias);
+  return c;
+}
+}  // namespace detail
+
+struct PluginCallOptions {
+  Duration timeout{};       // 0: the default
+  bool load{};              // 1: if it is not loaded, load it with its default settings
+  Duration duration_max{};  // deadline of a whole streaming call; 0: none
+};
+
+namespace detail {
+inline aspen_plugin_call_options_t plugin_call_options(Arguments&, const PluginCallOptions& options) {
+  aspen_plugin_call_options_t c;
+  aspen_plugin_call_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.load = options.load;
+  c.duration_max_ns = options.duration_max.count();
+  return c;
+}
+}  // namespace detail
+
 // What a nack does with an item.
 enum class NackAction : int32_t {
   kRetry = ASPEN_NACK_ACTION_RETRY,      // deliver it again after a delay, unless this was its last attempt
@@ -3956,6 +4037,30 @@ class MeshWatch : public detail::Handle<aspen_mesh_watch_t, aspen_mesh_watch_fre
 template <>
 struct detail::From<MeshWatch> {
   static MeshWatch read(aspen_op_t* op) { return MeshWatch(aspen_op_take_mesh_watch(op)); }
+};
+
+// A reply that comes in parts. Closing it cancels the call.
+class PluginStream : public detail::Handle<aspen_plugin_stream_t, aspen_plugin_stream_free>,
+                     public Stream<PluginStream, PluginBody> {
+ public:
+  using Handle::Handle;
+
+  // Idempotent, and safe from any thread. The destructor closes too.
+  void close() const { aspen_plugin_stream_close(handle()); }
+
+  // Waits for parts of the reply. A failure of the method is reported after the parts sent before it. An
+  // empty batch is the end of the stream. Errors: BAD_REQUEST, REMOTE_ERROR.
+  Op<std::vector<PluginBody>> next(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::plugin_options(in, options);
+      return aspen_plugin_stream_next(handle(), &c, nullptr, 0, op);
+    });
+  }
+};
+
+template <>
+struct detail::From<PluginStream> {
+  static PluginStream read(aspen_op_t* op) { return PluginStream(aspen_op_take_plugin_stream(op)); }
 };
 
 // Takes items with bounded concurrency. After it is closed, the items already received can still be
@@ -5394,6 +5499,47 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rate_limiter_options(in, options);
       return aspen_rate_limiter_try(handle(), in.text(name), interval.count(), count, &c, nullptr, 0, op);
+    });
+  }
+
+  // Finds aspen-NAME.so in the directories of ASPEN_PLUGIN_PATH or else beside libaspen, and starts it. It
+  // runs until it is unloaded or the node closes. Loading it again with the same options changes nothing.
+  // Errors: UNSUPPORTED, ALREADY_EXISTS, LIMIT_EXCEEDED, REMOTE_ERROR.
+  Op<PluginInfo> plugin_load(std::string_view name, const PluginLoadOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::plugin_load_options(in, options);
+      return aspen_plugin_load(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Cancels a plug-in's calls, waits for them and stops it. It is unloaded even if its stop fails. Errors:
+  // NOT_FOUND, REMOTE_ERROR.
+  Op<> plugin_unload(std::string_view name, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::plugin_options(in, options);
+      return aspen_plugin_unload(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Calls a plug-in's method and waits for its reply. The timeout and a cancellation reach the method.
+  // Errors: UNSUPPORTED, OVERLOADED, BAD_REQUEST, REMOTE_ERROR.
+  Op<PluginBody> plugin_call(std::string_view target, std::string_view request, bool json = {},
+                             const PluginCallOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::plugin_call_options(in, options);
+      return aspen_plugin_call(handle(), in.text(target), detail::data(request), request.size(), json, &c,
+                               nullptr, 0, op);
+    });
+  }
+
+  // Calls a plug-in's method that replies in parts. Any other method gives one part at most. Errors:
+  // UNSUPPORTED, OVERLOADED, LIMIT_EXCEEDED.
+  Op<PluginStream> plugin_call_stream(std::string_view target, std::string_view request, bool json = {},
+                                      const PluginCallOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::plugin_call_options(in, options);
+      return aspen_plugin_call_stream(handle(), in.text(target), detail::data(request), request.size(), json,
+                                      &c, nullptr, 0, op);
     });
   }
 

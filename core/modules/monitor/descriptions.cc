@@ -223,6 +223,8 @@ constexpr Description kDescriptions[] = {
     {"wasm_runs_total", "Jobs, calls and daemons' events that guests ran on this node."},
     {"wasm_failures_total", "Those of them that failed."},
     {"wasm_fuel_total", "Fuel that they used."},
+    {"plugins_loaded", "Plug-ins in this node."},
+    {"plugins_calls_running", "Their running calls."},
     {"job_hooks_active", "Hooks that this member runs, as the leader."},
     {"job_hooks_submitted_total", "Jobs that this member submitted for hooks."},
     {"job_hooks_errors_total", "Times that a hook could not submit its jobs."},

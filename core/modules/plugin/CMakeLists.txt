@@ -1,0 +1,1 @@
+aspen_module(plugin aspen_module)
