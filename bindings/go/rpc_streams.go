@@ -31,10 +31,16 @@ func (n *Node) CallStreamWith(ctx context.Context, target string, request any, o
 }
 
 func replyStream(ctx context.Context, target string, handle *apiRpcStream) *Stream[Body] {
-	stream := newStream(func(ctx context.Context) ([]Body, error) {
+	return callStream(ctx, handle.node, target, func(ctx context.Context) ([]Body, error) {
 		parts, err := apiRpcStreamNext(ctx, handle)
 		return convertAll(parts, toBody), err
 	}, handle.close)
+}
+
+// callStream is a stream that ends with the context of its call.
+func callStream(ctx context.Context, node *Node, target string, fetch func(context.Context) ([]Body, error),
+	release func()) *Stream[Body] {
+	stream := newStream(fetch, release)
 	stream.isCall = true
 	if ctx.Done() != nil {
 		go func() {
@@ -42,7 +48,7 @@ func replyStream(ctx context.Context, target string, handle *apiRpcStream) *Stre
 			case <-ctx.Done():
 				stream.closeWith(stream.failure(contextError(ctx, "during the call of "+target)))
 			case <-stream.closed:
-			case <-handle.node.closed:
+			case <-node.closed:
 			}
 		}()
 	}

@@ -19,6 +19,7 @@ fi
 if [ -x "$root/build/release/bin/aspen" ]; then
   export ASPEN_BIN=${ASPEN_BIN:-$root/build/release/bin/aspen}
 fi
+export ASPEN_PLUGIN_PATH="$root/build/release/plugins"
 # A checkout may belong to another user, whose history Go then refuses to read.
 export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export GOFLAGS="-buildvcs=false ${GOFLAGS:-}"

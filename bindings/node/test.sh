@@ -15,6 +15,7 @@ fi
 if [ -x "$root/build/release/bin/aspen" ]; then
   export ASPEN_BIN=${ASPEN_BIN:-$root/build/release/bin/aspen}
 fi
+export ASPEN_PLUGIN_PATH="$root/build/release/plugins"
 export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export ASPEN_FIXTURES=$root/cross_lang_tests/fixtures
 

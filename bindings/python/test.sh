@@ -36,6 +36,7 @@ if [ -z "${ASPEN_BIN:-}" ] && [ -x "$root/build/release/bin/aspen" ]; then
   export ASPEN_BIN="$root/build/release/bin/aspen"
 fi
 export ASPEN_FIXTURES="$root/cross_lang_tests/fixtures"
+export ASPEN_PLUGIN_PATH="$root/build/release/plugins"
 export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export ASPEN_TORTURE="$root/torture"
 say "pytest (aspen command: ${ASPEN_BIN:-none; tests with processes are skipped})"

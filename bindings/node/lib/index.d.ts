@@ -29,6 +29,7 @@ import type { Daemons } from './types/daemon.js';
 import type { EventLogMethods } from './types/event_log.js';
 import type * as collections from './types/collections.js';
 import type { Blobs } from './types/blob.js';
+import type { Plugins } from './types/plugin.js';
 import type { Wasm } from './types/wasm.js';
 import type { Registry } from './types/registry.js';
 import type { Capabilities, Mesh, NetworkOptions } from './types/mesh.js';
@@ -63,6 +64,7 @@ export * from './types/supervision.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/blob.js';
+export * from './types/plugin.js';
 export * from './types/wasm.js';
 export * from './types/registry.js';
 export * from './types/mesh.js';
@@ -454,6 +456,8 @@ export interface Node
     RpcMethods {
   readonly blobs: Blobs;
   readonly wasm: Wasm;
+  /** Shared libraries that run in this node. */
+  readonly plugins: Plugins;
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

@@ -27,6 +27,7 @@ const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
 const { Jobs } = require('./jobs.js');
 const { Queue, listQueues } = require('./queue.js');
+const { Plugins } = require('./plugin.js');
 const { Wasm } = require('./wasm.js');
 
 const EMBEDDED = 0;
@@ -63,6 +64,7 @@ class Node {
       kv: { value: new KV(handle) },
       blobs: { value: new Blobs(this.#owner) },
       wasm: { value: new Wasm(this.#owner) },
+      plugins: { value: new Plugins(this.#owner) },
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       admin: { value: new Admin(this.#owner) },
@@ -332,8 +334,11 @@ class Node {
     if (this.#hasServed) await drainServices(this.#owner);
     if (this.#owner.hostsDaemons) await handOver(this.#owner);
     this.#owner.closed = true;
-    await run((tag) => native.close(this.#handle, tag));
-    await Promise.all(Array.from(this.#loops, (loop) => loop.end()));
+    try {
+      await run((tag) => native.close(this.#handle, tag));
+    } finally {  // it has closed even if a plug-in failed to stop
+      await Promise.all(Array.from(this.#loops, (loop) => loop.end()));
+    }
   }
 
   ref() {

@@ -58,7 +58,7 @@ function callStream(owner, target, request, options) {
   const durationNs = nanoseconds(common.timeoutMs, 'timeoutMs');
   return (async function* () {
     const stream = await invoke(api.rpcCallStream, owner.handle, common, name, copy, encoding, durationNs, ...rest);
-    yield* readParts(owner, stream, common.signal);
+    yield* readReply(owner, stream, common.signal);
   })();
 }
 
@@ -93,7 +93,7 @@ class Duplex {
   /** @param {Owner} owner */
   async *#read(owner) {
     try {
-      yield* readParts(owner, this.#stream, this.#signal);
+      yield* readReply(owner, this.#stream, this.#signal);
     } finally {
       this.close();
     }
@@ -157,10 +157,17 @@ async function upload(opening, parts) {
 }
 
 /** @type {(owner: Owner, stream: api.RpcStreamHandle, signal?: AbortSignal) => AsyncGenerator<unknown, void>} */
-async function* readParts(owner, stream, signal) {
+const readReply = (owner, stream, signal) =>
+  readParts(owner, () => invoke(api.rpcStreamNext, stream, { signal }), () => api.rpcStreamClose(stream), signal);
+
+/**
+ * @type {(owner: Owner, next: () => Promise<api.RpcBody[]>, close: () => void, signal?: AbortSignal)
+ *   => AsyncGenerator<unknown, void>}
+ */
+async function* readParts(owner, next, close, signal) {
   try {
     for (;;) {
-      const parts = await invoke(api.rpcStreamNext, stream, { signal });
+      const parts = await next();
       // A reply that was cut short must not look complete.
       if (owner.closed) throw AspenError.local('SHUTDOWN', 'the node is closed');
       checkSignal(signal);
@@ -175,7 +182,7 @@ async function* readParts(owner, stream, signal) {
     if (error instanceof AspenError && error.code !== 'BAD_REQUEST') error.applied = 'maybe';
     throw error;
   } finally {
-    api.rpcStreamClose(stream);
+    close();
   }
 }
 
@@ -184,4 +191,4 @@ async function services(owner, options) {
   return invoke(api.rpcServices, owner.handle, options);
 }
 
-module.exports = { call, callStream, decode, encode, isStream, open, services };
+module.exports = { call, callStream, decode, encode, isStream, open, readParts, services };

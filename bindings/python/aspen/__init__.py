@@ -81,6 +81,8 @@ from ._event_log._model_calls import Memory, ModelChange, ModelQuery, Task
 from ._monitor._monitor import Finding, Health
 from ._mesh._paths import NatStatus, Ping
 from ._channels._pubsub import Consumer, Producer, Subscription
+from ._plugins._plugin_calls import PluginInfo
+from ._plugins._plugins import Plugins, PluginStream
 from ._queue._queue import Queue, QueueItem, Worker
 from ._queue._queue_calls import DeadLetter, QueueInfo
 from ._mesh._revocation import Revocation, RevokedMember
@@ -349,6 +351,9 @@ __all__ = [
     "Peer",
     "PermissionDenied",
     "Ping",
+    "PluginInfo",
+    "PluginStream",
+    "Plugins",
     "PriorityItem",
     "PriorityQueue",
     "Problem",

@@ -46,6 +46,7 @@ from ._kv._aio_lease import Lease
 from ._daemons._aio_daemon_node import DaemonHandle, Daemons, Registration
 from ._mesh._aio_mesh_node import Mesh, MeshWatch
 from ._channels._aio_pubsub import Consumer, Producer, Subscription
+from ._plugins._aio_plugins import Plugins, PluginStream
 from ._queue._aio_queue import Queue, QueueItem, Worker
 from ._rpc._aio_rpc_node import Duplex, Service, Stream
 from ._base._aio_run import Items, Range
@@ -96,6 +97,8 @@ __all__ = [
     "MeshWatch",
     "Node",
     "OnceCell",
+    "PluginStream",
+    "Plugins",
     "PriorityQueue",
     "Producer",
     "Queue",

@@ -16,7 +16,7 @@ from cluster import Cluster, InProcessCluster, ProcessCluster, aspen_binary
 
 ADAPTED = (aio.Node, aio.KeyValue, aio.Batch, aio.Blobs, aio.Branch, aio.Group, aio.Mesh, aio.Daemons, AsyncHandle)
 ADAPTED += (aio.Job, aio.Jobs, aio.Wasm, aio.Admin)
-ADAPTED += (aio.QueueItem, aio.Registry)
+ADAPTED += (aio.QueueItem, aio.Registry, aio.Plugins)
 
 
 class Blocking:

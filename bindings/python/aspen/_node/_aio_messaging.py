@@ -15,6 +15,7 @@ from .._mesh._aio_mesh_node import Mesh
 from .._mesh._revocation import Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
+from .._plugins._aio_plugins import Plugins
 from .._queue._aio_queue import Queues
 from .._rpc._aio_rpc_node import RpcMethods
 from .._wasm._aio_wasm import Wasm
@@ -37,6 +38,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def wasm(self) -> Wasm:
         """As `aspen.Node.wasm`."""
         return Wasm(self)
+
+    @property
+    def plugins(self) -> Plugins:
+        """Shared libraries that run in this node."""
+        return Plugins(self)
 
     @property
     def admin(self) -> Admin:

@@ -18,6 +18,7 @@ from .._mesh._mesh_node import Mesh
 from .._mesh._revocation import Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
+from .._plugins._plugins import Plugins
 from .._queue._queue import Queues
 from .._rpc._rpc_node import RpcMethods
 from .._wasm._wasm import Wasm
@@ -42,6 +43,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
         # asyncio doc: As `aspen.Node.wasm`.
         """Sandboxed WebAssembly guests."""
         return Wasm(self)
+
+    @property
+    def plugins(self) -> Plugins:
+        """Shared libraries that run in this node."""
+        return Plugins(self)
 
     @property
     def admin(self) -> Admin:
