@@ -38,20 +38,6 @@ struct CallArguments {
   aspen_rpc_call_options_t options = {};
 };
 
-void print_body(const aspen_rpc_body_t& body, Format format) {
-  if (body.encoding == ASPEN_ENCODING_JSON) {
-    // The engine has validated it. It is not parsed here, which would round large numbers.
-    std::puts(json_line(data_of(body)).c_str());
-    std::fflush(stdout);
-  } else if (format == Format::JSON) {
-    Json document;
-    add_bytes(document, "data", data_of(body));
-    print_json(document);
-  } else {
-    print_reply(data_of(body), false);
-  }
-}
-
 Result<std::string> read_request(const CallArguments& arguments) {
   if (arguments.raw) return read_value(arguments.request);
   if (arguments.request.empty()) return "null";
@@ -93,7 +79,8 @@ Result<int> print_parts(MeshClient& client, aspen_rpc_stream_t* stream, Format f
     TOOLS_TRY(const Op op, client.next(aspen_rpc_stream_next, stream));
     const auto parts = records(aspen_op_rpc_body_list, op);
     if (parts.empty()) break;
-    for (const aspen_rpc_body_t* part : parts) print_body(*part, format);
+    for (const aspen_rpc_body_t* part : parts)
+      print_body(data_of(*part), part->encoding == ASPEN_ENCODING_JSON, format);
   }
   return kExitOk;
 }
@@ -103,7 +90,8 @@ Result<int> call_method(const Common& common, const CallArguments& arguments) {
   TOOLS_TRY(const Op op, start_call(client, arguments));
   const auto stream = owned(aspen_op_take_rpc_stream(op.get()), aspen_rpc_stream_free);
   if (!stream) {
-    print_body(*aspen_op_rpc_body(op.get()), common.format);
+    const aspen_rpc_body_t& reply = *aspen_op_rpc_body(op.get());
+    print_body(data_of(reply), reply.encoding == ASPEN_ENCODING_JSON, common.format);
     return kExitOk;
   }
   if (!arguments.stream_input) return print_parts(client, stream.get(), common.format);

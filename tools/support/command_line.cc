@@ -132,6 +132,14 @@ Words canonical_arguments(const CLI::App& root, const Words& words) {
   return result;
 }
 
+Words unknown_command(const CLI::App& root, const Words& words) {
+  SplitLine line = split_line(root, words);
+  if (line.command != &root || line.rest.empty() || line.rest[0].starts_with('-')) return {};
+  if (line.help) line.globals.emplace_back("--help");
+  line.rest.insert(std::ranges::find(line.rest, "--"), line.globals.begin(), line.globals.end());
+  return line.rest;
+}
+
 std::string did_you_mean(const CLI::App& app, const std::string& word) {
   const std::string typed = lowercase(word.substr(0, 40));
   std::string best;

@@ -11,6 +11,10 @@ using Words = std::vector<std::string>;
 // Moves global options behind the command's name, and turns `help COMMAND` into `COMMAND --help`.
 Words canonical_arguments(const CLI::App& root, const Words& words);
 
+// If the command is not one of `root`: its name and arguments, with the global options and --help moved
+// behind them, but before a `--`. Otherwise empty.
+Words unknown_command(const CLI::App& root, const Words& words);
+
 // "; did you mean `NAME`?" for the command or option of `app` that is closest to `word`; empty if none is
 // close.
 std::string did_you_mean(const CLI::App& app, const std::string& word);

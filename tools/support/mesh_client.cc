@@ -100,4 +100,18 @@ void print_reply(std::string_view data, bool line) {
   std::fflush(stdout);
 }
 
+void print_body(std::string_view data, bool json, Format format) {
+  if (json) {
+    // It is not parsed here, which would round large numbers.
+    std::puts(json_line(data).c_str());
+    std::fflush(stdout);
+  } else if (format == Format::JSON) {
+    Json document;
+    add_bytes(document, "data", data);
+    print_json(document);
+  } else {
+    print_reply(data, false);
+  }
+}
+
 }  // namespace aspen::tools

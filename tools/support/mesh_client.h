@@ -97,5 +97,7 @@ void print_rows(Format format, const std::string& name, const Json& rows,
                 const std::vector<std::string>& members);
 // Prints a reply: escaped on a terminal, otherwise unchanged, and then followed by a line end if `line`.
 void print_reply(std::string_view data, bool line);
+// Prints JSON as a line; other bytes as print_reply does, or with -o json as {"data","data_base64"}.
+void print_body(std::string_view data, bool json, Format format);
 
 }  // namespace aspen::tools

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <system_error>
 
+#include "tools/commands/help_topics.h"
+#include "tools/commands/plugin_command.h"
 #include "tools/support/bytes_text.h"
 #include "tools/support/command_line.h"
 #include "tools/support/log.h"
@@ -59,6 +61,10 @@ class HelpFormatter : public CLI::Formatter {
  public:
   std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode mode) const override {
     return CLI::detail::find_and_replace(CLI::Formatter::make_help(app, name, mode), "\n\n\n", "\n\n");
+  }
+  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode mode) const override {
+    return app->get_parent() == nullptr ? commands_by_topic(*app)
+                                        : CLI::Formatter::make_subcommands(app, mode);
   }
   std::string make_description(const CLI::App* app) const override {
     std::string text = app->get_description();
@@ -282,7 +288,10 @@ Result<int> Program::usage_failure(const CLI::ParseError& error) const {
     return fail(kUsage, "there is no option `{}`{}", display(name, 80), did_you_mean(*innermost(), name));
   }
   if (!none_chosen) return fail(kUsage, "unexpected argument `{}`", display(first, 80));
-  return fail(kUsage, "there is no command `{}`{}", display(first, 80), did_you_mean(*innermost(), first));
+  const std::string suggestion = did_you_mean(*innermost(), first);
+  const std::string searched = innermost() == &app_ && suggestion.empty() ? missing_plugin(first) : "";
+  return fail_hint(kUsage, fmt::format("there is no command `{}`{}", display(first, 80), suggestion),
+                   searched.empty() ? "" : fmt::format("{}. If it is a plug-in: {}", usage_hint(), searched));
 }
 
 Result<int> Program::dispatch(const Words& arguments) {
@@ -291,7 +300,8 @@ Result<int> Program::dispatch(const Words& arguments) {
       fmt::print("{}\n", word);
     return kExitOk;
   }
-  Words words = canonical_arguments(app_, arguments);
+  TOOLS_TRY(Words words, add_plugin_command(*this, arguments));
+  words = canonical_arguments(app_, words);
   if (const auto dashes = std::ranges::find(words, "--");
       dashes != words.end() && trailing_.contains(words.front())) {
     trailing_.at(words.front())->assign(dashes + 1, words.end());

@@ -19,6 +19,19 @@ namespace {
 
 std::atomic<int> answer_errno = 0;
 
+// What guard_streams() has replaced.
+struct Streams {
+  std::FILE* out;
+  std::FILE* err;
+  sighandler_t on_pipe;
+  sighandler_t on_file_size;
+} plain_streams;
+
+Streams exchange_streams(const Streams& next) {
+  return {std::exchange(stdout, next.out), std::exchange(stderr, next.err),
+          std::signal(SIGPIPE, next.on_pipe), std::signal(SIGXFSZ, next.on_file_size)};
+}
+
 bool wait_writable(int fd, int timeout_ms) {
   pollfd wanted{fd, POLLOUT, 0};
   return ::poll(&wanted, 1, timeout_ms) > 0;
@@ -64,10 +77,17 @@ void guard_streams() {
   for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(fd, F_GETFD) < 0) (void)::open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
   }
-  (void)std::signal(SIGPIPE, SIG_IGN);
-  (void)std::signal(SIGXFSZ, SIG_IGN);
+  plain_streams = exchange_streams({stdout, stderr, SIG_IGN, SIG_IGN});
   replace_stream(stdout, write_answer, ::isatty(STDOUT_FILENO) == 1 ? _IOLBF : _IOFBF);
   replace_stream(stderr, write_remark, _IONBF);
+}
+
+int with_plain_streams(const std::function<int()>& run) {
+  const Streams guarded = exchange_streams(plain_streams);
+  const int status = run();
+  if (std::fflush(stdout) != 0) answer_errno = errno;
+  exchange_streams(guarded);
+  return status;
 }
 
 Result<> flush_answer() {

@@ -2,6 +2,7 @@
 // stdout is an error. Losing a line on stderr is not.
 #pragma once
 
+#include <functional>
 #include <string_view>
 
 #include "tools/support/failure.h"
@@ -12,6 +13,9 @@ namespace aspen::tools {
 // failed write to stdout sets ferror(stdout), and fmt::print throws std::system_error. Requires: no file has
 // been opened and no thread started.
 void guard_streams();
+
+// Runs foreign code with the streams and the signal dispositions that the process had before guard_streams().
+int with_plain_streams(const std::function<int()>& run);
 
 // Flushes stdout. Returns the first write error since the last call.
 Result<> flush_answer();

@@ -1,0 +1,18 @@
+// The commands that plug-ins provide. They are looked for only when the command line names no built-in one.
+#pragma once
+
+#include "tools/support/command_line.h"
+
+namespace aspen::tools {
+
+// If the command of `words` is a plug-in's, adds it to the program and returns the words that the program is
+// to parse. Otherwise returns `words`. Fails if the plug-in of that name cannot be used.
+Result<Words> add_plugin_command(Program& program, Words words);
+
+// For the help: the plug-ins' commands with their summaries, by name.
+std::map<std::string, std::string> plugin_commands();
+
+// Where the plug-in `name` was looked for; empty if no plug-in can have that name.
+std::string missing_plugin(const std::string& name);
+
+}  // namespace aspen::tools
