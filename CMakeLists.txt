@@ -44,6 +44,7 @@ foreach(folder base rt actor crypto net store journal raft kv module coord bus r
 endforeach()
 set(ASPEN_TEST_PLUGINS ${CMAKE_BINARY_DIR}/plugins)  # of tests and examples; the layers go beside libaspen
 add_subdirectory(capi)
+add_subdirectory(layers)
 if(ASPEN_TESTS)
   add_subdirectory(cross_lang_tests)
   add_subdirectory(scripts)

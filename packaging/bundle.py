@@ -27,12 +27,14 @@ class Bundle:
     def __init__(self, wheel: Path) -> None:
         self.engine = wheel / "aspen" / SONAME
         self.command = wheel / "aspen/aspen"
+        self.layers = sorted(wheel.glob("aspen/aspen-*.so"))
         self.libraries = wheel / "aspen.libs"
         self.packages = sorted(self._debian_packages() | HEADER_ONLY_PACKAGES)
 
     def _debian_packages(self) -> set[str]:
         bundled = {re.sub(r"-[0-9a-f]{8}(?=\.)", "", path.name) for path in self.libraries.iterdir()}
-        loaded = [Path(path).resolve() for path in re.findall(r"=> (.+) \(", run("ldd", RELEASE / "bin/aspen"))]
+        needed = run("ldd", RELEASE / "bin/aspen", *RELEASE.glob("lib/aspen-*.so"))
+        loaded = {Path(path).resolve() for path in re.findall(r"=> (.+) \(", needed)}
         if unknown := bundled - {path.name for path in loaded}:
             sys.exit(f"packages: cannot find the origin and licence of {', '.join(sorted(unknown))}")
         # dpkg lists some files under /lib and others under /usr/lib.
@@ -41,7 +43,8 @@ class Bundle:
 
     def copy_binaries(self, engine: Path, command: Path, libraries: Path) -> None:
         shutil.copytree(self.libraries, libraries)
-        for source, target in ((self.engine, engine), (self.command, command)):
+        layers = [(layer, engine.parent / layer.name) for layer in self.layers]
+        for source, target in ((self.engine, engine), (self.command, command), *layers):
             shutil.copy(source, target)
             search = (f"$ORIGIN/{os.path.relpath(folder, target.parent)}" for folder in (engine.parent, libraries))
             run("patchelf", "--force-rpath", "--set-rpath", ":".join(search), target)

@@ -49,8 +49,9 @@ function copyEngine(from) {
   const library = path.join(from, 'libaspen.so');
   if (!fs.existsSync(library)) fail(`there is no ${library}`);
   fs.copyFileSync(library, path.join(out, 'libaspen.so.0'));
-  const plugin = path.join(from, 'libaspen_dht.so');
-  if (fs.existsSync(plugin)) fs.copyFileSync(plugin, path.join(out, 'libaspen_dht.so'));
+  for (const plugin of fs.readdirSync(from).filter((name) => /^(libaspen_dht|aspen-\w+)\.so$/.test(name))) {
+    fs.copyFileSync(path.join(from, plugin), path.join(out, plugin));
+  }
   const command = path.join(from, '..', 'bin', 'aspen');
   if (fs.existsSync(command)) fs.copyFileSync(command, path.join(out, 'aspen'));
 }

@@ -74,5 +74,7 @@ install(FILES _aspen_command.py DESTINATION .)
 cmake_path(GET library PARENT_PATH libraries)
 install(PROGRAMS ${libraries}/../bin/aspen DESTINATION aspen OPTIONAL)
 install(FILES ${libraries}/libaspen_dht.so DESTINATION aspen OPTIONAL)
+install(CODE "file(GLOB layers \"${libraries}/aspen-*.so\")
+  file(INSTALL \${layers} DESTINATION \"\${CMAKE_INSTALL_PREFIX}/aspen\")")
 # A wheel cannot hold symbolic links, so the library is copied under its soname.
 install(CODE "file(COPY_FILE \"${library}\" \"\${CMAKE_INSTALL_PREFIX}/aspen/libaspen.so.0\")")
