@@ -13,9 +13,8 @@ aspen_batch(capi rpc_gen)
 aspen_batch(capi backup_test directory_test housekeeping_test transaction_test txn_test)
 aspen_batch(capi capi_test lease_test tuple_test)
 aspen_batch(capi index_test machine_test members_test watch_test)
-aspen_batch(core/actor call exit_reason mailbox message registry relations self supervision supervisor system)
-aspen_batch(core/actor call_test link_test mailbox_test relations_test supervision_model_test supervisor_test
-  system_test)
+aspen_batch(core/actor call exit_reason mailbox message registry relations self supervision system)
+aspen_batch(core/actor call_test link_test mailbox_test relations_test supervision_model_test system_test)
 aspen_batch(core/actor registry_test supervision_test)
 aspen_batch(core/backup backup_manifest backup_protocol backup_reader backup_writer backups tar_directory)
 aspen_batch(core/backup backup_test)
@@ -87,14 +86,13 @@ aspen_batch(core/raft driver_disk_test driver_snapshot_test driver_test durabili
   unfinished_snapshots_test)
 aspen_batch(core/rt blocking cancel cancel_node circuit_breaker cx env executor frame_cache loop notify obligation
   rate_limit region semaphore spawned_task timer_wheel wait_queue watchdog)
-aspen_batch(core/rt all_test blocking_test budget_test bulkhead_test cancel_reason_test channel_test combinator_test
-  env_test event_test frame_cache_test hedge_test join_test loop_test mutex_test notify_test observer_test
-  oneshot_test policy_test quorum_test quota_test ref_test region_test retry_test scope_test semaphore_test
-  spinner_test task_test timeout_test timer_wheel_test)
-aspen_batch(core/rt allocation_test barrier_test bracket_test broadcast_test callback_test cancel_injection_test
-  cancel_test circuit_breaker_test cleanup_test cx_test executor_test hand_over_test list_test map_reduce_test
-  obligation_test once_test outcome_test pipeline_test pool_test race_test rate_limit_test ring_test rwlock_test
-  session_test wait_queue_test watch_test watchdog_test)
+aspen_batch(core/rt all_test blocking_test budget_test cancel_reason_test channel_test combinator_test env_test
+  event_test frame_cache_test hedge_test join_test loop_test mutex_test notify_test observer_test oneshot_test
+  policy_test quota_test ref_test region_test retry_test scope_test semaphore_test spinner_test task_test timeout_test
+  timer_wheel_test)
+aspen_batch(core/rt allocation_test callback_test cancel_injection_test cancel_test circuit_breaker_test cleanup_test
+  cx_test executor_test hand_over_test list_test obligation_test once_test outcome_test race_test rate_limit_test
+  ring_test rwlock_test wait_queue_test watchdog_test)
 aspen_batch(core/store disk_space layer memory rocks_files)
 aspen_batch(core/store gaps rocksdb row row_cache store tree)
 aspen_batch(core/store disk_space_test rocksdb_test tree_test)

@@ -1,4 +1,4 @@
-// A set of actors that can name, hear and watch each other. See actor.h for an example.
+// A set of actors that can name, hear and watch each other.
 //
 // Every actor has a region of its own below the system's, so it ends as regions do: its body returns, what it
 // spawned is cancelled and drained, its names are given back. Only then is its end told, to each callee's

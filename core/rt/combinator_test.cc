@@ -4,11 +4,8 @@
 #include <set>
 
 #include "core/rt/all.h"
-#include "core/rt/bulkhead.h"
 #include "core/rt/circuit_breaker.h"
-#include "core/rt/first_ok.h"
 #include "core/rt/hedge.h"
-#include "core/rt/quorum.h"
 #include "core/rt/race.h"
 #include "core/rt/retry.h"
 #include "core/rt/test_injection.h"
@@ -108,21 +105,6 @@ struct RaceWithAPanicWorkload : CombinatorWorkload {
     co_return keep(co_await race(cx, attempts(value(4, 1), stubborn(9, 2), panics(6)), discard()));
   }
 };
-struct FirstOkWorkload : CombinatorWorkload {
-  Task<Result<>> call(Cx& cx) override {
-    co_return keep(
-        co_await first_ok(cx, attempts(error(2), value(5, 1), stubborn(9, 2), value(7, 3)), discard()));
-  }
-};
-struct QuorumWorkload : CombinatorWorkload {
-  size_t enough() const override { return 2; }
-  Task<Result<>> call(Cx& cx) override {
-    auto list = attempts(error(2), value(4, 1), stubborn(9, 2), value(6, 3), stubborn(8, 4));
-    ASPEN_CO_TRY(auto values, co_await quorum(cx, 2, std::move(list), discard()));
-    kept.insert(values.begin(), values.end());
-    co_return Result<>();
-  }
-};
 struct HedgeWorkload : CombinatorWorkload {
   Task<Result<>> call(Cx& cx) override {
     auto list = attempts(stubborn(9, 1), value(4, 2), value(4, 3));
@@ -186,39 +168,12 @@ struct CircuitBreakerWorkload : InjectedWorkload {
   }
 };
 
-struct BulkheadWorkload : InjectedWorkload {
-  Bulkhead bulkhead{root, {.running_max = 2, .waiting_max = 4}};
-  int running = 0;
-  int done = 0;
-
-  void start() override {
-    for (int i = 0; i < 6; ++i) {
-      part("call", [this](Cx& cx) -> Task<Result<>> {
-        co_return co_await bulkhead.run(cx, [this](Cx& cx) -> Task<Result<>> {
-          EXPECT_FALSE(cx.cancelled()) << "it began in spite of its cancel";
-          Counted counted(running);
-          EXPECT_LE(running, 2);
-          ASPEN_CO_CHECK(co_await cx.sleep(2));
-          ++done;
-          co_return Result<>();
-        });
-      });
-    }
-  }
-  void check(bool cancelled) override {
-    EXPECT_EQ(bulkhead.running(), 0u);
-    EXPECT_EQ(bulkhead.waiting(), 0u);
-    EXPECT_EQ(root.obligation_count(), 0u);
-    EXPECT_GE(done, cancelled ? 0 : 6);
-  }
-};
-
 template <typename Workload>
 struct CombinatorInjection : testing::Test {};
 using Workloads =
-    testing::Types<RaceWorkload, RaceWithAPanicWorkload, FirstOkWorkload, QuorumWorkload, HedgeWorkload,
+    testing::Types<RaceWorkload, RaceWithAPanicWorkload, HedgeWorkload,
                    AllWorkload<Policy::collect_all>, AllWorkload<Policy::fail_fast>, TimeoutWorkload,
-                   RetryWorkload, CircuitBreakerWorkload, BulkheadWorkload>;
+                   RetryWorkload, CircuitBreakerWorkload>;
 TYPED_TEST_SUITE(CombinatorInjection, Workloads);
 
 TYPED_TEST(CombinatorInjection, KeepsTheRuleWhereverItIsCancelled) {

@@ -1,13 +1,10 @@
-// What becomes of the ledger when one task hands something to another that waits for it: a permit, a lock, a
-// lease, a request.
+// What becomes of the ledger when one task hands something to another that waits for it: a permit or a lock.
 #include <map>
 
 #include "core/rt/channel.h"
 #include "core/rt/mutex.h"
 #include "core/rt/observer.h"
-#include "core/rt/pool.h"
 #include "core/rt/rwlock.h"
-#include "core/rt/session.h"
 #include "core/rt/test_world.h"
 
 namespace aspen::rt {
@@ -75,31 +72,6 @@ TEST_F(HandOverTest, WhatAWaiterGetsIsItsOwnAndTakesTheOthersPlace) {
   Channel<int> channel(*root, 1);
   pass_on([&](Cx& cx) { return channel.reserve(cx); });
   expect_passed("permit channel permit");
-  Session<int, int> session(*root, 1);
-  pass_on([&](Cx& cx) { return session.reserve(cx); });
-  expect_passed("permit session permit");
-  Pool<int> pool(*root, {.make = [](Cx&) -> Task<Result<int>> { co_return 1; }});
-  pass_on([&](Cx& cx) { return pool.acquire(cx); });
-  expect_passed("lease pool");
-}
-
-TEST_F(HandOverTest, ARequestIsItsServers) {
-  open(1);
-  Session<int, int> session(*root, 1);
-  root->spawn("server", [&](Cx& cx) -> Task<Result<>> {
-    ASPEN_CO_TRY(auto request, co_await session.recv(cx));
-    ASPEN_CO_CHECK(co_await cx.sleep(1));
-    std::move(request->reply).send(2 * request->ask);
-    co_return Result<>();
-  });
-  world.run();
-  root->spawn("caller", [&](Cx& cx) -> Task<Result<>> {
-    EXPECT_EQ(*co_await session.call(cx, 4), 8);
-    co_return Result<>();
-  });
-  world.run();
-  EXPECT_EQ(owners.story,
-            (std::vector<std::string>{"permit session permit of caller", "ack session reply of server"}));
 }
 
 // There is a place for who waits, and none in the ledger for its permit: it is told, and takes nothing.
@@ -137,26 +109,6 @@ TEST_F(HandOverTest, AFullLedgerRefuses) {
   EXPECT_EQ(log, "OVERLOADED ");
   fuller.reset();
   EXPECT_TRUE(channel.try_reserve());
-}
-
-TEST_F(HandOverTest, WithAFullLedgerRequestsStayQueued) {
-  open(1);
-  Session<int, int> session(*root, 2);
-  auto call = std::move(*session.try_reserve()).send(1);
-  std::optional<Obligation> full(std::in_place, *root, "the only place");
-  EXPECT_EQ(session.try_reserve().error().code, Code::OVERLOADED);
-  auto serve = [&](Cx& cx) -> Task<Result<>> {
-    auto request = co_await session.recv(cx);
-    log += request ? "ok " : fmt::format("{} ", request.error().name());
-    if (request) std::move((*request)->reply).send(2);
-    co_return Result<>();
-  };
-  root->spawn("server", serve);
-  world.run();
-  full.reset();
-  root->spawn("server", serve);
-  world.run();
-  EXPECT_EQ(log, "OVERLOADED ok ");
 }
 
 TEST(ClosedRegion, GivesOutNothing) {

@@ -10,7 +10,7 @@
 //
 // Attempt 0 starts at once, and each other `delay` after the one before while no value has come. Hedging is
 // against slowness and not against errors: an error starts nothing, and when all that were started have
-// failed it is over. retry() around it, or first_ok() instead, is for errors.
+// failed it is over. retry() around it is for errors.
 // Result: the first value; without one, the worst of the errors. A panic ends it at once and is the result.
 // Ties: crew.h.
 // Losers: cancelled (race_lost) and awaited; their values go to `discard`, or are destroyed without one.
