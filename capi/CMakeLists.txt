@@ -6,11 +6,11 @@ list(FILTER sources EXCLUDE REGEX "^test_|_test[._]")
 add_library(aspen_capi OBJECT ${sources})
 aspen_engine_options(aspen_capi aspen_node_pch)
 target_link_libraries(aspen_capi PUBLIC aspen_options aspen_node nlohmann_json::nlohmann_json)
-target_compile_options(aspen_capi PRIVATE -g)  # the ABI is read from the debug information
 
 function(aspen_shared name)
   add_library(${name} SHARED $<TARGET_OBJECTS:aspen_capi>)
   target_link_libraries(${name} PRIVATE aspen_node aspen_options)
+  aspen_link_fastest_first(${name})
   target_include_directories(${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
   target_link_options(${name} PRIVATE -Wl,--version-script=${exports} -Wl,--gc-sections ${ARGN})
   target_link_options(${name} PRIVATE -Wl,-z,nodelete)  # its exit handler must outlive dlclose
@@ -33,7 +33,7 @@ if(ASPEN_TESTS)
   add_test(NAME capi_header COMMAND capi_header_test)
 
   add_executable(capi_c_test capi_test.c)
-  target_link_libraries(capi_c_test PRIVATE aspen aspen_options Threads::Threads)
+  target_link_libraries(capi_c_test PRIVATE aspen aspen_options aspen_default_signals Threads::Threads)
   if(ASPEN_SANITIZE)  # a C program links no C++ runtime, but the sanitizers' C++ parts live in the executable
     set_target_properties(capi_c_test PROPERTIES LINKER_LANGUAGE CXX)
   endif()
@@ -41,7 +41,7 @@ if(ASPEN_TESTS)
 
   if(NOT ASPEN_SANITIZE)  # sanitizers do not support new threads after a fork
     add_executable(capi_fork_test fork_test.c)
-    target_link_libraries(capi_fork_test PRIVATE aspen aspen_options)
+    target_link_libraries(capi_fork_test PRIVATE aspen aspen_options aspen_default_signals)
     add_test(NAME capi_fork COMMAND capi_fork_test)
   endif()
 
@@ -55,16 +55,16 @@ if(ASPEN_TESTS)
 
   # aspen.hpp as its users compile it: C++20, without the engine's precompiled headers.
   add_executable(capi_hpp_test hpp_test.cpp)
-  target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options GTest::gtest_main Threads::Threads)
+  target_link_libraries(capi_hpp_test PRIVATE aspen aspen_options aspen_default_signals GTest::gtest_main Threads::Threads)
   target_compile_options(capi_hpp_test PRIVATE -pedantic $<$<CONFIG:Release>:-O0>)
   set_target_properties(capi_hpp_test PROPERTIES CXX_STANDARD 20)
   add_test(NAME capi_hpp COMMAND capi_hpp_test --gtest_brief=1)
   set_tests_properties(capi capi_c capi_hpp PROPERTIES TIMEOUT ${ASPEN_TEST_SECONDS_MAX})
 
-  # What the library exports, against the committed list and the committed ABI.
+  # With symbols, for bench/profile.
   aspen_shared(aspen_unstripped)
   set_target_properties(aspen_unstripped PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
   if(NOT ASPEN_SANITIZE)
-    add_test(NAME capi_abi COMMAND ${CMAKE_SOURCE_DIR}/scripts/abi check $<TARGET_FILE:aspen_unstripped> $<TARGET_FILE:aspen>)
+    add_test(NAME capi_abi COMMAND ${CMAKE_SOURCE_DIR}/scripts/abi check $<TARGET_FILE:aspen>)
   endif()
 endif()

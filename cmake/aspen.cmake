@@ -40,58 +40,21 @@ if(ASPEN_TESTS)
   endif()
 endif()
 
-# aspen_pch(NAME HEADER...): a precompiled header that many targets share. It may hold a header of this repository only
-# if nearly all its users include that anyway, because an edit recompiles them all.
-function(aspen_pch name)
-  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
-  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
-  target_link_libraries(${name} PRIVATE aspen_options)
-  target_precompile_headers(${name} PRIVATE <fmt/format.h> <algorithm> <chrono> <coroutine> <deque> <expected>
-    <functional> <map> <memory> <mutex> <optional> <set> <span> <thread> <variant> <vector> ${ARGN})
-  target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # lets ccache reuse it
-endfunction()
+include(${CMAKE_CURRENT_LIST_DIR}/compile_time.cmake)
 
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
-  aspen_pch(aspen_engine_pch)
-  aspen_pch(aspen_node_pch <core/node/engine.h>)
-  aspen_pch(aspen_tools_pch <CLI/CLI.hpp> <nlohmann/json.hpp>)
-  if(ASPEN_TESTS)
-    set(test_headers <gmock/gmock.h> <filesystem> <fstream> <random>)
-    aspen_pch(aspen_test_pch ${test_headers})
-    aspen_pch(aspen_node_test_pch ${test_headers} <core/node/engine.h> <nlohmann/json.hpp>)
-    foreach(pch aspen_test_pch aspen_node_test_pch)
-      target_link_libraries(${pch} PRIVATE GTest::gmock)
-      target_compile_options(${pch} PRIVATE $<$<CONFIG:Release>:-O0>)
-    endforeach()
-  endif()
-endif()
-
-function(aspen_use_pch target pch)
-  if(TARGET ${pch})
-    target_precompile_headers(${target} REUSE_FROM ${pch})
-    target_compile_options(${target} PRIVATE -fPIC)  # must match the header; programs default to -fPIE
-  endif()
-endfunction()
-
-# aspen_engine_options(TARGET [PCH]): batches and a precompiled header, for optimised C++ code.
-function(aspen_engine_options target)
-  list(APPEND ARGN aspen_engine_pch)
-  list(GET ARGN 0 pch)
-  aspen_unity(${target})
-  aspen_use_pch(${target} ${pch})
-endfunction()
-
-# aspen_test_options(TARGET [PCH]): the same for test code, which runs once and so is not optimised. The libraries under
-# test are built as they are shipped.
+# aspen_test_options(TARGET [PCH]): like aspen_engine_options, for a test program. Test code is not optimised. The
+# libraries under test are built as they are shipped.
 function(aspen_test_options target)
   list(APPEND ARGN aspen_test_pch)
   list(GET ARGN 0 pch)
   aspen_unity(${target})
   aspen_use_pch(${target} ${pch})
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
+  target_link_libraries(${target} PRIVATE aspen_default_signals)
 endfunction()
 
 if(ASPEN_TESTS)
+  add_library(aspen_default_signals OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/default_signals.c)
   add_library(aspen_fuzz_replay OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/fuzz_replay.cc)
   target_link_libraries(aspen_fuzz_replay PRIVATE aspen_options)
   aspen_test_options(aspen_fuzz_replay)
@@ -124,30 +87,41 @@ endfunction()
 # X_fuzz.cc as X_fuzz. `LINKS` are the modules below it and the third-party libraries it uses. Options:
 #   TEST_LINKS LIBRARY...  linked by NAME_test only, such as aspen_node for tests that start whole nodes
 #   LONG_TESTS FILTER      a GoogleTest filter: these cases run in `make test-long` instead of `make test`
-#   OPTIMIZE_TESTS         compiles NAME_test like the library
 #
 # Under the fuzz preset X_fuzz is a libFuzzer program (`make fuzz` runs it); otherwise it reads the committed
 # inputs of corpus/X once. Either way that reading is a test, so that no finding comes back.
 function(aspen_module name)
-  cmake_parse_arguments(PARSE_ARGV 1 arg OPTIMIZE_TESTS LONG_TESTS TEST_LINKS)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" LONG_TESTS TEST_LINKS)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
   file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
   file(GLOB_RECURSE benches CONFIGURE_DEPENDS *_bench.cc)
   file(GLOB_RECURSE fuzzers CONFIGURE_DEPENDS *_fuzz.cc)
   list(REMOVE_ITEM sources ${tests} ${benches} ${fuzzers})
-  add_library(aspen_${name} STATIC ${sources})
-  target_link_libraries(aspen_${name} PUBLIC aspen_options ${arg_UNPARSED_ARGUMENTS})
   if(name STREQUAL "node" OR aspen_node IN_LIST arg_UNPARSED_ARGUMENTS)
     set(pch aspen_node_pch)
-  else()
+  elseif(name IN_LIST ASPEN_BELOW_MODULES)
     set(pch aspen_engine_pch)
+  else()
+    set(pch aspen_module_pch)
   endif()
+  foreach(part IN LISTS ASPEN_PARTS_OF_${name})
+    set(own ${sources})
+    list(FILTER own INCLUDE REGEX /core/${name}/${part}/)
+    list(REMOVE_ITEM sources ${own})
+    add_library(aspen_${name}_${part} STATIC ${own})
+    target_link_libraries(aspen_${name}_${part} PUBLIC aspen_${name})
+    aspen_engine_options(aspen_${name}_${part} ${pch})
+    list(APPEND parts aspen_${name}_${part})
+  endforeach()
+  add_library(aspen_${name} STATIC ${sources})
+  target_link_libraries(aspen_${name} PUBLIC aspen_options ${parts} ${arg_UNPARSED_ARGUMENTS})
   aspen_engine_options(aspen_${name} ${pch})
   if(ASPEN_TESTS AND tests)
     add_executable(${name}_test ${tests})
     target_link_libraries(${name}_test PRIVATE aspen_${name} ${arg_TEST_LINKS} GTest::gtest GTest::gmock GTest::gtest_main)
-    if(arg_OPTIMIZE_TESTS)
-      aspen_engine_options(${name}_test ${pch})
+    aspen_link_fastest_first(${name}_test)
+    if(name STREQUAL "lab")
+      aspen_test_options(${name}_test aspen_lab_pch)
     elseif(pch STREQUAL "aspen_node_pch" OR aspen_node IN_LIST arg_TEST_LINKS)
       aspen_test_options(${name}_test aspen_node_test_pch)
     else()

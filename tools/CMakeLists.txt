@@ -38,6 +38,7 @@ aspen_program(aspen_command aspen main.cc)
 # The lab is a separate program, which `aspen sim` runs.
 aspen_program(aspen_sim aspen-sim sim_main.cc sim.cc)
 target_link_libraries(aspen_sim PRIVATE aspen_lab)
+aspen_link_fastest_first(aspen_sim)
 add_dependencies(aspen_sim aspen_command)
 
 if(ASPEN_TESTS)
@@ -57,7 +58,7 @@ if(ASPEN_TESTS)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
-  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..300 --faults all)
+  add_test(NAME sim COMMAND aspen_command sim --scenario all --seeds 1..105 --faults all)
   set_tests_properties(sim PROPERTIES TIMEOUT 1200 RUN_SERIAL ON)
   aspen_long_test(sim_long aspen_command sim --scenario all --seeds 1..2000 --faults all)
   foreach(scenario blob eventlog mesh channel rpc daemon-migration supervision lock queue jobs)

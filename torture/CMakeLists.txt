@@ -1,6 +1,7 @@
 # What scripts/torture needs besides the `aspen` command: our own checker as a program, and what is preloaded into members.
 add_executable(aspen_check_history check_history.cc)
 target_link_libraries(aspen_check_history PRIVATE aspen_lab nlohmann_json::nlohmann_json)
+aspen_use_pch(aspen_check_history aspen_node_pch)
 
 add_library(torture_preload MODULE preload.c)
 target_link_libraries(torture_preload PRIVATE ${CMAKE_DL_LIBS})

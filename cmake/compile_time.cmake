@@ -1,0 +1,111 @@
+# What keeps a build short, apart from unity batches: precompiled headers, optimisation levels and a faster allocator.
+
+# In a release build, a target is optimised fully unless it is test code or listed here. The light level inlines only
+# the smallest functions, which saves a third of the optimiser's time. -O1 or -O2 alone saves almost nothing.
+set(ASPEN_LIGHT admin backup blob bus collections copies discovery fleet jobs monitor projection revocation wasm
+  command lab sim tools)
+set(ASPEN_UNOPTIMISED lab_operations lab_workloads)
+list(TRANSFORM ASPEN_LIGHT PREPEND aspen_)
+list(TRANSFORM ASPEN_UNOPTIMISED PREPEND aspen_)
+# Subfolders of core/lab that are libraries of their own, so that their level can differ.
+set(ASPEN_PARTS_OF_lab operations workloads world)
+# The folders below core/module. The others share a precompiled header that includes it.
+set(ASPEN_BELOW_MODULES actor base crypto journal kv net raft rt store)
+
+# Clang spends a tenth less time with jemalloc and huge pages.
+find_library(JEMALLOC_LIBRARY libjemalloc.so.2)
+if(JEMALLOC_LIBRARY AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER
+    env LD_PRELOAD=${JEMALLOC_LIBRARY} MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1)
+endif()
+
+# aspen_pch(NAME HEADER...): a precompiled header that many targets share. It may hold a header of this repository only
+# if most of its users include that anyway, because an edit recompiles them all.
+function(aspen_pch name)
+  file(CONFIGURE OUTPUT ${name}.cc CONTENT "")
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${CMAKE_CURRENT_BINARY_DIR}/${name}.cc)
+  target_link_libraries(${name} PRIVATE aspen_options)
+  target_precompile_headers(${name} PRIVATE <fmt/format.h> <algorithm> <charconv> <chrono> <coroutine> <deque> <expected>
+    <filesystem> <functional> <list> <map> <memory> <mutex> <optional> <random> <ranges> <set> <span> <thread>
+    <unordered_map> <variant> <vector> ${ARGN} <cmake/instantiations.h>)
+  target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # lets ccache reuse it
+  if(name MATCHES "test|lab")
+    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O0>)
+    target_link_libraries(${name} PRIVATE $<TARGET_NAME_IF_EXISTS:GTest::gmock>)
+  endif()
+endfunction()
+
+function(aspen_define_pchs)
+  set(base <core/base/bytes.h> <core/base/error.h> <core/base/node_id.h> <core/base/wire.h>)
+  set(module ${base} <core/module/codec.h> <core/module/module.h> <core/module/system_store.h> <core/rt/notify.h>
+    <core/rt/oneshot.h> <core/rt/timeout.h> <nlohmann/json.hpp>)
+  set(node ${module} <core/node/engine.h>)
+  if(ASPEN_TESTS)
+    set(test <gmock/gmock.h> <fstream>)
+    aspen_pch(aspen_test_pch ${test} ${base})
+    aspen_pch(aspen_node_test_pch ${test} ${node} <core/node/test_cluster.h>)
+  endif()
+  aspen_pch(aspen_engine_pch ${base})
+  aspen_pch(aspen_module_pch ${module})
+  aspen_pch(aspen_node_pch ${node})
+  aspen_pch(aspen_lab_pch ${test} ${node} <core/lab/cluster.h>)
+  aspen_pch(aspen_tools_pch <CLI/CLI.hpp> <nlohmann/json.hpp>)
+endfunction()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  aspen_define_pchs()
+endif()
+
+function(aspen_use_pch target pch)
+  if(TARGET ${pch})
+    target_precompile_headers(${target} REUSE_FROM ${pch})
+    target_compile_options(${target} PRIVATE -fPIC)  # must match the header; programs default to -fPIE
+  endif()
+endfunction()
+
+# aspen_engine_options(TARGET [PCH]): batches, a precompiled header and the target's level of optimisation.
+function(aspen_engine_options target)
+  list(APPEND ARGN aspen_engine_pch)
+  list(GET ARGN 0 pch)
+  if(target IN_LIST ASPEN_UNOPTIMISED)
+    set(pch aspen_lab_pch)
+    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
+  elseif(target IN_LIST ASPEN_LIGHT AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+    target_compile_options(${target} PRIVATE
+      "$<$<CONFIG:Release>:SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25>")
+  endif()
+  aspen_unity(${target})
+  aspen_use_pch(${target} ${pch})
+endfunction()
+
+# aspen_link_fastest_first(TARGET): of the copies of a template or inline function, the linker keeps the first. This
+# puts the libraries that TARGET uses before its objects, by level, so that fully optimised code calls no slower copy.
+function(aspen_link_fastest_first target)
+  cmake_language(EVAL CODE "cmake_language(DEFER DIRECTORY [[${CMAKE_SOURCE_DIR}]] CALL aspen_order_libraries ${target})")
+endfunction()
+
+function(aspen_order_libraries target)
+  set(waiting ${target})
+  while(waiting)
+    list(POP_FRONT waiting next)
+    if(TARGET ${next} AND NOT next IN_LIST seen)
+      list(APPEND seen ${next})
+      get_target_property(type ${next} TYPE)
+      if(next STREQUAL target OR type STREQUAL "STATIC_LIBRARY")
+        get_property(links TARGET ${next} PROPERTY LINK_LIBRARIES)
+        list(APPEND waiting ${links})
+      endif()
+      if(type STREQUAL "STATIC_LIBRARY" AND next MATCHES "^aspen_" AND NOT next IN_LIST ASPEN_UNOPTIMISED)
+        if(next IN_LIST ASPEN_LIGHT)
+          list(APPEND light $<TARGET_FILE:${next}>)
+        else()
+          list(APPEND full $<TARGET_FILE:${next}>)
+        endif()
+      endif()
+    endif()
+  endwhile()
+  get_target_property(type ${target} TYPE)
+  if(type STREQUAL "SHARED_LIBRARY")  # its own objects are fully optimised
+    unset(light)
+  endif()
+  target_link_options(${target} PRIVATE -Wl,--whole-archive ${full} ${light} -Wl,--no-whole-archive)
+endfunction()
