@@ -11,9 +11,6 @@
 namespace aspen::lab {
 namespace {
 
-// Enough of each scenario for the sanitizers to see it; `make test-long` runs thousands of seeds.
-constexpr uint64_t kSeeds = 3;
-
 std::string scenario_name(const testing::TestParamInfo<ScenarioInfo>& info) {
   std::string name = info.param.name;
   std::replace(name.begin(), name.end(), '-', '_');
@@ -32,18 +29,15 @@ class ScenarioTest : public testing::TestWithParam<ScenarioInfo> {
 
 INSTANTIATE_TEST_SUITE_P(All, ScenarioTest, testing::ValuesIn(scenarios()), scenario_name);
 
-TEST_P(ScenarioTest, HoldsUnderAllFaults) {
-  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    RunReport report = run({.seed = seed});
-    EXPECT_TRUE(report.ok) << report.oracle << ": " << report.detail << "\n" << report.replay;
-    EXPECT_GT(report.operations, 0u);
-  }
-}
-
-TEST_P(ScenarioTest, DoesTheSameAgain) {
+// Enough of each scenario for the sanitizers to see it; the test `sim` runs more seeds.
+TEST_P(ScenarioTest, HoldsUnderAllFaultsAndDoesTheSameAgain) {
   RunReport first = run({.seed = 11});
   RunReport again = run({.seed = 11});
   RunReport other = run({.seed = 12});
+  for (const RunReport& report : {first, other}) {
+    EXPECT_TRUE(report.ok) << report.oracle << ": " << report.detail << "\n" << report.replay;
+    EXPECT_GT(report.operations, 0u);
+  }
   EXPECT_EQ(first.trace_hash, again.trace_hash);
   EXPECT_EQ(first.events, again.events);
   EXPECT_EQ(first.virtual_time, again.virtual_time);
