@@ -55,7 +55,6 @@ if(ASPEN_TOOLS AND ASPEN_EXAMPLES)
   add_subdirectory(examples)
   add_subdirectory(torture)
   # What `make build` makes: everything but the tests.
-  add_custom_target(product DEPENDS
-    aspen aspen_plugins aspen_command aspen_sim bench_fdatasync bench_round_trip bench_leader_reads mesh_sim rpc_load wasm_start example_c example_cpp)
+  add_custom_target(product DEPENDS aspen aspen_plugins aspen_command aspen_sim benchmarks example_c example_cpp)
 endif()
 include(cmake/install.cmake)

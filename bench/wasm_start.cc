@@ -13,6 +13,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "bench/load.h"
 #include "core/module/shared_library.h"
 #include "core/modules/wasm/wasmtime.h"
 
@@ -20,13 +21,9 @@ namespace {
 
 using namespace aspen::wasm::wt;
 
-constexpr int kRounds = 5;
+using aspen::bench::require;
 
-void require(bool ok, std::string_view why) {
-  if (ok) return;
-  fmt::print(stderr, "wasm_start: {}\n", why);
-  std::exit(2);
-}
+constexpr int kRounds = 5;
 
 // Wasmtime's default configuration, with fuel, and optionally with its pooling allocator.
 class Bare {
