@@ -93,7 +93,9 @@ async function buildAddon() {
   const compiler = process.env.CXX || (works('clang++-19') ? 'clang++-19' : 'c++');
   const compile = [
     ...(works('ccache') ? ['ccache'] : []), compiler,
-    '-std=c++17', '-O2', '-fPIC', '-pthread', '-fvisibility=hidden', '-Wall', '-Wextra',
+    // The light level of cmake/compile_time.cmake: the addon only converts values.
+    ...(compiler.includes('clang') ? ['-O1', '-mllvm', '-inline-threshold=25', '-mllvm', '-inlinehint-threshold=25'] : ['-O2']),
+    '-std=c++17', '-fPIC', '-pthread', '-fvisibility=hidden', '-Wall', '-Wextra',
     '-DNAPI_VERSION=8', '-DNODE_ADDON_API_DISABLE_CPP_EXCEPTIONS', '-DNODE_ADDON_API_DISABLE_DEPRECATED',
     // In a worker that is being terminated nothing can be thrown; without this the whole process would abort.
     '-DNODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS',
