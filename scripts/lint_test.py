@@ -10,6 +10,11 @@ from pathlib import Path
 FAULTS = {
     "core/half.h": ("#pragma once\ninline double half(int n) { return 1.0 * (n / 2); }\n", "integer-division"),
     "core/same_test.cc": ("bool same(int n) { return n == n; }\n", "redundant-expression"),
+    # Large enough for the precompiled headers.
+    "tools/commands/moved.cc": (
+        "#include <map>\nint f(std::map<int, int> m) { auto n = std::move(m); return m[0]; }" + "\n" * 10_000,
+        "use-after-move",
+    ),
     "tools/tests/unused_test.py": ("import os\n", "F401"),
     "tools/untyped": ("#!/usr/bin/env python3\ndef same(n):\n    return n\n", "no-untyped-def"),
     "tools/unquoted": ("#!/bin/sh\nls $1\n", "SC2086"),
