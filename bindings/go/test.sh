@@ -48,5 +48,5 @@ cp testdata/program/main.go "$program"
 )
 
 echo "go: the tests (engine $lib, command ${ASPEN_BIN:-none})"
-go test -count=1 -v -run NothingIsLeft ./...  # memory is measured without the race detector's own
-go test -count=1 -v -race "$@" ./...
+env --default-signal go test -count=1 -v -run NothingIsLeft ./...  # memory is measured without the race detector's own
+env --default-signal go test -count=1 -v -race "$@" ./...

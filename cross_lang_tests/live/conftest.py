@@ -23,9 +23,6 @@ from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
 
 sys.path += map(str, Path(WORK).glob("venv/lib/*/site-packages"))  # for the tests that import aspen themselves
 
-# A shell starts background jobs with SIGINT ignored. The programs would inherit that, but not a handler.
-signal.signal(signal.SIGINT, signal.default_int_handler)
-
 SOURCES = Path(__file__).parent / "programs"
 
 

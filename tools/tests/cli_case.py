@@ -7,6 +7,11 @@ import socket
 import subprocess
 import sys
 import unittest
+from pathlib import Path
+
+sys.path += [str(folder / "scripts") for folder in Path(__file__).resolve().parents if (folder / "cmake").is_dir()][:1]
+
+import default_signals  # noqa: E402, F401
 
 ASPEN = os.path.abspath(sys.argv.pop(1))  # of the program that was started
 SECONDS_MAX = 60

@@ -81,8 +81,7 @@ def test_exit_delivers_messages_and_abandons_hung_handlers(client, ticket):
 
 def test_ctrl_c_ends_iteration(ticket):
     source = """
-        import aspen, signal
-        signal.signal(signal.SIGINT, signal.default_int_handler)
+        import aspen
         with aspen.connect() as node, node.serve("idle", {"abs": abs}), node.subscribe("quiet") as subscription:
             print("ready")
             list(subscription)
