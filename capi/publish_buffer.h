@@ -1,9 +1,9 @@
 // Completes a burst of publishes on the calling thread, and hands the messages to the engine in batches.
 //
 // A round trip to the engine thread costs many times what a small message does. So each publish that takes
-// that trip brings back an allowance for its channel (core/modules/channel/intake.h), and later ones that fit into it
-// are only appended here. An allowance lasts kLifetime, because only a real operation learns that the node
-// has lost its access.
+// that trip brings back an allowance for its channel (core/modules/channel/intake.h), and later ones that fit
+// into it are only appended here. An allowance lasts kLifetime, because only a real operation learns that the
+// node has lost its access.
 //
 // Invariants: the engine sees a thread's calls in their order. A batch is posted with its first message, and
 // takes no more once another operation has been posted after it.

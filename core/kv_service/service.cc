@@ -7,8 +7,8 @@
 #include "core/base/mutant.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
-#include "core/module/steps/step_version.h"
 #include "core/module/steps/step_kind.h"
+#include "core/module/steps/step_version.h"
 
 namespace aspen::node {
 namespace {
@@ -176,7 +176,8 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
   if (valid) {
-    const Result<bool> rewritten = coord::admit_row_steps(replica_.schema(), *caller.ticket, decoded->transaction);
+    const Result<bool> rewritten =
+        coord::admit_row_steps(replica_.schema(), *caller.ticket, decoded->transaction);
     if (!rewritten) return respond(failure(rewritten.error()));
     if (*rewritten) command = kv::encode(*decoded);
   }

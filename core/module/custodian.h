@@ -1,5 +1,5 @@
-// What a module that keeps copies outside the store does on a member, so that core/modules/copies can report on them,
-// move them off a member, and back them up at one moment.
+// What a module that keeps copies outside the store does on a member, so that core/modules/copies can report
+// on them, move them off a member, and back them up at one moment.
 //
 // Thread safety: none; the engine thread.
 #pragma once

@@ -31,7 +31,8 @@ Schema::Schema(std::vector<const Descriptor*> modules)
     for (const AreaRule& rule : one->areas) {
       const AreaRule* other = std::exchange(areas_[std::to_underlying(rule.area)], &rule);
       require(other == nullptr, "module {} declares an area that is taken", one->name);
-      require(rule.step == nullptr || std::to_underlying(rule.area) < ' ', "module {} has a row step in an area above 31", one->name);
+      require(rule.step == nullptr || std::to_underlying(rule.area) < ' ',
+              "module {} has a row step in an area above 31", one->name);
     }
     for (const coord::StepKind& step : one->steps) {
       const coord::StepKind* other = std::exchange(steps_[std::to_underlying(step.kind)], &step);

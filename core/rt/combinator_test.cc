@@ -171,9 +171,8 @@ struct CircuitBreakerWorkload : InjectedWorkload {
 template <typename Workload>
 struct CombinatorInjection : testing::Test {};
 using Workloads =
-    testing::Types<RaceWorkload, RaceWithAPanicWorkload, HedgeWorkload,
-                   AllWorkload<Policy::collect_all>, AllWorkload<Policy::fail_fast>, TimeoutWorkload,
-                   RetryWorkload, CircuitBreakerWorkload>;
+    testing::Types<RaceWorkload, RaceWithAPanicWorkload, HedgeWorkload, AllWorkload<Policy::collect_all>,
+                   AllWorkload<Policy::fail_fast>, TimeoutWorkload, RetryWorkload, CircuitBreakerWorkload>;
 TYPED_TEST_SUITE(CombinatorInjection, Workloads);
 
 TYPED_TEST(CombinatorInjection, KeepsTheRuleWhereverItIsCancelled) {

@@ -33,7 +33,7 @@ struct Part {
 
 extern const Part kKeysPart, kBlobsPart, kLogPart, kCursorPart, kFoldPart, kQueuePart, kJobsPart, kDaemonPart,
     kMachinePart, kPinnedKeyPart;
-inline constexpr std::array kParts{&kKeysPart,  &kBlobsPart, &kLogPart,    &kCursorPart, &kFoldPart,
+inline constexpr std::array kParts{&kKeysPart,  &kBlobsPart, &kLogPart,    &kCursorPart,  &kFoldPart,
                                    &kQueuePart, &kJobsPart,  &kDaemonPart, &kMachinePart, &kPinnedKeyPart};
 
 // Of each log and blob. With one copy, only an orderly removal keeps a member's data.

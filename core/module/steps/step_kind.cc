@@ -4,13 +4,15 @@
 
 namespace aspen::coord {
 
-Result<bool> admit_row_steps(const module::Schema& schema, const crypto::Membership& who, kv::Transaction& transaction) {
+Result<bool> admit_row_steps(const module::Schema& schema, const crypto::Membership& who,
+                             kv::Transaction& transaction) {
   std::map<const module::RowStep*, size_t> counts;
   for (const kv::Op* op : kv::steps_of(transaction)) {
     const module::RowStep* row = schema.row_step(*op);
     if (row == nullptr) continue;
     if (++counts[row] > row->count_max)
-      return fail(Code::LIMIT_EXCEEDED, "the transaction has more than {} {}; split it", row->count_max, row->noun);
+      return fail(Code::LIMIT_EXCEEDED, "the transaction has more than {} {}; split it", row->count_max,
+                  row->noun);
     ASPEN_CHECK(row->admit(who, const_cast<kv::Op&>(*op)));  // part of `transaction`
   }
   return !counts.empty();

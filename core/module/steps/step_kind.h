@@ -65,7 +65,8 @@ inline const StepKind* find_kind(const module::Schema& schema, Kind kind) {
 }
 
 // Runs RowStep::admit for each row step, and says whether there was one. Errors: those; LIMIT_EXCEEDED.
-Result<bool> admit_row_steps(const module::Schema& schema, const crypto::Membership& who, kv::Transaction& transaction);
+Result<bool> admit_row_steps(const module::Schema& schema, const crypto::Membership& who,
+                             kv::Transaction& transaction);
 // For the other steps. Errors: PERMISSION_DENIED.
 Result<> authorize_step(const module::Schema& schema, const crypto::Membership& who, const kv::Op& op);
 

@@ -1,9 +1,9 @@
 #include "core/module/wiring.h"
 #include "core/modules/blob/archive.h"
 #include "core/modules/blob/blobs.h"
+#include "core/modules/blob/pin_step.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/rpc/rpc.h"
-#include "core/modules/blob/pin_step.h"
 
 namespace aspen::blob {
 namespace {

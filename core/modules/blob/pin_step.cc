@@ -1,7 +1,7 @@
 #include "core/modules/blob/pin_step.h"
 
-#include "core/modules/blob/catalog.h"
 #include "core/base/mutant.h"
+#include "core/modules/blob/catalog.h"
 
 namespace aspen::blob {
 namespace {

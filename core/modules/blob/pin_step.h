@@ -9,8 +9,8 @@
 #pragma once
 
 #include "core/kv/extension.h"
-#include "core/modules/blob/entry.h"
 #include "core/module/area.h"
+#include "core/modules/blob/entry.h"
 
 namespace aspen::blob {
 

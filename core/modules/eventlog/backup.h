@@ -1,8 +1,8 @@
 // The logs' part of a backup: for each log its Entry, its Pages and its State, as encoded Chunks. Logs in
 // memory are left out.
 //
-// Each log's leader captures it at the backup's moment (core/modules/copies/cut.h). Where that is not possible, in a
-// stale backup or while a member is too old, the log is copied as it is later.
+// Each log's leader captures it at the backup's moment (core/modules/copies/cut.h). Where that is not
+// possible, in a stale backup or while a member is too old, the log is copied as it is later.
 #pragma once
 
 #include "core/module/custodian.h"

@@ -1,5 +1,5 @@
-// What revocation and core/modules/admin need of their node beyond module::Context: the members, and the local
-// replica, which can be read without a quorum and is the only way to write their areas.
+// What revocation and core/modules/admin need of their node beyond module::Context: the members, and the
+// local replica, which can be read without a quorum and is the only way to write their areas.
 //
 // Thread safety: none; the engine thread.
 #pragma once

@@ -17,7 +17,8 @@ Bytes blob_of_key(Item item) {
 }
 
 rt::Task<Result<>> write_with_pin(rt::Cx& cx, Visit at, Item item, bool remove) {
-  ASPEN_CO_TRY(const kv::Op pin, blob::pin_op(blob_digest(blob_of_key(item)), {.pin = pin_of_key(item), .remove = remove}));
+  ASPEN_CO_TRY(const kv::Op pin,
+               blob::pin_op(blob_digest(blob_of_key(item)), {.pin = pin_of_key(item), .remove = remove}));
   kv::Op key{.kind = kv::Op::Kind::erase, .key = kPinnedKeys + item_text(item)};
   if (!remove) key = {.key = key.key, .value = item_text(item)};
   ASPEN_CO_CHECK(co_await at.router().write(cx, {.transaction = {.then = {key, pin}}}));
@@ -26,7 +27,8 @@ rt::Task<Result<>> write_with_pin(rt::Cx& cx, Visit at, Item item, bool remove) 
 
 // The put's own pin expires, so only the transaction's keeps the blob.
 rt::Task<Result<>> add_pinned_key(rt::Cx& cx, Visit at, Item item) {
-  const blob::PutOptions options{.replicas = blob_replicas_of(*at.world), .pin = pin_of_key(item), .ttl = 2 * kSecond};
+  const blob::PutOptions options{
+      .replicas = blob_replicas_of(*at.world), .pin = pin_of_key(item), .ttl = 2 * kSecond};
   ASPEN_CO_CHECK(co_await module_at<blob::Blobs>(at).put(cx, blob_of_key(item), options));
   co_return co_await write_with_pin(cx, at, item, false);
 }
@@ -47,7 +49,8 @@ rt::Task<Result<Items>> audit_pinned_keys(rt::Cx& cx, Visit at) {
   Items items;
   for (const kv::KeyRecord& key : keys) {
     const Item item = parse_items(key.record.value).at(0);
-    if (!pins.contains(pin_of_key(item))) co_return fail(Code::INTERNAL, "key {} names a blob without its pin", item);
+    if (!pins.contains(pin_of_key(item)))
+      co_return fail(Code::INTERNAL, "key {} names a blob without its pin", item);
     items.push_back(item);
   }
   co_return items;
@@ -55,6 +58,7 @@ rt::Task<Result<Items>> audit_pinned_keys(rt::Cx& cx, Visit at) {
 
 }  // namespace
 
-const Part kPinnedKeyPart{.name = "pinned keys", .add = add_pinned_key, .remove = remove_pinned_key, .audit = audit_pinned_keys};
+const Part kPinnedKeyPart{
+    .name = "pinned keys", .add = add_pinned_key, .remove = remove_pinned_key, .audit = audit_pinned_keys};
 
 }  // namespace aspen::lab::operations
