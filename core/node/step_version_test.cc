@@ -128,7 +128,7 @@ TEST(StepVersion, ACommandNeedsTheVersionOfItsSteps) {
     EXPECT_EQ(version_with_steps(module::schema(), command_of({{.key = "key"}}, {to_op(step)})).value(), 3U);
   }
   const kv::Op pin = blob::pin_op(std::string(blob::kDigestSize, '0'), {}).value();
-  EXPECT_EQ(version_with_steps(command_of({pin})).value(), 4U);
+  EXPECT_EQ(version_with_steps(module::schema(), command_of({pin})).value(), 4U);
 }
 
 TEST(StepVersion, AnUnknownRequestHasNoVersionInAnyBranch) {

@@ -5,6 +5,7 @@
 
 #include <cstring>
 
+#include "tools/support/job_options.h"
 #include "tools/support/json_input.h"
 #include "tools/support/mesh_client.h"
 #include "tools/support/node_ids.h"
@@ -62,12 +63,6 @@ struct ForceArguments {
 Result<std::string> read_operator_file(const std::string& path) {
   TOOLS_TRY(const std::string bytes, read_file(path, kOperatorFileBytesMax));
   return decode_text_file(bytes).value_or(bytes);
-}
-
-std::vector<const char*> c_strings(const std::vector<std::string>& strings) {
-  std::vector<const char*> pointers(strings.size());
-  std::ranges::transform(strings, pointers.begin(), &std::string::c_str);
-  return pointers;
 }
 
 // Keys and signatures need a node but no network, so they use an embedded one that stores nothing of them.
