@@ -51,9 +51,8 @@ struct MeshNode {
   module::Identity identity{.key = key};
   rt::Region background{host.executor()};
   std::unique_ptr<module::PeerTable> peers;
-  module::ModuleSet modules;
+  std::unique_ptr<mesh::Mesh> mesh;
   std::unique_ptr<net::Endpoint> endpoint;
-  mesh::Mesh* mesh = nullptr;
 };
 
 class Simulation {
@@ -129,20 +128,19 @@ class Simulation {
     rt::Executor& executor = node.host.executor();
     node.peers = std::make_unique<module::PeerTable>(executor, node.identity, [this] { return members_; });
     const module::Context context{executor, node.background, node.identity, *node.peers, nullptr};
-    node.mesh = &node.modules.add(
-        mesh::Mesh::make(context, {.enter_at_start = true, .is_member = index < kMembers}).value());
+    node.mesh = mesh::Mesh::make(context, {.enter_at_start = true, .is_member = index < kMembers}).value();
     node.mesh->listen([this](const mesh::Change& change) {
       if (!change.peer.live() && !dead_.contains(change.peer.id())) wrongly_failed_.insert(change.peer.id());
     });
     net::EndpointOptions options{.key = &node.key, .network = root_.id(), .membership = node.identity.chain};
-    options.subprotocols = node.modules.subprotocols();
+    options.subprotocols = node.mesh->subprotocols();
     options.on_connected = [&node](net::Connection& connection) { node.mesh->on_connected(connection); };
     options.on_disconnected = [&node](net::Connection& connection, const Error& why) {
       node.mesh->on_disconnected(connection, why);
     };
     node.endpoint = world_.network().open(node.host, address_of(index), std::move(options)).value();
     node.peers->attach(node.endpoint.get(), address_of(index), {});
-    node.background.spawn("start", [&node](rt::Cx& cx) { return node.modules.start(cx); });
+    node.background.spawn("start", [&node](rt::Cx& cx) { return node.mesh->start(cx); });
   }
 
   // A live storeless node, at a random time of its probe period.
