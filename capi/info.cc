@@ -19,7 +19,6 @@ namespace {
 struct Limit {
   const char* name;
   uint64_t value;
-  int32_t number = 0;  // 0: its position, from 1
 };
 
 namespace limits = aspen::limits;
@@ -56,10 +55,15 @@ constexpr Limit kLimits[] = {{"KEY_BYTES", limits::kKeyBytesMax},
                              {"REVISION_KEY_BYTES", limits::kRevisionKeyBytesMax},
                              {"LEASE_VALUE_BYTES", limits::kLeaseValueBytesMax},
                              {"ARGUMENT_BYTES", aspen::capi::kArgumentBytesMax},
-#define ASPEN_LIMIT(limit, value) {#limit, value, ASPEN_LIMIT_##limit},
+#define ASPEN_LIMIT(limit, value) {#limit, value},
                              ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
 #undef ASPEN_LIMIT
 };
+
+#define ASPEN_LIMIT(limit, value) \
+  static_assert(std::string_view(kLimits[ASPEN_LIMIT_##limit - 1].name) == #limit);
+ASPEN_MODULE_LIMITS(ASPEN_LIMIT)
+#undef ASPEN_LIMIT
 
 #define ASPEN_ERROR(name, number, applied, retryable, text) static_assert(ASPEN_##name == (number));
 #include "capi/errors.def"
@@ -73,10 +77,7 @@ constexpr int32_t kErrorCount = 0
 static_assert(kErrorCount == ASPEN_BACKPRESSURE);
 
 const Limit* find_limit(int32_t limit) {
-  for (const Limit& one : kLimits) {
-    if ((one.number != 0 ? one.number : &one - kLimits + 1) == limit) return &one;
-  }
-  return nullptr;
+  return limit >= 1 && limit <= aspen_limit_count() ? &kLimits[limit - 1] : nullptr;
 }
 
 }  // namespace
@@ -123,7 +124,7 @@ int32_t aspen_error_code(const char* name) {
 }
 
 int32_t aspen_limit_count(void) {
-  return std::end(kLimits)[-1].number;
+  return static_cast<int32_t>(std::size(kLimits));
 }
 uint64_t aspen_limit_get(int32_t limit) {
   return find_limit(limit) != nullptr ? find_limit(limit)->value : 0;

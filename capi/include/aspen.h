@@ -4181,12 +4181,12 @@ ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, i
 
 /* For aspen_limit_get. */
 enum {
-  ASPEN_LIMIT_PLUGINS = 78,            /* plug-ins loaded into one node */
-  ASPEN_LIMIT_PLUGIN_ITEMS = 79,       /* methods, metrics, settings and commands of one plug-in */
-  ASPEN_LIMIT_PLUGIN_CALLS = 80,       /* running calls of one loaded plug-in */
-  ASPEN_LIMIT_PLUGIN_STREAMS = 81,     /* open streams from the plug-ins of one node */
-  ASPEN_LIMIT_PLUGIN_BODY_BYTES = 82,  /* size of a request to a plug-in, a reply or a part */
-  ASPEN_LIMIT_PLUGIN_WINDOW_BYTES = 83 /* unread parts of a stream at which its plug-in waits */
+  ASPEN_LIMIT_PLUGINS = 76,            /* plug-ins loaded into one node */
+  ASPEN_LIMIT_PLUGIN_ITEMS = 77,       /* methods, metrics, settings and commands of one plug-in */
+  ASPEN_LIMIT_PLUGIN_CALLS = 78,       /* running calls of one loaded plug-in */
+  ASPEN_LIMIT_PLUGIN_STREAMS = 79,     /* open streams from the plug-ins of one node */
+  ASPEN_LIMIT_PLUGIN_BODY_BYTES = 80,  /* size of a request to a plug-in, a reply or a part */
+  ASPEN_LIMIT_PLUGIN_WINDOW_BYTES = 81 /* unread parts of a stream at which its plug-in waits */
 };
 
 /* A loaded plug-in. */
