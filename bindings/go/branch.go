@@ -33,10 +33,10 @@ type Branch struct {
 // Branch makes a branch of the keys with this prefix, as they are now.
 func (kv *KV) Branch(ctx context.Context, prefix []byte) (*Branch, error) {
 	p := lend(prefix)
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_txn_branch(kv.node.pointer, nil, (*C.uint8_t)(unsafe.Pointer(&p[0])),
-			C.size_t(len(prefix)), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_txn_branch(kv.node.pointer, nil, unsafe.Pointer(&p[0]), C.size_t(len(prefix)), c.options(ctx),
+			c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +50,10 @@ func (b *Branch) Branch(ctx context.Context, prefix []byte) (*Branch, error) {
 		prefix = b.prefix
 	}
 	p := lend(prefix)
-	op, err := b.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_txn_branch(b.node.pointer, b.pointer, (*C.uint8_t)(unsafe.Pointer(&p[0])),
-			C.size_t(len(prefix)), timeout(ctx), queue, tag)
-	})
+	op, err := b.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_txn_branch(b.node.pointer, b.pointer, unsafe.Pointer(&p[0]), C.size_t(len(prefix)),
+			c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}

@@ -100,12 +100,6 @@ aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char
   return started;
 }
 
-aspen_go_started_t aspen_go_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_node_close(node, queue, tag, &started.op);
-  return started;
-}
-
 aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_t roles,
                                    const char* const* allow, size_t allow_count, const char* const* tags,
                                    size_t tags_count, const uint8_t* prefix, size_t prefix_size,
@@ -123,12 +117,6 @@ aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_
   options.timeout_ns = timeout_ns;
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_ticket_new(node, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_status(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_node_status(node, timeout_ns, queue, tag, &started.op);
   return started;
 }
 
@@ -240,15 +228,6 @@ aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch
   return started;
 }
 
-aspen_go_started_t aspen_go_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const uint8_t* prefix,
-                                       size_t prefix_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_txn_branch(node, parent, prefix, prefix_size, &options, queue, tag, &started.op);
-  return started;
-}
-
 aspen_go_started_t aspen_go_txn_get(aspen_txn_t* txn, const uint8_t* key, size_t key_size, int64_t timeout_ns,
                                     aspen_cq_t* queue, uint64_t tag) {
   aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
@@ -304,195 +283,6 @@ aspen_go_started_t aspen_go_watch_open(aspen_node_t* node, const uint8_t* key, i
   return started;
 }
 
-aspen_go_started_t aspen_go_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_watch_next(watch, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_grant(aspen_node_t* node, int64_t ttl_ns, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_grant(node, ttl_ns, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_revoke(aspen_node_t* node, uint64_t lease, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_revoke(node, lease, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_keep_alive(aspen_node_t* node, uint64_t lease, int64_t timeout_ns,
-                                             aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_keep_alive(node, lease, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_attach(aspen_node_t* node, uint64_t lease, const uint8_t* key,
-                                         size_t key_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                         uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_attach(node, lease, key, key_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_info(aspen_node_t* node, uint64_t lease, const uint8_t* continuation,
-                                       size_t continuation_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status =
-      aspen_lease_info(node, lease, continuation, continuation_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_list(aspen_node_t* node, uint64_t after, int64_t timeout_ns,
-                                       aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_list(node, after, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_lease_keep(aspen_node_t* node, uint64_t lease, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_lease_keep(node, lease, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_compact(aspen_node_t* node, uint64_t revision, int64_t timeout_ns,
-                                    aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_kv_compact(node, revision, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_quota_set(aspen_node_t* node, const uint8_t* prefix, size_t prefix_size,
-                                      uint64_t bytes_max, uint64_t keys_max, int64_t timeout_ns,
-                                      aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status =
-      aspen_quota_set(node, prefix, prefix_size, bytes_max, keys_max, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_quota_list(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_quota_list(node, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_leader_transfer(aspen_node_t* node, const char* node_id, int64_t timeout_ns,
-                                            aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_leader_transfer(node, node_id, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_machine_next(aspen_machine_t* machine, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_machine_next(machine, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* machine,
-                                       uint8_t found, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_group_open(node, group, machine, found, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_group_close(aspen_node_t* node, uint64_t group, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_group_close(node, group, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_group_leave(aspen_node_t* node, uint64_t group, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_group_leave(node, group, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_group_propose(aspen_node_t* node, uint64_t group, const uint8_t* command,
-                                          size_t command_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                          uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_group_propose(node, group, command, command_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_group_query(aspen_node_t* node, uint64_t group, const uint8_t* question,
-                                        size_t question_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                        uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_group_query(node, group, question, question_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_backup(aspen_node_t* node, const char* dir, int32_t stream, int32_t consistency,
-                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_backup_options_t options;
-  aspen_backup_options_init(&options, sizeof options);
-  options.stream = stream;
-  options.consistency = consistency;
-  options.timeout_ns = timeout_ns;
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_backup(node, dir, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_verify(const char* dir, aspen_cq_t* queue, uint64_t tag) {
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_verify(dir, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_index_create(aspen_node_t* node, const char* name, const uint8_t* prefix,
-                                         size_t prefix_size, const char* extractor, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status =
-      aspen_index_create(node, name, prefix, prefix_size, extractor, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_index_drop(aspen_node_t* node, const char* name, int64_t timeout_ns,
-                                       aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_index_drop(node, name, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_index_list(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_index_list(node, &options, queue, tag, &started.op);
-  return started;
-}
-
 aspen_go_started_t aspen_go_index_scan(aspen_node_t* node, const char* name, const uint8_t* value,
                                        int64_t value_size, const uint8_t* start, int64_t start_size,
                                        const uint8_t* end, int64_t end_size, const uint8_t* continuation,
@@ -511,43 +301,6 @@ aspen_go_started_t aspen_go_index_scan(aspen_node_t* node, const char* name, con
   options.timeout_ns = timeout_ns;
   aspen_go_started_t started = {NULL, 0};
   started.status = aspen_index_scan(node, name, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_directory_open(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                           int32_t how, const uint8_t* layer, size_t layer_size,
-                                           int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status =
-      aspen_directory_open(node, path, path_size, how, layer, layer_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_directory_list(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                           const char* after, int64_t timeout_ns, aspen_cq_t* queue,
-                                           uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_directory_list(node, path, path_size, after, 0, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_directory_move(aspen_node_t* node, const uint8_t* from, size_t from_size,
-                                           const uint8_t* to, size_t to_size, int64_t timeout_ns,
-                                           aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status =
-      aspen_directory_move(node, from, from_size, to, to_size, &options, queue, tag, &started.op);
-  return started;
-}
-
-aspen_go_started_t aspen_go_directory_remove(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                             int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag) {
-  aspen_call_options_t options = call_options(ASPEN_READ_LINEARIZABLE, timeout_ns);
-  aspen_go_started_t started = {NULL, 0};
-  started.status = aspen_directory_remove(node, path, path_size, &options, queue, tag, &started.op);
   return started;
 }
 

@@ -2,7 +2,8 @@
 //
 // A crossing costs as much as a few dozen instructions and keeps a thread of the scheduler busy, so finished
 // operations are taken from the queue many at a time, each with everything Go reads of it in one struct, and
-// starting one takes its options as plain numbers and gives two values back at once.
+// starting one takes its options as plain numbers and gives two values back at once. Rarer
+// operations call aspen.h itself (direct in operation.go), unless their options point to Go memory.
 #ifndef ASPEN_GO_BRIDGE_H
 #define ASPEN_GO_BRIDGE_H
 
@@ -64,12 +65,10 @@ void aspen_go_leases(const aspen_op_t* op, size_t first, aspen_lease_t* leases, 
 aspen_go_started_t aspen_go_open(const aspen_node_options_t* numbers, const char* dir, const char* listen,
                                  const char* advertise, const char* ticket, const char* restore_from,
                                  const char* const* tags, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag);
 aspen_go_started_t aspen_go_ticket(aspen_node_t* node, int64_t valid_ns, uint32_t roles,
                                    const char* const* allow, size_t allow_count, const char* const* tags,
                                    size_t tags_count, const uint8_t* prefix, size_t prefix_size,
                                    int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_status(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
 aspen_go_started_t aspen_go_get(aspen_node_t* node, const uint8_t* key, size_t key_size, int32_t consistency,
                                 int64_t staleness_ns, uint64_t revision, int64_t timeout_ns,
@@ -97,9 +96,6 @@ aspen_go_started_t aspen_go_range(aspen_node_t* node, const uint8_t* prefix, int
 aspen_go_started_t aspen_go_apply(aspen_node_t* node, const aspen_batch_t* batch, const char* fence,
                                   uint64_t token, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
-aspen_go_started_t aspen_go_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const uint8_t* prefix,
-                                       size_t prefix_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag);
 aspen_go_started_t aspen_go_txn_get(aspen_txn_t* txn, const uint8_t* key, size_t key_size, int64_t timeout_ns,
                                     aspen_cq_t* queue, uint64_t tag);
 // Sizes are as above.
@@ -117,60 +113,7 @@ aspen_go_started_t aspen_go_watch_open(aspen_node_t* node, const uint8_t* key, i
                                        uint64_t revision, uint8_t previous, uint8_t no_puts,
                                        uint8_t no_deletes, int64_t progress_ns, uint64_t buffer_bytes,
                                        int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag);
 
-aspen_go_started_t aspen_go_lease_grant(aspen_node_t* node, int64_t ttl_ns, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_lease_revoke(aspen_node_t* node, uint64_t lease, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_lease_keep_alive(aspen_node_t* node, uint64_t lease, int64_t timeout_ns,
-                                             aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_lease_attach(aspen_node_t* node, uint64_t lease, const uint8_t* key,
-                                         size_t key_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                         uint64_t tag);
-aspen_go_started_t aspen_go_lease_info(aspen_node_t* node, uint64_t lease, const uint8_t* continuation,
-                                       size_t continuation_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag);
-aspen_go_started_t aspen_go_lease_list(aspen_node_t* node, uint64_t after, int64_t timeout_ns,
-                                       aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_lease_keep(aspen_node_t* node, uint64_t lease, aspen_cq_t* queue, uint64_t tag);
-
-aspen_go_started_t aspen_go_compact(aspen_node_t* node, uint64_t revision, int64_t timeout_ns,
-                                    aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_quota_set(aspen_node_t* node, const uint8_t* prefix, size_t prefix_size,
-                                      uint64_t bytes_max, uint64_t keys_max, int64_t timeout_ns,
-                                      aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_quota_list(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag);
-// `node_id` NULL: any other voter.
-aspen_go_started_t aspen_go_leader_transfer(aspen_node_t* node, const char* node_id, int64_t timeout_ns,
-                                            aspen_cq_t* queue, uint64_t tag);
-
-aspen_go_started_t aspen_go_machine_next(aspen_machine_t* machine, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* machine,
-                                       uint8_t found, int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_group_close(aspen_node_t* node, uint64_t group, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_group_leave(aspen_node_t* node, uint64_t group, int64_t timeout_ns,
-                                        aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_group_propose(aspen_node_t* node, uint64_t group, const uint8_t* command,
-                                          size_t command_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                          uint64_t tag);
-aspen_go_started_t aspen_go_group_query(aspen_node_t* node, uint64_t group, const uint8_t* question,
-                                        size_t question_size, int64_t timeout_ns, aspen_cq_t* queue,
-                                        uint64_t tag);
-
-aspen_go_started_t aspen_go_backup(aspen_node_t* node, const char* dir, int32_t stream, int32_t consistency,
-                                   int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_verify(const char* dir, aspen_cq_t* queue, uint64_t tag);
-
-aspen_go_started_t aspen_go_index_create(aspen_node_t* node, const char* name, const uint8_t* prefix,
-                                         size_t prefix_size, const char* extractor, int64_t timeout_ns,
-                                         aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_index_drop(aspen_node_t* node, const char* name, int64_t timeout_ns,
-                                       aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_index_list(aspen_node_t* node, int64_t timeout_ns, aspen_cq_t* queue,
-                                       uint64_t tag);
 // Sizes are as above.
 aspen_go_started_t aspen_go_index_scan(aspen_node_t* node, const char* name, const uint8_t* value,
                                        int64_t value_size, const uint8_t* start, int64_t start_size,
@@ -178,17 +121,6 @@ aspen_go_started_t aspen_go_index_scan(aspen_node_t* node, const char* name, con
                                        int64_t continuation_size, uint64_t limit, uint8_t reverse,
                                        uint8_t keys_only, int64_t timeout_ns, aspen_cq_t* queue,
                                        uint64_t tag);
-aspen_go_started_t aspen_go_directory_open(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                           int32_t how, const uint8_t* layer, size_t layer_size,
-                                           int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_directory_list(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                           const char* after, int64_t timeout_ns, aspen_cq_t* queue,
-                                           uint64_t tag);
-aspen_go_started_t aspen_go_directory_move(aspen_node_t* node, const uint8_t* from, size_t from_size,
-                                           const uint8_t* to, size_t to_size, int64_t timeout_ns,
-                                           aspen_cq_t* queue, uint64_t tag);
-aspen_go_started_t aspen_go_directory_remove(aspen_node_t* node, const uint8_t* path, size_t path_size,
-                                             int64_t timeout_ns, aspen_cq_t* queue, uint64_t tag);
 
 // What aspen.h wants as a struct of pointers, which Go may not fill with its own. A negative size is as
 // above.

@@ -3,7 +3,10 @@ package aspen
 // #include "bridge.h"
 import "C"
 
-import "context"
+import (
+	"context"
+	"unsafe"
+)
 
 // A Directory is a path of names, and the prefix of a few bytes that it stands for: a Subspace for the keys of what is
 // there.
@@ -50,10 +53,11 @@ func (kv *KV) Directory(ctx context.Context, path []string, options ...Directory
 	if err != nil {
 		return nil, err
 	}
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_directory_open(kv.node.pointer, first(packed), C.size_t(len(packed)), given.how,
-			first(given.layer), C.size_t(len(given.layer)), timeout(ctx), queue, tag)
-	})
+	layer := lend(given.layer)
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_directory_open(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), given.how,
+			unsafe.Pointer(&layer[0]), C.size_t(len(given.layer)), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -78,10 +82,10 @@ func (kv *KV) Directories(ctx context.Context, path []string) ([]*Directory, err
 			defer free()
 			after = texts[0]
 		}
-		op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-			return C.aspen_go_directory_list(kv.node.pointer, first(packed), C.size_t(len(packed)), after, timeout(ctx),
-				queue, tag)
-		})
+		op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+			return C.aspen_directory_list(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), after, 0,
+				c.options(ctx), c.queue, c.tag, &c.op)
+		}))
 		if err != nil {
 			return nil, err
 		}
@@ -108,10 +112,10 @@ func (kv *KV) MoveDirectory(ctx context.Context, from, to []string) (*Directory,
 	if err != nil {
 		return nil, err
 	}
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_directory_move(kv.node.pointer, first(source), C.size_t(len(source)), first(target),
-			C.size_t(len(target)), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_directory_move(kv.node.pointer, unsafe.Pointer(first(source)), C.size_t(len(source)),
+			unsafe.Pointer(first(target)), C.size_t(len(target)), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -128,10 +132,10 @@ func (kv *KV) RemoveDirectory(ctx context.Context, path []string) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_directory_remove(kv.node.pointer, first(packed), C.size_t(len(packed)), timeout(ctx), queue,
-			tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_directory_remove(kv.node.pointer, unsafe.Pointer(first(packed)), C.size_t(len(packed)), c.options(ctx),
+			c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return false, err
 	}

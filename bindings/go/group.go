@@ -36,9 +36,10 @@ func (n *Node) OpenGroup(ctx context.Context, number uint64, machine StateMachin
 	if err != nil {
 		return nil, err
 	}
-	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_group_open(n.pointer, C.uint64_t(number), worker.pointer, flag(found), timeout(ctx), queue, tag)
-	})
+	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_group_open(n.pointer, C.uint64_t(number), worker.pointer, flag(found), c.options(ctx), c.queue,
+			c.tag, &c.op)
+	}))
 	if err != nil {
 		worker.stop()
 		<-worker.ended
@@ -53,21 +54,21 @@ func (n *Node) OpenGroup(ctx context.Context, number uint64, machine StateMachin
 // program that has to know numbers its commands. Errors: ErrInvalidArgument (the machine has refused it, with this
 // message), ErrNotFound (the group is not open here), ErrLimitExceeded.
 func (g *Group) Propose(ctx context.Context, command []byte) ([]byte, error) {
-	c := lend(command)
-	return g.ask(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_group_propose(g.node.pointer, C.uint64_t(g.number), (*C.uint8_t)(unsafe.Pointer(&c[0])),
-			C.size_t(len(command)), timeout(ctx), queue, tag)
-	})
+	p := lend(command)
+	return g.ask(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_group_propose(g.node.pointer, C.uint64_t(g.number), unsafe.Pointer(&p[0]),
+			C.size_t(len(command)), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 }
 
 // Query asks this node's machine, which has then carried out every command that was answered before the call. Errors: as
 // of Propose.
 func (g *Group) Query(ctx context.Context, question []byte) ([]byte, error) {
 	q := lend(question)
-	return g.ask(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_group_query(g.node.pointer, C.uint64_t(g.number), (*C.uint8_t)(unsafe.Pointer(&q[0])),
-			C.size_t(len(question)), timeout(ctx), queue, tag)
-	})
+	return g.ask(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_group_query(g.node.pointer, C.uint64_t(g.number), unsafe.Pointer(&q[0]), C.size_t(len(question)),
+			c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 }
 
 func (g *Group) ask(ctx context.Context, begin start) ([]byte, error) {
@@ -89,9 +90,9 @@ func (g *Group) Close(ctx context.Context) error {
 		return nil
 	default:
 	}
-	err := g.end(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_group_close(g.node.pointer, C.uint64_t(g.number), timeout(ctx), queue, tag)
-	})
+	err := g.end(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_group_close(g.node.pointer, C.uint64_t(g.number), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if errors.Is(err, ErrNotFound) { // another call is closing it
 		return g.wait(ctx)
 	}
@@ -101,9 +102,9 @@ func (g *Group) Close(ctx context.Context) error {
 // Leave takes this node out of the group for good, closes it, and forgets its log and state here. Errors: ErrNotFound
 // (it has no part in the group), ErrDeadlineExceeded (no majority answers).
 func (g *Group) Leave(ctx context.Context) error {
-	return g.end(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_group_leave(g.node.pointer, C.uint64_t(g.number), timeout(ctx), queue, tag)
-	})
+	return g.end(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_group_leave(g.node.pointer, C.uint64_t(g.number), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 }
 
 func (g *Group) end(ctx context.Context, begin start) error {

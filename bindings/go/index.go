@@ -51,10 +51,10 @@ func (kv *KV) CreateIndex(ctx context.Context, name string, prefix []byte, extra
 	}
 	defer free()
 	p := lend(prefix)
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_index_create(kv.node.pointer, texts[0], (*C.uint8_t)(unsafe.Pointer(&p[0])),
-			C.size_t(len(prefix)), texts[1], timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_index_create(kv.node.pointer, texts[0], unsafe.Pointer(&p[0]), C.size_t(len(prefix)), texts[1],
+			c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err == nil {
 		op.free()
 	}
@@ -68,9 +68,9 @@ func (kv *KV) DropIndex(ctx context.Context, name string) error {
 		return err
 	}
 	defer free()
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_index_drop(kv.node.pointer, texts[0], timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_index_drop(kv.node.pointer, texts[0], c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err == nil {
 		op.free()
 	}
@@ -79,9 +79,9 @@ func (kv *KV) DropIndex(ctx context.Context, name string) error {
 
 // Indexes gives all indexes, by age.
 func (kv *KV) Indexes(ctx context.Context) ([]IndexInfo, error) {
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_index_list(kv.node.pointer, timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_index_list(kv.node.pointer, c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}

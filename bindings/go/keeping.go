@@ -15,9 +15,9 @@ import (
 // Compact forgets what the keys were before the revision: reads at earlier ones give ErrCompacted. It gives the oldest
 // revision that can still be read. Errors: ErrInvalidArgument (one to come), ErrPermissionDenied.
 func (kv *KV) Compact(ctx context.Context, revision uint64) (uint64, error) {
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_compact(kv.node.pointer, C.uint64_t(revision), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_kv_compact(kv.node.pointer, C.uint64_t(revision), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return 0, err
 	}
@@ -41,10 +41,10 @@ type Quota struct {
 // (too many), ErrPermissionDenied.
 func (kv *KV) SetQuota(ctx context.Context, quota Quota) error {
 	p := lend(quota.Prefix)
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_quota_set(kv.node.pointer, (*C.uint8_t)(unsafe.Pointer(&p[0])), C.size_t(len(quota.Prefix)),
-			C.uint64_t(quota.BytesMax), C.uint64_t(quota.KeysMax), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_quota_set(kv.node.pointer, unsafe.Pointer(&p[0]), C.size_t(len(quota.Prefix)),
+			C.uint64_t(quota.BytesMax), C.uint64_t(quota.KeysMax), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err == nil {
 		op.free()
 	}
@@ -53,9 +53,9 @@ func (kv *KV) SetQuota(ctx context.Context, quota Quota) error {
 
 // Quotas gives all quotas, by prefix.
 func (kv *KV) Quotas(ctx context.Context) ([]Quota, error) {
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_quota_list(kv.node.pointer, timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_quota_list(kv.node.pointer, c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +127,9 @@ func (n *Node) TransferLeadership(ctx context.Context, to string) (string, error
 		text = C.CString(to)
 		defer C.free(unsafe.Pointer(text))
 	}
-	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_leader_transfer(n.pointer, text, timeout(ctx), queue, tag)
-	})
+	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_leader_transfer(n.pointer, text, c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return "", err
 	}
@@ -180,9 +180,11 @@ func (n *Node) backup(ctx context.Context, dir *C.char, stream C.int32_t, given 
 	for _, option := range given {
 		option(&options)
 	}
-	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_backup(n.pointer, dir, stream, options.consistency, timeout(ctx), queue, tag)
-	})
+	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
+		wanted := C.aspen_backup_options_t{struct_size: C.sizeof_aspen_backup_options_t, stream: stream,
+			consistency: options.consistency, timeout_ns: timeout(ctx)}
+		return C.aspen_backup(n.pointer, dir, &wanted, c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -217,9 +219,9 @@ func Verify(ctx context.Context, dir string) (*Verification, error) {
 	text := C.CString(dir)
 	defer C.free(unsafe.Pointer(text))
 	var report string
-	err := runReporting(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_verify(text, queue, tag)
-	}, &report)
+	err := runReporting(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_verify(text, c.queue, c.tag, &c.op)
+	}), &report)
 	if report == "" {
 		return nil, err
 	}

@@ -40,9 +40,9 @@ type LeaseInfo struct {
 
 // Grant makes a lease of this time. Errors: ErrInvalidArgument (the time), ErrLimitExceeded (too many leases).
 func (kv *KV) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_lease_grant(kv.node.pointer, C.int64_t(ttl), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_lease_grant(kv.node.pointer, C.int64_t(ttl), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -71,9 +71,9 @@ func (kv *KV) Lease(id uint64) *Lease { return &Lease{kv: kv, id: id} }
 func (kv *KV) Leases(ctx context.Context) ([]LeaseInfo, error) {
 	var all []LeaseInfo
 	for after := uint64(0); ; {
-		op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-			return C.aspen_go_lease_list(kv.node.pointer, C.uint64_t(after), timeout(ctx), queue, tag)
-		})
+		op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+			return C.aspen_lease_list(kv.node.pointer, C.uint64_t(after), c.options(ctx), c.queue, c.tag, &c.op)
+		}))
 		if err != nil {
 			return nil, err
 		}
@@ -91,10 +91,10 @@ func (kv *KV) Leases(ctx context.Context) ([]LeaseInfo, error) {
 // there: if not, nothing has happened. Error: ErrNotFound when there is no such lease.
 func (kv *KV) Attach(ctx context.Context, key []byte, lease uint64) (bool, error) {
 	k := lend(key)
-	op, err := kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_lease_attach(kv.node.pointer, C.uint64_t(lease), (*C.uint8_t)(unsafe.Pointer(&k[0])),
-			C.size_t(len(key)), timeout(ctx), queue, tag)
-	})
+	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_lease_attach(kv.node.pointer, C.uint64_t(lease), unsafe.Pointer(&k[0]), C.size_t(len(key)),
+			c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return false, err
 	}
@@ -107,27 +107,27 @@ func (l *Lease) ID() uint64 { return l.id }
 
 // KeepAlive gives it all its time again, once, and tells how much that is.
 func (l *Lease) KeepAlive(ctx context.Context) (time.Duration, error) {
-	info, err := l.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_lease_keep_alive(l.kv.node.pointer, C.uint64_t(l.id), timeout(ctx), queue, tag)
-	})
+	info, err := l.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_lease_keep_alive(l.kv.node.pointer, C.uint64_t(l.id), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	return info.Remaining, err
 }
 
 // Info tells what is left of it.
 func (l *Lease) Info(ctx context.Context) (LeaseInfo, error) {
-	return l.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_lease_info(l.kv.node.pointer, C.uint64_t(l.id), nil, 0, timeout(ctx), queue, tag)
-	})
+	return l.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_lease_info(l.kv.node.pointer, C.uint64_t(l.id), nil, 0, c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 }
 
 // Keys gives the keys that are attached, in order.
 func (l *Lease) Keys(ctx context.Context) ([][]byte, error) {
 	var keys [][]byte
 	for continuation := []byte(nil); ; {
-		op, err := l.kv.node.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-			return C.aspen_go_lease_info(l.kv.node.pointer, C.uint64_t(l.id), first(continuation),
-				C.size_t(len(continuation)), timeout(ctx), queue, tag)
-		})
+		op, err := l.kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
+			return C.aspen_lease_info(l.kv.node.pointer, C.uint64_t(l.id), unsafe.Pointer(first(continuation)),
+				C.size_t(len(continuation)), c.options(ctx), c.queue, c.tag, &c.op)
+		}))
 		if err != nil {
 			return nil, err
 		}
@@ -145,9 +145,9 @@ func (l *Lease) Keys(ctx context.Context) ([][]byte, error) {
 // Revoke deletes its keys, in one step, and the lease, and tells how many keys. It is no longer kept then.
 func (l *Lease) Revoke(ctx context.Context) (uint64, error) {
 	l.Drop()
-	info, err := l.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_lease_revoke(l.kv.node.pointer, C.uint64_t(l.id), timeout(ctx), queue, tag)
-	})
+	info, err := l.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_lease_revoke(l.kv.node.pointer, C.uint64_t(l.id), c.options(ctx), c.queue, c.tag, &c.op)
+	}))
 	return info.Keys, err
 }
 
@@ -167,10 +167,10 @@ func (l *Lease) Keep() <-chan error {
 	begin := func() { once.Do(func() { close(begun) }) }
 	go func() {
 		node := l.kv.node
-		op, err := node.run(context.Background(), func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		op, err := node.run(context.Background(), direct(func(c *directCall) C.int32_t {
 			defer begin()
-			return C.aspen_go_lease_keep(node.pointer, C.uint64_t(l.id), queue, tag)
-		})
+			return C.aspen_lease_keep(node.pointer, C.uint64_t(l.id), c.queue, c.tag, &c.op)
+		}))
 		begin()
 		l.mu.Lock()
 		defer l.mu.Unlock()

@@ -257,9 +257,9 @@ type Status struct {
 
 // Status asks the node how it is.
 func (n *Node) Status(ctx context.Context) (*Status, error) {
-	op, err := n.run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-		return C.aspen_go_status(n.pointer, timeout(ctx), queue, tag)
-	})
+	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
+		return C.aspen_node_status(n.pointer, timeout(ctx), c.queue, c.tag, &c.op)
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -300,9 +300,9 @@ func (n *Node) beginClose() {
 	runtime.SetFinalizer(n, nil)
 	pointer := n.pointer
 	go func() {
-		op, err := run(context.Background(), func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-			return C.aspen_go_close(pointer, queue, tag)
-		})
+		op, err := run(context.Background(), direct(func(c *directCall) C.int32_t {
+			return C.aspen_node_close(pointer, c.queue, c.tag, &c.op)
+		}))
 		if err == nil {
 			op.free()
 		}

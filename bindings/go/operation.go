@@ -26,6 +26,30 @@ type operation struct {
 // start makes an operation of the engine, on its queue and with its tag.
 type start func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t
 
+// directCall holds the last arguments of a function of aspen.h that starts an operation.
+type directCall struct {
+	queue *C.aspen_cq_t
+	tag   C.uint64_t
+	op    *C.aspen_op_t
+	given C.aspen_call_options_t
+}
+
+// options returns call options that set only the deadline of ctx.
+func (c *directCall) options(ctx context.Context) *C.aspen_call_options_t {
+	c.given = C.aspen_call_options_t{struct_size: C.sizeof_aspen_call_options_t, timeout_ns: timeout(ctx)}
+	return &c.given
+}
+
+// direct starts an operation through aspen.h. That costs one allocation, which reads and writes of keys avoid by
+// going through bridge.h.
+func direct(begin func(*directCall) C.int32_t) start {
+	return func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+		c := &directCall{queue: queue, tag: tag}
+		status := begin(c)
+		return C.aspen_go_started_t{op: c.op, status: status}
+	}
+}
+
 // finishedUnqueued is the status of a start whose operation has finished without the queue.
 const finishedUnqueued = -1
 

@@ -73,9 +73,9 @@ func (n *Node) employ(machine StateMachine) (*worker, error) {
 
 func (w *worker) work(ctx context.Context) {
 	for {
-		op, err := run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
-			return C.aspen_go_machine_next(w.pointer, queue, tag)
-		})
+		op, err := run(ctx, direct(func(c *directCall) C.int32_t {
+			return C.aspen_machine_next(w.pointer, c.queue, c.tag, &c.op)
+		}))
 		if err != nil {
 			return
 		}

@@ -114,15 +114,15 @@ func (w *Watch) Next(ctx context.Context) (WatchBatch, error) {
 		return WatchBatch{Revision: w.told, Events: events}, nil
 	}
 	closed := false
-	op, err := run(ctx, func(queue *C.aspen_cq_t, tag C.uint64_t) C.aspen_go_started_t {
+	op, err := run(ctx, direct(func(c *directCall) C.int32_t {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.pointer == nil {
 			closed = true
-			return C.aspen_go_started_t{status: C.ASPEN_CANCELLED}
+			return C.ASPEN_CANCELLED
 		}
-		return C.aspen_go_watch_next(w.pointer, queue, tag)
-	})
+		return C.aspen_watch_next(w.pointer, c.queue, c.tag, &c.op)
+	}))
 	if closed {
 		return WatchBatch{}, localError(ErrCancelled, "the watch is closed")
 	}
