@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "api.h"
-#include "arguments.h"
 #include "batch.h"
+#include "c_call.h"
 #include "group.h"
 #include "index.h"
 #include "instance.h"
@@ -149,20 +149,14 @@ Napi::Value ticket(Info info) {
   options.prefix = prefix->data;
   options.prefix_size = prefix->size;
   options.timeout_ns = call->options.timeout_ns;
-  return call->promise(info.Env(), convert_text,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_ticket_new(node, &options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_text, aspen_ticket_new, &options);
 }
 
 // status(node, tag, timeoutNs, consistency)
 Napi::Value status(Info info) {
   auto call = Call::from(info);
   if (!call) return type_error(info.Env(), "status: arguments");
-  return call->promise(info.Env(), convert_text,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_node_status(node, call->options.timeout_ns, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_text, aspen_node_status, call->options.timeout_ns);
 }
 
 // cancel(tag)
@@ -207,11 +201,8 @@ Napi::Value put(Info info) {
   if (!call || !key || !value) return type_error(info.Env(), "put: arguments");
   call->options.lease = get_uint64(info[6]);
   call->options.previous = get_flag(info[7]) ? 1 : 0;
-  return call->promise(info.Env(), call->options.previous != 0 ? convert_write : convert_revision,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_kv_put(node, key->data, key->size, value->data, value->size,
-                                             &call->options, queue, tag, op);
-                       });
+  return call->start(info.Env(), call->options.previous != 0 ? convert_write : convert_revision, aspen_kv_put,
+                     key->data, key->size, value->data, value->size, &call->options);
 }
 
 // delete(node, tag, timeoutNs, consistency, key, previous)
@@ -220,23 +211,7 @@ Napi::Value remove(Info info) {
   auto key = get_bytes(info[4]);
   if (!call || !key) return type_error(info.Env(), "delete: arguments");
   call->options.previous = get_flag(info[5]) ? 1 : 0;
-  return call->promise(info.Env(), convert_write,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_kv_delete(node, key->data, key->size, &call->options, queue, tag, op);
-                       });
-}
-
-// deleteRange(node, tag, timeoutNs, consistency, start, end)
-Napi::Value remove_range(Info info) {
-  auto call = Call::from(info);
-  auto start = get_bytes(info[4]);
-  auto end = get_bytes(info[5]);
-  if (!call || !start || !end) return type_error(info.Env(), "deleteRange: arguments");
-  return call->promise(info.Env(), convert_write,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_kv_delete_range(node, start->data, start->size, end->data, end->size,
-                                                      &call->options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_write, aspen_kv_delete, key->data, key->size, &call->options);
 }
 
 // A comparison: its number, and the value or revision it is with (the other is undefined).
@@ -261,11 +236,9 @@ Napi::Value cas(Info info) {
   auto value = get_bytes(info[8]);
   if (!call || !key || !value) return type_error(info.Env(), "cas: arguments");
   call->options.lease = get_uint64(info[9]);
-  return call->promise(
-      info.Env(), convert_write, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_kv_cas(node, key->data, key->size, comparison.kind, comparison.data(), comparison.size(),
-                            comparison.revision, value->data, value->size, &call->options, queue, tag, op);
-      });
+  return call->start(info.Env(), convert_write, aspen_kv_cas, key->data, key->size, comparison.kind,
+                     comparison.data(), comparison.size(), comparison.revision, value->data, value->size,
+                     &call->options);
 }
 
 // range(node, tag, timeoutNs, consistency, {prefix, start, end, continuation, limit, reverse, keysOnly,
@@ -276,10 +249,7 @@ Napi::Value range(Info info) {
   aspen_range_options_t options = get_range(info[4].As<Napi::Object>());
   options.consistency = call->options.consistency;
   options.timeout_ns = call->options.timeout_ns;
-  return call->promise(info.Env(), convert_page,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_kv_range(node, &options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_page, aspen_kv_range, &options);
 }
 
 // ---- pure functions and tables
@@ -358,39 +328,37 @@ Napi::Value limits(Info info) {
 
 Napi::Object init(Napi::Env env, Napi::Object exports) {
   env.SetInstanceData<Instance>(new Instance(env));
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("open", open);
-  add("close", close);
-  add("hold", hold);
-  add("identity", identity);
-  add("ticket", ticket);
-  add("status", status);
-  add("cancel", cancel);
-  add("collect", collect);
-  add("shutDown", shut_down);
-  add("get", get);
-  add("put", put);
-  add("delete", remove);
-  add("deleteRange", remove_range);
-  add("cas", cas);
-  add("range", range);
-  add_batch_functions(env, exports);
-  add_txn_functions(env, exports);
-  add_watch_functions(env, exports);
-  add_lease_functions(env, exports);
-  add_keeping_functions(env, exports);
-  add_index_functions(env, exports);
-  add_group_functions(env, exports);
+  add_function(exports, "open", open);
+  add_function(exports, "close", close);
+  add_function(exports, "hold", hold);
+  add_function(exports, "identity", identity);
+  add_function(exports, "ticket", ticket);
+  add_function(exports, "status", status);
+  add_function(exports, "cancel", cancel);
+  add_function(exports, "collect", collect);
+  add_function(exports, "shutDown", shut_down);
+  add_function(exports, "get", get);
+  add_function(exports, "put", put);
+  add_function(exports, "delete", remove);
+  // (start, end)
+  add_call<aspen_kv_delete_range, convert_write, get_bytes, get_bytes>(exports, "deleteRange");
+  add_function(exports, "cas", cas);
+  add_function(exports, "range", range);
+  add_batch_functions(exports);
+  add_txn_functions(exports);
+  add_watch_functions(exports);
+  add_lease_functions(exports);
+  add_keeping_functions(exports);
+  add_index_functions(exports);
+  add_group_functions(exports);
   add_api_functions(exports);
-  add("parseNodeId", parse_node_id);
-  add("verifySignature", verify_signature);
-  add("formatNodeId", format_node_id);
-  add("inspectTicket", inspect_ticket);
-  add("logPipe", log_pipe);
-  add("logToStderr", log_to_stderr);
-  add("limits", limits);
+  add_function(exports, "parseNodeId", parse_node_id);
+  add_function(exports, "verifySignature", verify_signature);
+  add_function(exports, "formatNodeId", format_node_id);
+  add_function(exports, "inspectTicket", inspect_ticket);
+  add_function(exports, "logPipe", log_pipe);
+  add_function(exports, "logToStderr", log_to_stderr);
+  add_function(exports, "limits", limits);
   exports.Set("version", aspen_version());
   return exports;
 }

@@ -14,10 +14,6 @@
 
 void add_api_functions(Napi::Object exports);
 
-inline void add_function(Napi::Object exports, const char* name, Napi::Value (*function)(Info)) {
-  exports.Set(name, Napi::Function::New(exports.Env(), function, name));
-}
-
 // Reads a call's arguments from left to right and keeps the first problem. Values live as long as this
 // object.
 class Inputs {

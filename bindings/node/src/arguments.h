@@ -14,6 +14,12 @@
 
 using Info = const Napi::CallbackInfo&;
 
+// `label` must outlive the function, which finds it in Info::Data().
+inline void add_function(Napi::Object exports, const char* name, Napi::Value (*function)(Info),
+                         const char* label = nullptr) {
+  exports.Set(name, Napi::Function::New(exports.Env(), function, name, const_cast<char*>(label)));
+}
+
 // Throws, in JavaScript, and gives what to return then.
 Napi::Value type_error(Napi::Env env, const char* message);
 
@@ -50,5 +56,12 @@ struct Call {
   }
   Napi::Value promise(Napi::Env env, Convert convert, const Instance::SubmitOn& submit) const {
     return Instance::of(env).promise_on(handle, tag, convert, submit);
+  }
+  // Starts `function(node, arguments..., queue, tag, op)`.
+  template <typename Function, typename... Values>
+  Napi::Value start(Napi::Env env, Convert convert, Function function, Values... arguments) const {
+    return promise(env, convert, [&](aspen_node_t* node, auto... completion) {
+      return function(node, arguments..., completion...);
+    });
   }
 };

@@ -6,4 +6,4 @@
 
 #include <napi.h>
 
-void add_batch_functions(Napi::Env env, Napi::Object exports);
+void add_batch_functions(Napi::Object exports);

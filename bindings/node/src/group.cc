@@ -2,7 +2,7 @@
 
 #include <aspen.h>
 
-#include "arguments.h"
+#include "c_call.h"
 #include "result.h"
 
 namespace {
@@ -61,72 +61,23 @@ Napi::Value open(Info info) {
   const MachinePtr* machine = get_machine(info[5]);
   if (!call || machine == nullptr) return type_error(info.Env(), "groupOpen: arguments");
   uint8_t found = get_flag(info[6]) ? 1 : 0;
-  return call->promise(
-      info.Env(), convert_nothing, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_group_open(node, group, (*machine)->machine, found, &call->options, queue, tag, op);
-      });
-}
-
-// groupClose(node, tag, timeoutNs, consistency, group)
-Napi::Value close(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "groupClose: arguments");
-  uint64_t group = get_uint64(info[4]);
-  return call->promise(info.Env(), convert_nothing,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_group_close(node, group, &call->options, queue, tag, op);
-                       });
-}
-
-// groupLeave(node, tag, timeoutNs, consistency, group)
-Napi::Value leave(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "groupLeave: arguments");
-  uint64_t group = get_uint64(info[4]);
-  return call->promise(info.Env(), convert_nothing,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_group_leave(node, group, &call->options, queue, tag, op);
-                       });
-}
-
-// groupPropose(node, tag, timeoutNs, consistency, group, command)
-Napi::Value propose(Info info) {
-  auto call = Call::from(info);
-  uint64_t group = get_uint64(info[4]);
-  auto command = get_bytes(info[5]);
-  if (!call || !command) return type_error(info.Env(), "groupPropose: arguments");
-  return call->promise(
-      info.Env(), convert_reply, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_group_propose(node, group, command->data, command->size, &call->options, queue, tag, op);
-      });
-}
-
-// groupQuery(node, tag, timeoutNs, consistency, group, question)
-Napi::Value query(Info info) {
-  auto call = Call::from(info);
-  uint64_t group = get_uint64(info[4]);
-  auto question = get_bytes(info[5]);
-  if (!call || !question) return type_error(info.Env(), "groupQuery: arguments");
-  return call->promise(
-      info.Env(), convert_reply, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_group_query(node, group, question->data, question->size, &call->options, queue, tag, op);
-      });
+  return call->start(info.Env(), convert_nothing, aspen_group_open, group, (*machine)->machine, found,
+                     &call->options);
 }
 
 }  // namespace
 
-void add_group_functions(Napi::Env env, Napi::Object exports) {
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("newMachine", new_machine);
-  add("machineNext", next);
-  add("machineAnswer", answer);
-  add("machineRefuse", refuse);
-  add("machineEnd", end);
-  add("groupOpen", open);
-  add("groupClose", close);
-  add("groupLeave", leave);
-  add("groupPropose", propose);
-  add("groupQuery", query);
+void add_group_functions(Napi::Object exports) {
+  add_function(exports, "newMachine", new_machine);
+  add_function(exports, "machineNext", next);
+  add_function(exports, "machineAnswer", answer);
+  add_function(exports, "machineRefuse", refuse);
+  add_function(exports, "machineEnd", end);
+  add_function(exports, "groupOpen", open);
+  add_call<aspen_group_close, convert_nothing, get_uint64>(exports, "groupClose");  // group
+  add_call<aspen_group_leave, convert_nothing, get_uint64>(exports, "groupLeave");  // group
+  // (group, command)
+  add_call<aspen_group_propose, convert_reply, get_uint64, get_bytes>(exports, "groupPropose");
+  // (group, question)
+  add_call<aspen_group_query, convert_reply, get_uint64, get_bytes>(exports, "groupQuery");
 }

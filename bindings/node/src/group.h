@@ -5,4 +5,4 @@
 
 #include <napi.h>
 
-void add_group_functions(Napi::Env env, Napi::Object exports);
+void add_group_functions(Napi::Object exports);

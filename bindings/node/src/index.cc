@@ -2,45 +2,10 @@
 
 #include <aspen.h>
 
-#include "arguments.h"
+#include "c_call.h"
 #include "result.h"
 
 namespace {
-
-// indexCreate(node, tag, timeoutNs, consistency, name, prefix, extractor)
-Napi::Value create(Info info) {
-  auto call = Call::from(info);
-  auto name = get_text(info[4]);
-  auto prefix = get_bytes(info[5]);
-  auto extractor = get_text(info[6]);
-  if (!call || !name || !prefix || !extractor) return type_error(info.Env(), "indexCreate: arguments");
-  return call->promise(info.Env(), convert_nothing,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_index_create(node, name->c_str(), prefix->data, prefix->size,
-                                                   extractor->c_str(), &call->options, queue, tag, op);
-                       });
-}
-
-// indexDrop(node, tag, timeoutNs, consistency, name)
-Napi::Value drop(Info info) {
-  auto call = Call::from(info);
-  auto name = get_text(info[4]);
-  if (!call || !name) return type_error(info.Env(), "indexDrop: arguments");
-  return call->promise(info.Env(), convert_nothing,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_index_drop(node, name->c_str(), &call->options, queue, tag, op);
-                       });
-}
-
-// indexList(node, tag, timeoutNs, consistency)
-Napi::Value list(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "indexList: arguments");
-  return call->promise(info.Env(), convert_text,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_index_list(node, &call->options, queue, tag, op);
-                       });
-}
 
 // indexScan(node, tag, timeoutNs, consistency, name, {value, start, end, continuation, limit, reverse,
 // keysOnly})
@@ -59,24 +24,7 @@ Napi::Value scan(Info info) {
   options.reverse = get_flag(object.Get("reverse")) ? 1 : 0;
   options.keys_only = get_flag(object.Get("keysOnly")) ? 1 : 0;
   options.timeout_ns = call->options.timeout_ns;
-  return call->promise(info.Env(), convert_scan,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_index_scan(node, name->c_str(), &options, queue, tag, op);
-                       });
-}
-
-// directoryOpen(node, tag, timeoutNs, consistency, path, how, layer)
-Napi::Value open(Info info) {
-  auto call = Call::from(info);
-  auto path = get_bytes(info[4]);
-  auto layer = get_bytes(info[6]);
-  if (!call || !path || !layer) return type_error(info.Env(), "directoryOpen: arguments");
-  auto how = static_cast<int32_t>(get_integer(info[5]));
-  return call->promise(info.Env(), convert_write,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_directory_open(node, path->data, path->size, how, layer->data,
-                                                     layer->size, &call->options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_scan, aspen_index_scan, name->c_str(), &options);
 }
 
 // directoryList(node, tag, timeoutNs, consistency, path, after or undefined)
@@ -85,49 +33,22 @@ Napi::Value list_directories(Info info) {
   auto path = get_bytes(info[4]);
   auto after = get_text(info[5]);
   if (!call || !path) return type_error(info.Env(), "directoryList: arguments");
-  return call->promise(
-      info.Env(), convert_listing, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_directory_list(node, path->data, path->size, after ? after->c_str() : nullptr, 0,
-                                    &call->options, queue, tag, op);
-      });
-}
-
-// directoryMove(node, tag, timeoutNs, consistency, from, to)
-Napi::Value move(Info info) {
-  auto call = Call::from(info);
-  auto from = get_bytes(info[4]);
-  auto to = get_bytes(info[5]);
-  if (!call || !from || !to) return type_error(info.Env(), "directoryMove: arguments");
-  return call->promise(info.Env(), convert_write,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_directory_move(node, from->data, from->size, to->data, to->size,
-                                                     &call->options, queue, tag, op);
-                       });
-}
-
-// directoryRemove(node, tag, timeoutNs, consistency, path)
-Napi::Value remove(Info info) {
-  auto call = Call::from(info);
-  auto path = get_bytes(info[4]);
-  if (!call || !path) return type_error(info.Env(), "directoryRemove: arguments");
-  return call->promise(
-      info.Env(), convert_write, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_directory_remove(node, path->data, path->size, &call->options, queue, tag, op);
-      });
+  return call->start(info.Env(), convert_listing, aspen_directory_list, path->data, path->size,
+                     after ? after->c_str() : nullptr, 0, &call->options);
 }
 
 }  // namespace
 
-void add_index_functions(Napi::Env env, Napi::Object exports) {
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("indexCreate", create);
-  add("indexDrop", drop);
-  add("indexList", list);
-  add("indexScan", scan);
-  add("directoryOpen", open);
-  add("directoryList", list_directories);
-  add("directoryMove", move);
-  add("directoryRemove", remove);
+void add_index_functions(Napi::Object exports) {
+  // (name, prefix, extractor)
+  add_call<aspen_index_create, convert_nothing, get_text, get_bytes, get_text>(exports, "indexCreate");
+  add_call<aspen_index_drop, convert_nothing, get_text>(exports, "indexDrop");  // name
+  add_call<aspen_index_list, convert_text>(exports, "indexList");
+  add_function(exports, "indexScan", scan);
+  // (path, how, layer)
+  add_call<aspen_directory_open, convert_write, get_bytes, get_integer, get_bytes>(exports, "directoryOpen");
+  add_function(exports, "directoryList", list_directories);
+  // (from, to)
+  add_call<aspen_directory_move, convert_write, get_bytes, get_bytes>(exports, "directoryMove");
+  add_call<aspen_directory_remove, convert_write, get_bytes>(exports, "directoryRemove");  // path
 }

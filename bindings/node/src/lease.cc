@@ -2,79 +2,10 @@
 
 #include <aspen.h>
 
-#include "arguments.h"
+#include "c_call.h"
 #include "result.h"
 
 namespace {
-
-// leaseGrant(node, tag, timeoutNs, consistency, ttlNs)
-Napi::Value grant(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "leaseGrant: arguments");
-  int64_t ttl_ns = get_integer(info[4]);
-  return call->promise(info.Env(), convert_leases,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_lease_grant(node, ttl_ns, &call->options, queue, tag, op);
-                       });
-}
-
-// leaseRevoke(node, tag, timeoutNs, consistency, lease)
-Napi::Value revoke(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "leaseRevoke: arguments");
-  uint64_t lease = get_uint64(info[4]);
-  return call->promise(info.Env(), convert_leases,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_lease_revoke(node, lease, &call->options, queue, tag, op);
-                       });
-}
-
-// leaseKeepAlive(node, tag, timeoutNs, consistency, lease)
-Napi::Value keep_alive(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "leaseKeepAlive: arguments");
-  uint64_t lease = get_uint64(info[4]);
-  return call->promise(info.Env(), convert_leases,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_lease_keep_alive(node, lease, &call->options, queue, tag, op);
-                       });
-}
-
-// leaseAttach(node, tag, timeoutNs, consistency, lease, key)
-Napi::Value attach(Info info) {
-  auto call = Call::from(info);
-  uint64_t lease = get_uint64(info[4]);
-  auto key = get_bytes(info[5]);
-  if (!call || !key) return type_error(info.Env(), "leaseAttach: arguments");
-  return call->promise(
-      info.Env(), convert_write, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_lease_attach(node, lease, key->data, key->size, &call->options, queue, tag, op);
-      });
-}
-
-// leaseInfo(node, tag, timeoutNs, consistency, lease, continuation)
-Napi::Value info_of(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "leaseInfo: arguments");
-  uint64_t lease = get_uint64(info[4]);
-  auto continuation = get_bytes(info[5]);
-  return call->promise(
-      info.Env(), convert_leases, [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-        return aspen_lease_info(node, lease, continuation ? continuation->data : nullptr,
-                                continuation ? continuation->size : 0, &call->options, queue, tag, op);
-      });
-}
-
-// leaseList(node, tag, timeoutNs, consistency, after)
-Napi::Value list(Info info) {
-  auto call = Call::from(info);
-  if (!call) return type_error(info.Env(), "leaseList: arguments");
-  uint64_t after = get_uint64(info[4]);
-  return call->promise(info.Env(), convert_leases,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_lease_list(node, after, &call->options, queue, tag, op);
-                       });
-}
 
 // leaseKeep(node, tag, timeoutNs, consistency, lease): settles when the keeping ends
 Napi::Value keep(Info info) {
@@ -98,16 +29,15 @@ Napi::Value drop_keep(Info info) {
 
 }  // namespace
 
-void add_lease_functions(Napi::Env env, Napi::Object exports) {
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("leaseGrant", grant);
-  add("leaseRevoke", revoke);
-  add("leaseKeepAlive", keep_alive);
-  add("leaseAttach", attach);
-  add("leaseInfo", info_of);
-  add("leaseList", list);
-  add("leaseKeep", keep);
-  add("leaseDropKeep", drop_keep);
+void add_lease_functions(Napi::Object exports) {
+  add_call<aspen_lease_grant, convert_leases, get_integer>(exports, "leaseGrant");          // ttlNs
+  add_call<aspen_lease_revoke, convert_leases, get_uint64>(exports, "leaseRevoke");         // lease
+  add_call<aspen_lease_keep_alive, convert_leases, get_uint64>(exports, "leaseKeepAlive");  // lease
+  // (lease, key)
+  add_call<aspen_lease_attach, convert_write, get_uint64, get_bytes>(exports, "leaseAttach");
+  // (lease, continuation)
+  add_call<aspen_lease_info, convert_leases, get_uint64, get_bytes_or_null>(exports, "leaseInfo");
+  add_call<aspen_lease_list, convert_leases, get_uint64>(exports, "leaseList");  // after
+  add_function(exports, "leaseKeep", keep);
+  add_function(exports, "leaseDropKeep", drop_keep);
 }

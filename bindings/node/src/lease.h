@@ -3,4 +3,4 @@
 
 #include <napi.h>
 
-void add_lease_functions(Napi::Env env, Napi::Object exports);
+void add_lease_functions(Napi::Object exports);

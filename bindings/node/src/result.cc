@@ -25,15 +25,29 @@ Napi::Value number(Napi::Env env, uint64_t value) {
   return Napi::Number::New(env, static_cast<double>(value));
 }
 
+Napi::Value flag(Napi::Env env, bool value) {
+  return Napi::Boolean::New(env, value);
+}
+
+using Values = std::initializer_list<Napi::Value>;
+
+// Sets elements of `flat`, from this one on.
+void set_values(Napi::Array& flat, size_t first, Values values) {
+  for (const Napi::Value& value : values) flat[static_cast<uint32_t>(first++)] = value;
+}
+
+Napi::Array array_of(Napi::Env env, Values values) {
+  Napi::Array array = Napi::Array::New(env, values.size());
+  set_values(array, 0, values);
+  return array;
+}
+
 // Six elements of `flat`, from this one on.
 void set_entry(Napi::Env env, Napi::Array& flat, size_t first, const aspen_entry_t& entry, uint64_t lease) {
-  auto at = static_cast<uint32_t>(first);
-  flat[at] = bytes(env, entry.key, entry.key_size);
-  flat[at + 1] = bytes(env, entry.value, entry.value_size);
-  flat[at + 2] = bigint(env, entry.create_revision);
-  flat[at + 3] = bigint(env, entry.mod_revision);
-  flat[at + 4] = bigint(env, entry.version);
-  flat[at + 5] = bigint(env, lease);
+  set_values(flat, first,
+             {bytes(env, entry.key, entry.key_size), bytes(env, entry.value, entry.value_size),
+              bigint(env, entry.create_revision), bigint(env, entry.mod_revision), bigint(env, entry.version),
+              bigint(env, lease)});
 }
 
 Napi::Value convert_results(Napi::Env env, aspen_op_t* op) {
@@ -43,14 +57,11 @@ Napi::Value convert_results(Napi::Env env, aspen_op_t* op) {
   for (size_t i = 0; i < count && aspen_op_result(op, i, &result) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);  // a transaction has more results than a scope should hold handles
     // A result has one of the flags, by its kind.
-    bool flag = result.existed != 0 || result.succeeded != 0 || result.more != 0;
-    auto at = static_cast<uint32_t>(6 * i);
-    flat[at] = number(env, static_cast<uint64_t>(result.kind));
-    flat[at + 1] = Napi::Boolean::New(env, flag);
-    flat[at + 2] = bigint(env, result.previous_revision);
-    flat[at + 3] = number(env, result.count);
-    flat[at + 4] = number(env, result.entry_begin);
-    flat[at + 5] = number(env, result.entry_end);
+    bool is_set = result.existed != 0 || result.succeeded != 0 || result.more != 0;
+    set_values(flat, 6 * i,
+               {number(env, static_cast<uint64_t>(result.kind)), flag(env, is_set),
+                bigint(env, result.previous_revision), number(env, result.count),
+                number(env, result.entry_begin), number(env, result.entry_end)});
   }
   return flat;
 }
@@ -109,15 +120,12 @@ Napi::Value convert_commit(Napi::Env env, aspen_op_t* op) {
   aspen_conflict_t conflict;
   for (size_t i = 0; i < count && aspen_op_conflict(op, i, &conflict) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);
-    auto at = static_cast<uint32_t>(2 * i);
-    conflicts[at] = bytes(env, conflict.start, conflict.start_size);
-    conflicts[at + 1] = bytes(env, conflict.end, conflict.end_size);
+    set_values(
+        conflicts, 2 * i,
+        {bytes(env, conflict.start, conflict.start_size), bytes(env, conflict.end, conflict.end_size)});
   }
-  Napi::Array commit = Napi::Array::New(env, 3);
-  commit[0u] = Napi::Boolean::New(env, aspen_op_succeeded(op) != 0);
-  commit[1u] = bigint(env, aspen_op_revision(op));
-  commit[2u] = conflicts;
-  return commit;
+  return array_of(env,
+                  {flag(env, aspen_op_succeeded(op) != 0), bigint(env, aspen_op_revision(op)), conflicts});
 }
 
 Napi::Value convert_revision(Napi::Env env, aspen_op_t* op) {
@@ -136,21 +144,15 @@ Napi::Value convert_entries(Napi::Env env, aspen_op_t* op) {
 }
 
 Napi::Value convert_write(Napi::Env env, aspen_op_t* op) {
-  Napi::Array write = Napi::Array::New(env, 5);
-  write[0u] = bigint(env, aspen_op_revision(op));
-  write[1u] = Napi::Boolean::New(env, aspen_op_succeeded(op) != 0);
-  write[2u] = Napi::Number::New(env, static_cast<double>(aspen_op_failed_condition(op)));
-  write[3u] = convert_entries(env, op);
-  write[4u] = convert_results(env, op);
-  return write;
+  return array_of(env, {bigint(env, aspen_op_revision(op)), flag(env, aspen_op_succeeded(op) != 0),
+                        Napi::Number::New(env, static_cast<double>(aspen_op_failed_condition(op))),
+                        convert_entries(env, op), convert_results(env, op)});
 }
 
 Napi::Value convert_watch(Napi::Env env, aspen_op_t* op) {
-  Napi::Array opened = Napi::Array::New(env, 2);
-  opened[0u] = Napi::External<aspen_watch_t>::New(
-      env, aspen_op_take_watch(op), [](Napi::Env, aspen_watch_t* watch) { aspen_watch_free(watch); });
-  opened[1u] = bigint(env, aspen_op_revision(op));
-  return opened;
+  const auto watch = Napi::External<aspen_watch_t>::New(
+      env, aspen_op_take_watch(op), [](Napi::Env, aspen_watch_t* taken) { aspen_watch_free(taken); });
+  return array_of(env, {watch, bigint(env, aspen_op_revision(op))});
 }
 
 Napi::Value convert_events(Napi::Env env, aspen_op_t* op) {
@@ -169,10 +171,7 @@ Napi::Value convert_events(Napi::Env env, aspen_op_t* op) {
     set_entry(env, previous, 0, event.previous, 0);
     flat[at + 8] = previous;
   }
-  Napi::Array told = Napi::Array::New(env, 2);
-  told[0u] = bigint(env, aspen_op_revision(op));
-  told[1u] = flat;
-  return told;
+  return array_of(env, {bigint(env, aspen_op_revision(op)), flat});
 }
 
 Napi::Value convert_leases(Napi::Env env, aspen_op_t* op) {
@@ -181,17 +180,11 @@ Napi::Value convert_leases(Napi::Env env, aspen_op_t* op) {
   aspen_lease_t lease;
   for (size_t i = 0; i < count && aspen_op_lease_at(op, i, &lease) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);
-    auto at = static_cast<uint32_t>(4 * i);
-    flat[at] = bigint(env, lease.lease);
-    flat[at + 1] = number(env, static_cast<uint64_t>(lease.ttl_ns));
-    flat[at + 2] = number(env, static_cast<uint64_t>(lease.remaining_ns));
-    flat[at + 3] = number(env, lease.keys);
+    set_values(flat, 4 * i,
+               {bigint(env, lease.lease), number(env, static_cast<uint64_t>(lease.ttl_ns)),
+                number(env, static_cast<uint64_t>(lease.remaining_ns)), number(env, lease.keys)});
   }
-  Napi::Array page = Napi::Array::New(env, 3);
-  page[0u] = flat;
-  page[1u] = convert_page(env, op);
-  page[2u] = Napi::Boolean::New(env, aspen_op_more(op) != 0);
-  return page;
+  return array_of(env, {flat, convert_page(env, op), flag(env, aspen_op_more(op) != 0)});
 }
 
 Napi::Value convert_jobs(Napi::Env env, aspen_op_t* op) {
@@ -200,11 +193,9 @@ Napi::Value convert_jobs(Napi::Env env, aspen_op_t* op) {
   aspen_job_t job;
   for (size_t i = 0; i < count && aspen_op_job(op, i, &job) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);
-    auto at = static_cast<uint32_t>(4 * i);
-    flat[at] = number(env, static_cast<uint64_t>(job.kind));
-    flat[at + 1] = bigint(env, job.index);
-    flat[at + 2] = Napi::BigInt::New(env, job.time_unix_ns);
-    flat[at + 3] = bytes(env, job.data, job.data_size);
+    set_values(flat, 4 * i,
+               {number(env, static_cast<uint64_t>(job.kind)), bigint(env, job.index),
+                Napi::BigInt::New(env, job.time_unix_ns), bytes(env, job.data, job.data_size)});
   }
   return flat;
 }
@@ -215,13 +206,10 @@ Napi::Value convert_quotas(Napi::Env env, aspen_op_t* op) {
   aspen_quota_t quota;
   for (size_t i = 0; i < count && aspen_op_quota(op, i, &quota) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);
-    auto at = static_cast<uint32_t>(6 * i);
-    flat[at] = bytes(env, quota.prefix, quota.prefix_size);
-    flat[at + 1] = number(env, quota.bytes_max);
-    flat[at + 2] = number(env, quota.keys_max);
-    flat[at + 3] = number(env, quota.bytes);
-    flat[at + 4] = number(env, quota.keys);
-    flat[at + 5] = Napi::Boolean::New(env, aspen_op_quota_counting(op, i) != 0);
+    set_values(flat, 6 * i,
+               {bytes(env, quota.prefix, quota.prefix_size), number(env, quota.bytes_max),
+                number(env, quota.keys_max), number(env, quota.bytes), number(env, quota.keys),
+                flag(env, aspen_op_quota_counting(op, i) != 0)});
   }
   return flat;
 }
@@ -235,17 +223,11 @@ Napi::Value convert_scan(Napi::Env env, aspen_op_t* op) {
     const uint8_t* data = aspen_op_index_value(op, i, &size);
     values[static_cast<uint32_t>(i)] = bytes(env, data, size);
   }
-  Napi::Array page = Napi::Array::New(env, 2);
-  page[0u] = values;
-  page[1u] = convert_page(env, op);
-  return page;
+  return array_of(env, {values, convert_page(env, op)});
 }
 
 Napi::Value convert_listing(Napi::Env env, aspen_op_t* op) {
-  Napi::Array page = Napi::Array::New(env, 2);
-  page[0u] = convert_entries(env, op);
-  page[1u] = Napi::Boolean::New(env, aspen_op_more(op) != 0);
-  return page;
+  return array_of(env, {convert_entries(env, op), flag(env, aspen_op_more(op) != 0)});
 }
 
 Napi::Value convert_page(Napi::Env env, aspen_op_t* op) {

@@ -2,7 +2,7 @@
 
 #include <aspen.h>
 
-#include "arguments.h"
+#include "c_call.h"
 #include "result.h"
 
 namespace {
@@ -34,11 +34,8 @@ Napi::Value branch(Info info) {
   if (!call || !prefix || (parent == nullptr && !info[4].IsUndefined())) {
     return type_error(info.Env(), "branch: arguments");
   }
-  return call->promise(info.Env(), convert_txn,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_txn_branch(node, parent != nullptr ? parent->txn : nullptr,
-                                                 prefix->data, prefix->size, &call->options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_txn, aspen_txn_branch, parent != nullptr ? parent->txn : nullptr,
+                     prefix->data, prefix->size, &call->options);
 }
 
 // discard(draft)
@@ -96,44 +93,16 @@ Napi::Value changed(Info info, Draft* draft, int32_t status, size_t bytes) {
   return info.Env().Undefined();
 }
 
-// txnPut(draft, key, value, lease)
-Napi::Value put(Info info) {
-  Draft* draft = get_draft(info[0]);
-  auto key = get_bytes(info[1]);
-  auto value = get_bytes(info[2]);
-  if (draft == nullptr || !key || !value) return type_error(info.Env(), "put: arguments");
-  int32_t status =
-      aspen_txn_put(draft->txn, key->data, key->size, value->data, value->size, get_uint64(info[3]));
-  return changed(info, draft, status, key->size + value->size);
-}
-
-// txnDelete(draft, key)
-Napi::Value remove(Info info) {
-  Draft* draft = get_draft(info[0]);
-  auto key = get_bytes(info[1]);
-  if (draft == nullptr || !key) return type_error(info.Env(), "delete: arguments");
-  return changed(info, draft, aspen_txn_delete(draft->txn, key->data, key->size), key->size);
-}
-
-// txnEnqueue(txn, queue, data, delayNs, key, dedupId)
-Napi::Value enqueue(Info info) {
-  Draft* draft = get_draft(info[0]);
-  const auto data = get_bytes(info[2]);
-  const auto queue = get_text(info[1]), key = get_text(info[4]), dedup_id = get_text(info[5]);
-  if (draft == nullptr || !queue || !data || !key || !dedup_id)
-    return type_error(info.Env(), "enqueue: arguments");
-  const int32_t status = aspen_txn_enqueue(draft->txn, queue->c_str(), data->data, data->size,
-                                           get_integer(info[3]), key->c_str(), dedup_id->c_str());
-  return changed(info, draft, status, data->size);
-}
-
-// txnAck(txn, queue, receipt)
-Napi::Value ack(Info info) {
-  Draft* draft = get_draft(info[0]);
-  const auto queue = get_text(info[1]), receipt = get_text(info[2]);
-  if (draft == nullptr || !queue || !receipt) return type_error(info.Env(), "ack: arguments");
-  const int32_t status = aspen_txn_ack(draft->txn, queue->c_str(), receipt->c_str());
-  return changed(info, draft, status, receipt->size());
+// Adds name(draft, arguments...), which calls `Function(txn, arguments...)`.
+template <auto Function, auto... Readers>
+void add_change(Napi::Object exports, const char* name, const char* label) {
+  const auto change = [](Info info) {
+    Draft* draft = get_draft(info[0]);
+    const Arguments<Readers...> arguments(info, 1);
+    if (draft == nullptr || !arguments.valid()) return bad_arguments(info);
+    return changed(info, draft, arguments.pass(Function, draft->txn), arguments.bytes());
+  };
+  add_function(exports, name, change, label);
 }
 
 // txnPin(txn, digest, name, ttlNs, remove)
@@ -147,41 +116,24 @@ Napi::Value pin(Info info) {
   return changed(info, draft, status, digest->size() + name->size());
 }
 
-// txnFence(draft, name, token)
-Napi::Value fence(Info info) {
-  Draft* draft = get_draft(info[0]);
-  const auto name = get_text(info[1]);
-  if (draft == nullptr || !name) return type_error(info.Env(), "fence: arguments");
-  return changed(info, draft, aspen_txn_fence(draft->txn, name->c_str(), get_uint64(info[2])), name->size());
-}
-
-// txnDeleteRange(draft, start, end)
-Napi::Value remove_range(Info info) {
-  Draft* draft = get_draft(info[0]);
-  auto start = get_bytes(info[1]);
-  auto end = get_bytes(info[2]);
-  if (draft == nullptr || !start || !end) return type_error(info.Env(), "deleteRange: arguments");
-  int32_t status = aspen_txn_delete_range(draft->txn, start->data, start->size, end->data, end->size);
-  return changed(info, draft, status, start->size + end->size);
-}
-
 }  // namespace
 
-void add_txn_functions(Napi::Env env, Napi::Object exports) {
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("newTransaction", new_transaction);
-  add("branch", branch);
-  add("discard", discard);
-  add("txnGet", get);
-  add("txnRange", range);
-  add("txnCommit", commit);
-  add("txnPut", put);
-  add("txnDelete", remove);
-  add("txnEnqueue", enqueue);
-  add("txnAck", ack);
-  add("txnPin", pin);
-  add("txnFence", fence);
-  add("txnDeleteRange", remove_range);
+void add_txn_functions(Napi::Object exports) {
+  add_function(exports, "newTransaction", new_transaction);
+  add_function(exports, "branch", branch);
+  add_function(exports, "discard", discard);
+  add_function(exports, "txnGet", get);
+  add_function(exports, "txnRange", range);
+  add_function(exports, "txnCommit", commit);
+  // (key, value, lease)
+  add_change<aspen_txn_put, get_bytes, get_bytes, get_uint64>(exports, "txnPut", "put");
+  add_change<aspen_txn_delete, get_bytes>(exports, "txnDelete", "delete");  // key
+  // (queue, data, delayNs, key, dedupId)
+  add_change<aspen_txn_enqueue, get_text, get_bytes, get_integer, get_text, get_text>(exports, "txnEnqueue",
+                                                                                      "enqueue");
+  add_change<aspen_txn_ack, get_text, get_text>(exports, "txnAck", "ack");  // queue, receipt
+  add_function(exports, "txnPin", pin);
+  add_change<aspen_txn_fence, get_text, get_uint64>(exports, "txnFence", "fence");  // name, token
+  // (start, end)
+  add_change<aspen_txn_delete_range, get_bytes, get_bytes>(exports, "txnDeleteRange", "deleteRange");
 }

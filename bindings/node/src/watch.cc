@@ -30,10 +30,7 @@ Napi::Value open(Info info) {
   options.progress_ns = get_integer(object.Get("progressNs"));
   options.buffer_bytes = static_cast<uint64_t>(get_integer(object.Get("bufferBytes")));
   options.timeout_ns = call->options.timeout_ns;
-  return call->promise(info.Env(), convert_watch,
-                       [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-                         return aspen_watch_open(node, &options, queue, tag, op);
-                       });
+  return call->start(info.Env(), convert_watch, aspen_watch_open, &options);
 }
 
 // watchNext(watch, tag)
@@ -55,11 +52,8 @@ Napi::Value close(Info info) {
 
 }  // namespace
 
-void add_watch_functions(Napi::Env env, Napi::Object exports) {
-  auto add = [&](const char* name, Napi::Value (*function)(Info)) {
-    exports.Set(name, Napi::Function::New(env, function, name));
-  };
-  add("watch", open);
-  add("watchNext", next);
-  add("watchClose", close);
+void add_watch_functions(Napi::Object exports) {
+  add_function(exports, "watch", open);
+  add_function(exports, "watchNext", next);
+  add_function(exports, "watchClose", close);
 }

@@ -3,4 +3,4 @@
 
 #include <napi.h>
 
-void add_watch_functions(Napi::Env env, Napi::Object exports);
+void add_watch_functions(Napi::Object exports);
