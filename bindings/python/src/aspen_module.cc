@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "api.h"
+#include "c_call.h"
 #include "gil.h"
 #include "index.h"
 #include "keeping.h"
@@ -102,68 +103,80 @@ py::class_<Op> bind_op(py::module_& module) {
   return op;
 }
 
+// Starts `function(values..., options, queue, tag, op)`, given CallOptions or RangeOptions.
+Op start_with(const char* name, auto function, const auto& options, Completion to, const auto&... values) {
+  const auto converted = c_options(options);
+  return start_op(name, function, to, values..., &converted);
+}
+
 void bind_kv(py::class_<Node>& node) {
   node.def("get", [](Node& n, const py::bytes& key, uint64_t revision, int32_t consistency,
                      int64_t staleness_ns, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.get(key,
-                 {.timeout_ns = timeout_ns,
-                  .consistency = consistency,
-                  .staleness_ns = staleness_ns,
-                  .revision = revision},
-                 {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_get),
+                      CallOptions{.timeout_ns = timeout_ns,
+                                  .consistency = consistency,
+                                  .staleness_ns = staleness_ns,
+                                  .revision = revision},
+                      {queue, tag}, n, key);
   });
   node.def("put", [](Node& n, const py::bytes& key, const py::bytes& value, uint64_t lease, bool previous,
                      const Fence& fence, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.put(key, value,
-                 {.timeout_ns = timeout_ns, .lease = lease, .previous = previous, .fence = &fence},
-                 {queue, tag});
+    return start_with(
+        C_FUNCTION(aspen_kv_put),
+        CallOptions{.timeout_ns = timeout_ns, .lease = lease, .previous = previous, .fence = &fence},
+        {queue, tag}, n, key, value);
   });
   node.def("delete", [](Node& n, const py::bytes& key, bool previous, const Fence& fence, int64_t timeout_ns,
                         OptionalQueue queue, uint64_t tag) {
-    return n.remove(key, {.timeout_ns = timeout_ns, .previous = previous, .fence = &fence}, {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_delete),
+                      CallOptions{.timeout_ns = timeout_ns, .previous = previous, .fence = &fence},
+                      {queue, tag}, n, key);
   });
   node.def("cas", [](Node& n, const py::bytes& key, int32_t comparison, const py::bytes& expected,
                      uint64_t revision, const py::bytes& value, uint64_t lease, const Fence& fence,
                      int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.cas(key, comparison, expected, revision, value,
-                 {.timeout_ns = timeout_ns, .lease = lease, .fence = &fence}, {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_cas),
+                      CallOptions{.timeout_ns = timeout_ns, .lease = lease, .fence = &fence}, {queue, tag}, n,
+                      key, comparison, expected, revision, value);
   });
   node.def("range", [](Node& n, OptionalBytes prefix, OptionalBytes start, OptionalBytes end,
                        OptionalBytes continuation, uint64_t limit, bool reverse, bool keys_only,
                        uint64_t revision, int32_t consistency, int64_t staleness_ns, int64_t timeout_ns,
                        OptionalQueue queue, uint64_t tag) {
-    return n.range({std::move(prefix),
-                    std::move(start),
-                    std::move(end),
-                    std::move(continuation),
-                    limit,
-                    reverse,
-                    keys_only,
-                    {.timeout_ns = timeout_ns,
-                     .consistency = consistency,
-                     .staleness_ns = staleness_ns,
-                     .revision = revision}},
-                   {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_range),
+                      RangeOptions{std::move(prefix),
+                                   std::move(start),
+                                   std::move(end),
+                                   std::move(continuation),
+                                   limit,
+                                   reverse,
+                                   keys_only,
+                                   {.timeout_ns = timeout_ns,
+                                    .consistency = consistency,
+                                    .staleness_ns = staleness_ns,
+                                    .revision = revision}},
+                      {queue, tag}, n);
   });
   node.def("delete_range", [](Node& n, const py::bytes& start, const py::bytes& end, const Fence& fence,
                               int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-    return n.remove_range(start, end, {.timeout_ns = timeout_ns, .fence = &fence}, {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_delete_range),
+                      CallOptions{.timeout_ns = timeout_ns, .fence = &fence}, {queue, tag}, n, start, end);
   });
   node.def("apply", [](Node& n, const Batch& batch, const Fence& fence, int64_t timeout_ns,
                        OptionalQueue queue, uint64_t tag) {
-    return n.apply(batch, {.timeout_ns = timeout_ns, .fence = &fence}, {queue, tag});
+    return start_with(C_FUNCTION(aspen_kv_apply), CallOptions{.timeout_ns = timeout_ns, .fence = &fence},
+                      {queue, tag}, n, batch);
   });
   node.def("transaction", &Node::transaction);
   node.def("branch",
-           [](Node& n, const Txn* parent, const py::bytes& prefix, int64_t timeout_ns, OptionalQueue queue,
-              uint64_t tag) { return n.branch(parent, prefix, timeout_ns, {queue, tag}); });
+           operation<Node, const Txn*, py::bytes>(C_FUNCTION(aspen_txn_branch)));  // None: of the store
 }
 
 void bind_batch(py::module_& module) {
   py::class_<Batch>(module, "Batch")
       .def(py::init<>())
-      .def("put", &Batch::put)
-      .def("attach", &Batch::attach)
+      .def("put", immediate<Batch, py::bytes, py::bytes, uint64_t, bool>(C_FUNCTION(aspen_batch_put_with)))
+      .def("attach", immediate<Batch, py::bytes, uint64_t>(C_FUNCTION(aspen_batch_attach)))
       .def("enqueue",
            [](Batch& batch, const char* queue, std::string_view data, int64_t delay_ns, const char* key,
               const char* dedup_id) {
@@ -175,9 +188,9 @@ void bind_batch(py::module_& module) {
                      int64_t ttl_ns) { aspen_batch_pin(batch.handle(), digest, name, ttl_ns); })
       .def("unpin", [](Batch& batch, const char* digest,
                        const char* name) { aspen_batch_unpin(batch.handle(), digest, name); })
-      .def("delete", &Batch::remove)
-      .def("delete_range", &Batch::remove_range)
-      .def("get", &Batch::get)
+      .def("delete", immediate<Batch, py::bytes, bool>(C_FUNCTION(aspen_batch_delete_with)))
+      .def("delete_range", immediate<Batch, py::bytes, py::bytes, bool>(C_FUNCTION(aspen_batch_delete_range)))
+      .def("get", immediate<Batch, py::bytes>(C_FUNCTION(aspen_batch_get)))
       .def("range",
            [](Batch& batch, OptionalBytes prefix, OptionalBytes start, OptionalBytes end, uint64_t limit,
               bool reverse, bool keys_only) {
@@ -190,80 +203,63 @@ void bind_batch(py::module_& module) {
                           .keys_only = keys_only,
                           .call = {}});
            })
-      .def("check", &Batch::check)
+      .def("check", immediate<Batch, py::bytes, int32_t, py::bytes, uint64_t>(C_FUNCTION(aspen_batch_check)))
       .def("compare",
            [](Batch& batch, int32_t target, int32_t relation, py::bytes key, OptionalBytes end,
               py::bytes value, uint64_t number) {
              batch.compare({target, relation, std::move(key), std::move(end), std::move(value), number});
            })
-      .def("otherwise", &Batch::otherwise)
-      .def("begin", &Batch::begin)
-      .def("end", &Batch::end);
+      .def("otherwise", immediate<Batch>(C_FUNCTION(aspen_batch_else)))
+      .def("begin", immediate<Batch>(C_FUNCTION(aspen_batch_begin)))
+      .def("end", immediate<Batch>(C_FUNCTION(aspen_batch_end)));
 }
 
-using Change = std::optional<std::pair<int32_t, std::string>>;
-
-Change changed(std::optional<Txn::Refused> refused) {
-  if (!refused) return std::nullopt;
-  return std::pair(refused->status, std::move(refused->message));
+// A method that changes a transaction. It returns None, or the status and message of the refusal.
+template <typename... Arguments>
+auto txn_change(auto function) {
+  return [=](Txn& txn, const Arguments&... arguments) -> std::optional<std::pair<int32_t, std::string>> {
+    const int32_t status = call_c(function, txn, arguments...);
+    if (status == ASPEN_OK) return std::nullopt;
+    return std::pair(status, std::string(aspen_txn_message(txn.handle())));
+  };
 }
 
 void bind_txn(py::module_& module) {
   py::class_<Txn>(module, "Txn")
-      .def("reset", &Txn::reset)
-      .def("get", [](Txn& txn, const py::bytes& key, int64_t timeout_ns, OptionalQueue queue,
-                     uint64_t tag) { return txn.get(key, timeout_ns, {queue, tag}); })
+      .def("reset", immediate<Txn>(C_FUNCTION(aspen_txn_reset)))
+      .def("get", operation<Txn, py::bytes>(C_FUNCTION(aspen_txn_get)))
       .def("range",
            [](Txn& txn, OptionalBytes prefix, OptionalBytes start, OptionalBytes end,
               OptionalBytes continuation, uint64_t limit, bool reverse, bool keys_only, int64_t timeout_ns,
               OptionalQueue queue, uint64_t tag) {
-             return txn.range({std::move(prefix),
-                               std::move(start),
-                               std::move(end),
-                               std::move(continuation),
-                               limit,
-                               reverse,
-                               keys_only,
-                               {.timeout_ns = timeout_ns}},
-                              {queue, tag});
+             return start_with(C_FUNCTION(aspen_txn_range),
+                               RangeOptions{std::move(prefix),
+                                            std::move(start),
+                                            std::move(end),
+                                            std::move(continuation),
+                                            limit,
+                                            reverse,
+                                            keys_only,
+                                            {.timeout_ns = timeout_ns}},
+                               {queue, tag}, txn);
            })
-      .def("put", [](Txn& txn, const py::bytes& key, const py::bytes& value,
-                     uint64_t lease) { return changed(txn.put(key, value, lease)); })
-      .def("delete", [](Txn& txn, const py::bytes& key) { return changed(txn.remove(key)); })
-      .def("delete_range", [](Txn& txn, const py::bytes& start,
-                              const py::bytes& end) { return changed(txn.remove_range(start, end)); })
-      .def("fence",
-           [](Txn& txn, const std::string& name, uint64_t token) {
-             return changed(txn.changed(aspen_txn_fence(txn.handle(), name.c_str(), token)));
-           })
+      .def("put", txn_change<py::bytes, py::bytes, uint64_t>(aspen_txn_put))
+      .def("delete", txn_change<py::bytes>(aspen_txn_delete))
+      .def("delete_range", txn_change<py::bytes, py::bytes>(aspen_txn_delete_range))
+      .def("fence", txn_change<std::string, uint64_t>(aspen_txn_fence))
       .def("enqueue",
-           [](Txn& txn, const char* queue, std::string_view data, int64_t delay_ns, const char* key,
-              const char* dedup_id) {
-             return changed(txn.changed(
-                 aspen_txn_enqueue(txn.handle(), queue, data.data(), data.size(), delay_ns, key, dedup_id)));
-           })
-      .def("ack",
-           [](Txn& txn, const char* queue, const char* receipt) {
-             return changed(txn.changed(aspen_txn_ack(txn.handle(), queue, receipt)));
-           })
-      .def("pin",
-           [](Txn& txn, const char* digest, const char* name, int64_t ttl_ns) {
-             return changed(txn.changed(aspen_txn_pin(txn.handle(), digest, name, ttl_ns)));
-           })
-      .def("unpin",
-           [](Txn& txn, const char* digest, const char* name) {
-             return changed(txn.changed(aspen_txn_unpin(txn.handle(), digest, name)));
-           })
-      .def("commit", [](Txn& txn, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-        return txn.commit(timeout_ns, {queue, tag});
-      });
+           txn_change<const char*, std::string_view, int64_t, const char*, const char*>(aspen_txn_enqueue))
+      .def("ack", txn_change<const char*, const char*>(aspen_txn_ack))
+      .def("pin", txn_change<const char*, const char*, int64_t>(aspen_txn_pin))
+      .def("unpin", txn_change<const char*, const char*>(aspen_txn_unpin))
+      .def("commit", operation<Txn>(C_FUNCTION(aspen_txn_commit)));
 }
 
 py::class_<Node> bind_node(py::module_& module) {
   py::class_<Node> node(module, "Node");
   node.def_property_readonly("id", &Node::id)
       .def_property_readonly("address", &Node::address)
-      .def("close", [](Node& n, OptionalQueue queue, uint64_t tag) { return n.close({queue, tag}); })
+      .def("close", plain_operation<Node>(C_FUNCTION(aspen_node_close)))
       .def("ticket",
            [](Node& n, uint32_t roles, int64_t valid_ns, const py::bytes& prefix,
               const std::optional<std::vector<std::string>>& allow,
@@ -271,9 +267,7 @@ py::class_<Node> bind_node(py::module_& module) {
               uint64_t tag) {
              return n.ticket({roles, valid_ns, prefix, allow, tags, timeout_ns}, {queue, tag});
            })
-      .def("status", [](Node& n, int64_t timeout_ns, OptionalQueue queue, uint64_t tag) {
-        return n.status(timeout_ns, {queue, tag});
-      });
+      .def("status", plain_operation<Node, int64_t>(C_FUNCTION(aspen_node_status)));
   bind_kv(node);
 
   py::class_<NodeOptions>(module, "NodeOptions")

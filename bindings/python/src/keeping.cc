@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "c_values.h"
+#include "c_call.h"
 
 namespace aspen::python {
 namespace {
@@ -29,48 +29,20 @@ Op backup(Node& node, const std::optional<std::string>& dir, int stream, int32_t
   options.consistency = consistency;
   options.timeout_ns = timeout_ns;
   options.stream = stream;
-  aspen_op_t* out = nullptr;
-  return made(
-      aspen_backup(node.handle(), dir ? dir->c_str() : nullptr, &options, queue_of({queue, tag}), tag, &out),
-      out, "aspen_backup");
+  return start_op(C_FUNCTION(aspen_backup), {queue, tag}, node, dir, &options);
 }
 
 }  // namespace
 
 void bind_keeping(py::module_& module, py::class_<Node>& node, py::class_<Op>& op) {
   op.def("quotas", quotas);
-  node.def("compact", [](Node& n, uint64_t revision, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_kv_compact(n.handle(), revision, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_kv_compact");
-  });
-  node.def("quota_set", [](Node& n, const py::bytes& prefix, uint64_t bytes_max, uint64_t keys_max,
-                           int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    Slice p = slice(prefix);
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_quota_set(n.handle(), p.data, p.size, bytes_max, keys_max, &c, queue_of({queue, tag}),
-                                tag, &out),
-                out, "aspen_quota_set");
-  });
-  node.def("quota_list", [](Node& n, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_quota_list(n.handle(), &c, queue_of({queue, tag}), tag, &out), out, "aspen_quota_list");
-  });
-  node.def("leader_transfer", [](Node& n, const std::optional<std::string>& node_id, int64_t timeout_ns,
-                                 Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    const char* to = node_id ? node_id->c_str() : nullptr;
-    aspen_op_t* out = nullptr;
-    return made(aspen_leader_transfer(n.handle(), to, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_leader_transfer");
-  });
+  node.def("compact", operation<Node, uint64_t>(C_FUNCTION(aspen_kv_compact)));
+  node.def("quota_set", operation<Node, py::bytes, uint64_t, uint64_t>(C_FUNCTION(aspen_quota_set)));
+  node.def("quota_list", operation<Node>(C_FUNCTION(aspen_quota_list)));
+  node.def("leader_transfer", operation<Node, std::optional<std::string>>(C_FUNCTION(aspen_leader_transfer)));
   node.def("backup", backup);
   module.def("verify", [](const std::string& dir, Queue* queue, uint64_t tag) {
-    aspen_op_t* out = nullptr;
-    return made(aspen_verify(dir.c_str(), queue_of({queue, tag}), tag, &out), out, "aspen_verify");
+    return start_op(C_FUNCTION(aspen_verify), {queue, tag}, dir);
   });
 }
 

@@ -2,7 +2,7 @@
 
 #include <pybind11/stl.h>
 
-#include "c_values.h"
+#include "c_call.h"
 
 namespace aspen::python {
 namespace {
@@ -23,56 +23,14 @@ py::list leases(const Op& op) {
 
 void bind_lease(py::class_<Node>& node, py::class_<Op>& op) {
   op.def("leases", leases);
-  node.def("lease_grant", [](Node& n, int64_t ttl_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_grant(n.handle(), ttl_ns, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_grant");
-  });
-  node.def("lease_revoke", [](Node& n, uint64_t lease, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_revoke(n.handle(), lease, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_revoke");
-  });
-  node.def("lease_keep_alive", [](Node& n, uint64_t lease, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_keep_alive(n.handle(), lease, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_keep_alive");
-  });
-  node.def("lease_attach", [](Node& n, uint64_t lease, const py::bytes& key, int64_t timeout_ns, Queue* queue,
-                              uint64_t tag) {
-    Slice k = slice(key);
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_attach(n.handle(), lease, k.data, k.size, &c, queue_of({queue, tag}), tag, &out),
-                out, "aspen_lease_attach");
-  });
-  node.def("lease_info", [](Node& n, uint64_t lease, const std::optional<py::bytes>& continuation,
-                            int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    const void* data = nullptr;
-    size_t size = 0;
-    set_slice(continuation, &data, &size);
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_info(n.handle(), lease, data, size, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_info");
-  });
-  node.def("lease_list", [](Node& n, uint64_t after, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_list(n.handle(), after, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_list");
-  });
-  node.def("lease_keep", [](Node& n, uint64_t lease, Queue* queue, uint64_t tag) {
-    aspen_op_t* out = nullptr;
-    return made(aspen_lease_keep(n.handle(), lease, queue_of({queue, tag}), tag, &out), out,
-                "aspen_lease_keep");
-  });
-  node.def("lease_drop_keep", [](Node& n, uint64_t lease) {
-    require(aspen_lease_drop_keep(n.handle(), lease), "aspen_lease_drop_keep");
-  });
+  node.def("lease_grant", operation<Node, int64_t>(C_FUNCTION(aspen_lease_grant)));
+  node.def("lease_revoke", operation<Node, uint64_t>(C_FUNCTION(aspen_lease_revoke)));
+  node.def("lease_keep_alive", operation<Node, uint64_t>(C_FUNCTION(aspen_lease_keep_alive)));
+  node.def("lease_attach", operation<Node, uint64_t, py::bytes>(C_FUNCTION(aspen_lease_attach)));
+  node.def("lease_info", operation<Node, uint64_t, std::optional<py::bytes>>(C_FUNCTION(aspen_lease_info)));
+  node.def("lease_list", operation<Node, uint64_t>(C_FUNCTION(aspen_lease_list)));
+  node.def("lease_keep", plain_operation<Node, uint64_t>(C_FUNCTION(aspen_lease_keep)));
+  node.def("lease_drop_keep", immediate<Node, uint64_t>(C_FUNCTION(aspen_lease_drop_keep)));
 }
 
 }  // namespace aspen::python

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "c_values.h"
+#include "c_call.h"
 #include "gil.h"
 
 namespace aspen::python {
@@ -51,56 +51,20 @@ Machine::Machine()
         return machine;
       }()) {}
 
-Op Machine::next(Completion to) {
-  aspen_op_t* op = nullptr;
-  return made(aspen_machine_next(handle(), queue_of(to), to.tag, &op), op, "aspen_machine_next");
-}
-
 void bind_machine(py::module_& module, py::class_<Node>& node, py::class_<Op>& op) {
   py::class_<Machine>(module, "Machine")
       .def(py::init<>())
-      .def("next", [](Machine& m, Queue* queue, uint64_t tag) { return m.next({queue, tag}); });
+      .def("next", plain_operation<Machine>(C_FUNCTION(aspen_machine_next)));
   op.def("jobs", jobs)
       .def("answer", answer)
       .def("refuse", refuse)
       .def("reply", reply)
       .def("wait_off_main", wait_off_main);
-  node.def("group_open", [](Node& n, uint64_t group, const Machine& machine, bool found, int64_t timeout_ns,
-                            Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_group_open(n.handle(), group, machine.handle(), found ? 1 : 0, &c,
-                                 queue_of({queue, tag}), tag, &out),
-                out, "aspen_group_open");
-  });
-  node.def("group_close", [](Node& n, uint64_t group, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_group_close(n.handle(), group, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_group_close");
-  });
-  node.def("group_leave", [](Node& n, uint64_t group, int64_t timeout_ns, Queue* queue, uint64_t tag) {
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_group_leave(n.handle(), group, &c, queue_of({queue, tag}), tag, &out), out,
-                "aspen_group_leave");
-  });
-  node.def("group_propose", [](Node& n, uint64_t group, const py::bytes& command, int64_t timeout_ns,
-                               Queue* queue, uint64_t tag) {
-    Slice s = slice(command);
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_group_propose(n.handle(), group, s.data, s.size, &c, queue_of({queue, tag}), tag, &out),
-                out, "aspen_group_propose");
-  });
-  node.def("group_query", [](Node& n, uint64_t group, const py::bytes& question, int64_t timeout_ns,
-                             Queue* queue, uint64_t tag) {
-    Slice s = slice(question);
-    aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-    aspen_op_t* out = nullptr;
-    return made(aspen_group_query(n.handle(), group, s.data, s.size, &c, queue_of({queue, tag}), tag, &out),
-                out, "aspen_group_query");
-  });
+  node.def("group_open", operation<Node, uint64_t, Machine, bool>(C_FUNCTION(aspen_group_open)));
+  node.def("group_close", operation<Node, uint64_t>(C_FUNCTION(aspen_group_close)));
+  node.def("group_leave", operation<Node, uint64_t>(C_FUNCTION(aspen_group_leave)));
+  node.def("group_propose", operation<Node, uint64_t, py::bytes>(C_FUNCTION(aspen_group_propose)));
+  node.def("group_query", operation<Node, uint64_t, py::bytes>(C_FUNCTION(aspen_group_query)));
   module.attr("JOB_LOAD") = static_cast<int>(ASPEN_JOB_LOAD);
   module.attr("JOB_APPLY") = static_cast<int>(ASPEN_JOB_APPLY);
   module.attr("JOB_QUERY") = static_cast<int>(ASPEN_JOB_QUERY);

@@ -9,7 +9,6 @@ namespace aspen::python {
 class Machine {
  public:
   Machine();
-  Op next(Completion to);
   aspen_machine_t* handle() const { return handle_.get(); }
 
  private:

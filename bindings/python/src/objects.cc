@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "c_values.h"
+#include "c_call.h"
 #include "gil.h"
 
 namespace aspen::python {
@@ -139,42 +139,9 @@ Batch::Batch()
         return batch;
       }()) {}
 
-void Batch::put(const py::bytes& key, const py::bytes& value, uint64_t lease, bool previous) {
-  Slice k = slice(key), v = slice(value);
-  require(aspen_batch_put_with(handle(), k.data, k.size, v.data, v.size, lease, previous ? 1 : 0),
-          "aspen_batch_put_with");
-}
-
-void Batch::attach(const py::bytes& key, uint64_t lease) {
-  Slice k = slice(key);
-  require(aspen_batch_attach(handle(), k.data, k.size, lease), "aspen_batch_attach");
-}
-
-void Batch::remove(const py::bytes& key, bool previous) {
-  Slice k = slice(key);
-  require(aspen_batch_delete_with(handle(), k.data, k.size, previous ? 1 : 0), "aspen_batch_delete_with");
-}
-
-void Batch::remove_range(const py::bytes& start, const py::bytes& end, bool previous) {
-  Slice s = slice(start), e = slice(end);
-  require(aspen_batch_delete_range(handle(), s.data, s.size, e.data, e.size, previous ? 1 : 0),
-          "aspen_batch_delete_range");
-}
-
-void Batch::get(const py::bytes& key) {
-  Slice k = slice(key);
-  require(aspen_batch_get(handle(), k.data, k.size), "aspen_batch_get");
-}
-
 void Batch::range(const RangeOptions& options) {
   aspen_range_options_t out = c_options(options);
   require(aspen_batch_range(handle(), &out), "aspen_batch_range");
-}
-
-void Batch::check(const py::bytes& key, int32_t comparison, const py::bytes& expected, uint64_t revision) {
-  Slice k = slice(key), e = slice(expected);
-  require(aspen_batch_check(handle(), k.data, k.size, comparison, e.data, e.size, revision),
-          "aspen_batch_check");
 }
 
 void Batch::compare(const Compare& compare) {
@@ -185,27 +152,11 @@ void Batch::compare(const Compare& compare) {
   out.relation = compare.relation;
   out.key = k.data;
   out.key_size = k.size;
-  if (compare.end) {
-    Slice e = slice(*compare.end);
-    out.end = e.data;
-    out.end_size = e.size;
-  }
+  set_slice(compare.end, &out.end, &out.end_size);
   out.value = v.data;
   out.value_size = v.size;
   out.number = compare.number;
   require(aspen_batch_compare(handle(), &out), "aspen_batch_compare");
-}
-
-void Batch::otherwise() {
-  require(aspen_batch_else(handle()), "aspen_batch_else");
-}
-
-void Batch::begin() {
-  require(aspen_batch_begin(handle()), "aspen_batch_begin");
-}
-
-void Batch::end() {
-  require(aspen_batch_end(handle()), "aspen_batch_end");
 }
 
 Node::~Node() {
@@ -258,13 +209,7 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.clock_drift_ppm_max = options.clock_drift_ppm_max;
   out.lease_reads = options.lease_reads ? 1 : 0;
   out.member_reads = options.member_reads ? 1 : 0;
-  aspen_op_t* op = nullptr;
-  return made(aspen_node_open(&out, queue_of(to), to.tag, &op), op, "aspen_node_open");
-}
-
-Op Node::close(Completion to) {
-  aspen_op_t* op = nullptr;
-  return made(aspen_node_close(handle_.get(), queue_of(to), to.tag, &op), op, "aspen_node_close");
+  return start_op(C_FUNCTION(aspen_node_open), to, &out);
 }
 
 Op Node::ticket(const TicketOptions& options, Completion to) {
@@ -287,69 +232,7 @@ Op Node::ticket(const TicketOptions& options, Completion to) {
   out.prefix = p.data;
   out.prefix_size = p.size;
   out.timeout_ns = options.timeout_ns;
-  aspen_op_t* op = nullptr;
-  return made(aspen_ticket_new(handle_.get(), &out, queue_of(to), to.tag, &op), op, "aspen_ticket_new");
-}
-
-Op Node::status(int64_t timeout_ns, Completion to) {
-  aspen_op_t* op = nullptr;
-  return made(aspen_node_status(handle_.get(), timeout_ns, queue_of(to), to.tag, &op), op,
-              "aspen_node_status");
-}
-
-Op Node::get(const py::bytes& key, CallOptions options, Completion to) {
-  Slice k = slice(key);
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_get(handle_.get(), k.data, k.size, &c, queue_of(to), to.tag, &op), op, "aspen_kv_get");
-}
-
-Op Node::put(const py::bytes& key, const py::bytes& value, CallOptions options, Completion to) {
-  Slice k = slice(key), v = slice(value);
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_put(handle_.get(), k.data, k.size, v.data, v.size, &c, queue_of(to), to.tag, &op), op,
-              "aspen_kv_put");
-}
-
-Op Node::remove(const py::bytes& key, CallOptions options, Completion to) {
-  Slice k = slice(key);
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_delete(handle_.get(), k.data, k.size, &c, queue_of(to), to.tag, &op), op,
-              "aspen_kv_delete");
-}
-
-Op Node::remove_range(const py::bytes& start, const py::bytes& end, CallOptions options, Completion to) {
-  Slice s = slice(start), e = slice(end);
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(
-      aspen_kv_delete_range(handle_.get(), s.data, s.size, e.data, e.size, &c, queue_of(to), to.tag, &op), op,
-      "aspen_kv_delete_range");
-}
-
-Op Node::cas(const py::bytes& key, int32_t comparison, const py::bytes& expected, uint64_t revision,
-             const py::bytes& value, CallOptions options, Completion to) {
-  Slice k = slice(key), e = slice(expected), v = slice(value);
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_cas(handle_.get(), k.data, k.size, comparison, e.data, e.size, revision, v.data,
-                           v.size, &c, queue_of(to), to.tag, &op),
-              op, "aspen_kv_cas");
-}
-
-Op Node::range(const RangeOptions& options, Completion to) {
-  aspen_range_options_t out = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_range(handle_.get(), &out, queue_of(to), to.tag, &op), op, "aspen_kv_range");
-}
-
-Op Node::apply(const Batch& batch, CallOptions options, Completion to) {
-  aspen_call_options_t c = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_kv_apply(handle_.get(), batch.handle(), &c, queue_of(to), to.tag, &op), op,
-              "aspen_kv_apply");
+  return start_op(C_FUNCTION(aspen_ticket_new), to, *this, &out);
 }
 
 Txn Node::transaction() {
@@ -358,67 +241,16 @@ Txn Node::transaction() {
   return Txn(txn);
 }
 
-Op Node::branch(const Txn* parent, const py::bytes& prefix, int64_t timeout_ns, Completion to) {
-  Slice p = slice(prefix);
-  aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-  aspen_op_t* op = nullptr;
-  return made(aspen_txn_branch(handle_.get(), parent == nullptr ? nullptr : parent->handle(), p.data, p.size,
-                               &c, queue_of(to), to.tag, &op),
-              op, "aspen_txn_branch");
-}
-
 Txn::~Txn() {
   if (!handle_.usable()) return;
   GilReleased released;
   [[maybe_unused]] Handle<aspen_txn_t, aspen_txn_free> discarded(std::move(handle_));
 }
 
-void Txn::reset() {
-  require(aspen_txn_reset(handle()), "aspen_txn_reset");
-}
-
-Op Txn::get(const py::bytes& key, int64_t timeout_ns, Completion to) {
-  Slice k = slice(key);
-  aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-  aspen_op_t* op = nullptr;
-  return made(aspen_txn_get(handle(), k.data, k.size, &c, queue_of(to), to.tag, &op), op, "aspen_txn_get");
-}
-
-Op Txn::range(const RangeOptions& options, Completion to) {
-  aspen_range_options_t out = c_options(options);
-  aspen_op_t* op = nullptr;
-  return made(aspen_txn_range(handle(), &out, queue_of(to), to.tag, &op), op, "aspen_txn_range");
-}
-
-std::optional<Txn::Refused> Txn::put(const py::bytes& key, const py::bytes& value, uint64_t lease) {
-  Slice k = slice(key), v = slice(value);
-  return changed(aspen_txn_put(handle(), k.data, k.size, v.data, v.size, lease));
-}
-
-std::optional<Txn::Refused> Txn::remove(const py::bytes& key) {
-  Slice k = slice(key);
-  return changed(aspen_txn_delete(handle(), k.data, k.size));
-}
-
-std::optional<Txn::Refused> Txn::remove_range(const py::bytes& start, const py::bytes& end) {
-  Slice s = slice(start), e = slice(end);
-  return changed(aspen_txn_delete_range(handle(), s.data, s.size, e.data, e.size));
-}
-
-Op Txn::commit(int64_t timeout_ns, Completion to) {
-  aspen_call_options_t c = c_options({.timeout_ns = timeout_ns});
-  aspen_op_t* op = nullptr;
-  return made(aspen_txn_commit(handle(), &c, queue_of(to), to.tag, &op), op, "aspen_txn_commit");
-}
-
-std::optional<Txn::Refused> Txn::changed(int32_t status) {
-  if (status == ASPEN_OK) return std::nullopt;
-  return Refused{status, aspen_txn_message(handle())};
-}
-
 Op ticket_inspect(const std::string& ticket) {
   aspen_op_t* op = nullptr;
-  return made(aspen_ticket_inspect(ticket.c_str(), &op), op, "aspen_ticket_inspect");
+  const int32_t status = aspen_ticket_inspect(ticket.c_str(), &op);
+  return made(status, op, "aspen_ticket_inspect");
 }
 
 }  // namespace aspen::python

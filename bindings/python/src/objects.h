@@ -1,5 +1,6 @@
-// The objects of aspen.h as Python sees them: Queue, Op, Node, Batch, Txn. One method per C function; what
-// they mean, their defaults and their errors are decided in Python (aspen/_base/_calls.py).
+// The objects of aspen.h as Python sees them: Queue, Op, Node, Batch, Txn. Their methods (aspen_module.cc)
+// each call one C function; what they mean, their defaults and their errors are decided in Python
+// (aspen/_base/_calls.py).
 //
 // Keys and values are `bytes` and are copied by the engine before a call returns. A call that the C library
 // refuses outright (it would be a fault of this package) raises RuntimeError; everything else is the status
@@ -112,17 +113,8 @@ struct Compare {
 class Batch {
  public:
   Batch();
-  void put(const py::bytes& key, const py::bytes& value, uint64_t lease, bool previous);
-  void attach(const py::bytes& key, uint64_t lease);
-  void remove(const py::bytes& key, bool previous);
-  void remove_range(const py::bytes& start, const py::bytes& end, bool previous);
-  void get(const py::bytes& key);
   void range(const RangeOptions& options);
-  void check(const py::bytes& key, int32_t comparison, const py::bytes& expected, uint64_t revision);
   void compare(const Compare& compare);
-  void otherwise();
-  void begin();
-  void end();
   aspen_batch_t* handle() const { return handle_.get(); }
 
  private:
@@ -146,20 +138,8 @@ class Node {
   std::string address() const { return aspen_node_address(handle_.get()); }
 
   static Op open(const NodeOptions& options, Completion to);
-  Op close(Completion to);
   Op ticket(const TicketOptions& options, Completion to);
-  Op status(int64_t timeout_ns, Completion to);
-  Op get(const py::bytes& key, CallOptions options, Completion to);
-  Op put(const py::bytes& key, const py::bytes& value, CallOptions options, Completion to);
-  Op remove(const py::bytes& key, CallOptions options, Completion to);
-  Op remove_range(const py::bytes& start, const py::bytes& end, CallOptions options, Completion to);
-  Op cas(const py::bytes& key, int32_t comparison, const py::bytes& expected, uint64_t revision,
-         const py::bytes& value, CallOptions options, Completion to);
-  Op range(const RangeOptions& options, Completion to);
-  Op apply(const Batch& batch, CallOptions options, Completion to);
   Txn transaction();
-  // `parent` null: of the store.
-  Op branch(const Txn* parent, const py::bytes& prefix, int64_t timeout_ns, Completion to);
   aspen_node_t* handle() const { return handle_.get(); }
 
  private:
@@ -169,27 +149,12 @@ class Node {
 // A transaction or a branch.
 class Txn {
  public:
-  // Why a change was refused; none: it was not.
-  struct Refused {
-    int32_t status;
-    std::string message;
-  };
-
   explicit Txn(aspen_txn_t* txn) : handle_(txn) {}
   Txn(Txn&&) noexcept = default;
   // The last transaction of a node that was freed closes that, so without the GIL.
   ~Txn();
 
-  void reset();
-  Op get(const py::bytes& key, int64_t timeout_ns, Completion to);
-  Op range(const RangeOptions& options, Completion to);
-  std::optional<Refused> put(const py::bytes& key, const py::bytes& value, uint64_t lease);
-  std::optional<Refused> remove(const py::bytes& key);
-  std::optional<Refused> remove_range(const py::bytes& start, const py::bytes& end);
-  Op commit(int64_t timeout_ns, Completion to);
   aspen_txn_t* handle() const { return handle_.get(); }
-  // Of a function of aspen.h that changes the transaction.
-  std::optional<Refused> changed(int32_t status);
 
  private:
   Handle<aspen_txn_t, aspen_txn_free> handle_;

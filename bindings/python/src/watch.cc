@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "c_values.h"
+#include "c_call.h"
 
 namespace aspen::python {
 namespace {
@@ -33,14 +33,9 @@ py::list events(const Op& op) {
 
 }  // namespace
 
-Op Watch::next(Completion to) {
-  aspen_op_t* op = nullptr;
-  return made(aspen_watch_next(handle_.get(), queue_of(to), to.tag, &op), op, "aspen_watch_next");
-}
-
 void bind_watch(py::module_& module, py::class_<Node>& node, py::class_<Op>& op) {
   py::class_<Watch>(module, "Watch")
-      .def("next", [](Watch& watch, Queue* queue, uint64_t tag) { return watch.next({queue, tag}); })
+      .def("next", plain_operation<Watch>(C_FUNCTION(aspen_watch_next)))
       .def("close", &Watch::close);
   op.def("take_watch", take_watch).def("events", events);
   node.def("watch",
@@ -60,9 +55,7 @@ void bind_watch(py::module_& module, py::class_<Node>& node, py::class_<Op>& op)
              options.progress_ns = progress_ns;
              options.buffer_bytes = buffer_bytes;
              options.timeout_ns = timeout_ns;
-             aspen_op_t* made_op = nullptr;
-             return made(aspen_watch_open(n.handle(), &options, queue_of({queue, tag}), tag, &made_op),
-                         made_op, "aspen_watch_open");
+             return start_op(C_FUNCTION(aspen_watch_open), {queue, tag}, n, &options);
            });
   module.attr("EVENT_PUT") = static_cast<int>(ASPEN_EVENT_PUT);
   module.attr("EVENT_DELETE") = static_cast<int>(ASPEN_EVENT_DELETE);

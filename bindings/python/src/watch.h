@@ -9,7 +9,7 @@ class Watch {
  public:
   explicit Watch(aspen_watch_t* watch) : handle_(watch) {}
 
-  Op next(Completion to);
+  aspen_watch_t* handle() const { return handle_.get(); }
   void close() {
     if (handle_.usable()) aspen_watch_close(handle_.get());
   }
