@@ -9,7 +9,7 @@ using aspen::fail;
 using aspen::Result;
 using aspen::capi::begin;
 using aspen::capi::check_call;
-using aspen::capi::complete_with_error;
+using aspen::capi::complete;
 using aspen::capi::copy;
 using aspen::capi::OpResult;
 using aspen::capi::OpState;
@@ -29,25 +29,19 @@ Result<node::DirectoryPath> parse_path(const void* path, size_t size) {
 }
 
 node::Node::Done<node::Directory> complete_directory(std::shared_ptr<OpState> state, std::string name) {
-  return [state = std::move(state), name = std::move(name)](Result<node::Directory> directory) {
-    if (!directory) return complete_with_error(*state, directory.error());
-    OpResult result;
-    result.succeeded = directory->created;
-    result.entries.push_back({name, {.value = std::move(directory->prefix)}});
-    state->complete(std::move(result));
-  };
+  return complete<node::Directory>(std::move(state),
+                                   [name = std::move(name)](node::Directory& directory, OpResult& result) {
+                                     result.succeeded = directory.created;
+                                     result.entries.push_back({name, {.value = std::move(directory.prefix)}});
+                                   });
 }
 
-void complete_list(OpState& state, Result<node::DirectoryList> list) {
-  if (!list) return complete_with_error(state, list.error());
-  OpResult result;
-  result.succeeded = true;
-  result.revision = list->revision;
-  result.more = list->more;
-  for (node::DirectoryEntry& entry : list->entries) {
+void fill_list(node::DirectoryList& list, OpResult& result) {
+  result.revision = list.revision;
+  result.more = list.more;
+  for (node::DirectoryEntry& entry : list.entries) {
     result.entries.push_back({std::move(entry.name), {.value = std::move(entry.prefix)}});
   }
-  state.complete(std::move(result));
 }
 
 node::DirectoryOpen how_of(int32_t how) {
@@ -93,9 +87,9 @@ int32_t aspen_directory_list(aspen_node_t* node, const void* path, size_t path_s
   if (valid && !name.empty()) valid = node::validate_directory_path({name});
   if (!valid || !parsed) return refuse(*state, valid ? parsed.error() : valid.error());
   const auto count = static_cast<uint32_t>(std::min<uint64_t>(limit, limits::kRangeEntriesMax));
-  auto id = node->handle->node->list_directory(
-      {*std::move(parsed), name, count}, timeout_or_default(call.timeout_ns),
-      [state](Result<node::DirectoryList> list) { complete_list(*state, std::move(list)); });
+  auto id = node->handle->node->list_directory({*std::move(parsed), name, count},
+                                               timeout_or_default(call.timeout_ns),
+                                               complete<node::DirectoryList>(state, fill_list));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }
@@ -130,14 +124,9 @@ int32_t aspen_directory_remove(aspen_node_t* node, const void* path, size_t path
   Result<> valid = check_call(call);
   Result<node::DirectoryPath> parsed = parse_path(path, path_size);
   if (!valid || !parsed) return refuse(*state, valid ? parsed.error() : valid.error());
-  auto id = node->handle->node->remove_directory(*std::move(parsed), timeout_or_default(call.timeout_ns),
-                                                 [state](Result<bool> removed) {
-                                                   if (!removed)
-                                                     return complete_with_error(*state, removed.error());
-                                                   OpResult result;
-                                                   result.succeeded = *removed;
-                                                   state->complete(std::move(result));
-                                                 });
+  auto id = node->handle->node->remove_directory(
+      *std::move(parsed), timeout_or_default(call.timeout_ns),
+      complete<bool>(state, [](bool removed, OpResult& result) { result.succeeded = removed; }));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

@@ -1,9 +1,10 @@
 // What an operator does to a store: compaction (aspen_kv_compact) and quotas (aspen_quota_*).
 #include "capi/kv_call.h"
 
-using aspen::Result;
 using aspen::capi::begin;
 using aspen::capi::OpResult;
+using aspen::node::Node;
+using aspen::node::QuotaList;
 namespace kv = aspen::kv;
 
 int32_t aspen_kv_compact(aspen_node_t* node, uint64_t revision, const aspen_call_options_t* options,
@@ -37,22 +38,12 @@ int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_si
 
 int32_t aspen_quota_list(aspen_node_t* node, const aspen_call_options_t* options, aspen_cq_t* queue,
                          uint64_t tag, aspen_op_t** op) {
-  aspen_call_options_t call;
-  auto state = begin(node, options, &call, queue, tag, op);
-  if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = aspen::capi::check_call(call); !valid) {
-    return aspen::capi::refuse(*state, valid.error());
-  }
-  auto id = node->handle->node->quotas(aspen::capi::timeout_or_default(call.timeout_ns),
-                                       [state](Result<aspen::node::QuotaList> list) {
-                                         if (!list)
-                                           return aspen::capi::complete_with_error(*state, list.error());
-                                         OpResult result;
-                                         result.succeeded = true;
-                                         result.revision = list->revision;
-                                         result.quotas = std::move(list->quotas);
-                                         state->complete(std::move(result));
-                                       });
-  aspen::capi::cancel_with(*state, node->handle, id);
-  return ASPEN_OK;
+  return aspen::capi::call(
+      node, options, queue, tag, op, [](Node& engine, int64_t timeout, const auto& state) {
+        auto done = aspen::capi::complete<QuotaList>(state, [](QuotaList& list, OpResult& result) {
+          result.revision = list.revision;
+          result.quotas = std::move(list.quotas);
+        });
+        return engine.quotas(timeout, std::move(done));
+      });
 }

@@ -158,20 +158,11 @@ int32_t aspen_index_drop(aspen_node_t* node, const char* name, const aspen_call_
 
 int32_t aspen_index_list(aspen_node_t* node, const aspen_call_options_t* options, aspen_cq_t* queue,
                          uint64_t tag, aspen_op_t** op) {
-  aspen_call_options_t call;
-  auto state = begin(node, options, &call, queue, tag, op);
-  if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
-  if (Result<> valid = check_call(call); !valid) return refuse(*state, valid.error());
-  auto id =
-      node->handle->node->indexes(timeout_or_default(call.timeout_ns), [state](Result<kv::IndexList> list) {
-        if (!list) return complete_with_error(*state, list.error());
-        OpResult result;
-        result.succeeded = true;
-        result.text = to_json(*list);
-        state->complete(std::move(result));
-      });
-  aspen::capi::cancel_with(*state, node->handle, id);
-  return ASPEN_OK;
+  const auto ask = [](aspen::node::Node& engine, int64_t timeout, const auto& state) {
+    const auto fill = [](const kv::IndexList& list, OpResult& result) { result.text = to_json(list); };
+    return engine.indexes(timeout, aspen::capi::complete<kv::IndexList>(state, fill));
+  };
+  return aspen::capi::call(node, options, queue, tag, op, ask);
 }
 
 int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index_scan_options_t* options,

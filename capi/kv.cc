@@ -97,20 +97,16 @@ int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t star
   if (!valid) return refuse(*state, valid.error());
   auto fences = aspen::capi::fence_ops(call.fence_name, call.fence_token);
   if (!fences) return refuse(*state, fences.error());
+  const auto fill = [](const aspen::node::RangeErased& erased, aspen::capi::OpResult& result) {
+    result.revision = erased.revision;
+    aspen_result_t count{};
+    count.kind = ASPEN_RESULT_DELETE_RANGE;
+    count.count = erased.keys;
+    result.results.push_back(count);
+  };
   auto id = node->handle->node->erase_range(
       {copy(start, start_size), copy(end, end_size)}, aspen::capi::timeout_or_default(call.timeout_ns),
-      [state](Result<aspen::node::RangeErased> erased) {
-        if (!erased) return complete_with_error(*state, erased.error());
-        aspen::capi::OpResult result;
-        result.succeeded = true;
-        result.revision = erased->revision;
-        aspen_result_t count{};
-        count.kind = ASPEN_RESULT_DELETE_RANGE;
-        count.count = erased->keys;
-        result.results.push_back(count);
-        state->complete(std::move(result));
-      },
-      *std::move(fences));
+      aspen::capi::complete<aspen::node::RangeErased>(state, fill), *std::move(fences));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

@@ -234,16 +234,12 @@ node::Node::Done<kv::GetReply> complete_get(std::shared_ptr<OpState> state, Byte
 }
 
 node::Node::Done<kv::RangeReply> complete_range(std::shared_ptr<OpState> state) {
-  return [state = std::move(state)](Result<kv::RangeReply> reply) {
-    if (!reply) return complete_with_error(*state, reply.error());
-    OpResult result;
-    result.succeeded = true;
-    result.revision = reply->revision;
-    result.entries = std::move(reply->entries);
-    result.more = reply->more;
-    result.continuation = std::move(reply->continuation);
-    state->complete(std::move(result));
-  };
+  return complete<kv::RangeReply>(std::move(state), [](kv::RangeReply& reply, OpResult& result) {
+    result.revision = reply.revision;
+    result.entries = std::move(reply.entries);
+    result.more = reply.more;
+    result.continuation = std::move(reply.continuation);
+  });
 }
 
 int32_t submit_command(aspen_node_t* node, kv::Command command, const aspen_call_options_t& options,
@@ -251,15 +247,13 @@ int32_t submit_command(aspen_node_t* node, kv::Command command, const aspen_call
   Result<> valid = check_call(options);
   if (valid) valid = kv::validate(command);
   if (!valid) return refuse(*state, valid.error());
-  auto id = node->handle->node->run(std::move(command), timeout_or_default(options.timeout_ns),
-                                    [state, fill = std::move(fill)](Result<kv::DoneReply> reply) {
-                                      if (!reply) return complete_with_error(*state, reply.error());
-                                      OpResult result;
-                                      result.succeeded = true;
-                                      result.revision = reply->revision;
-                                      if (fill) fill(*reply, result);
-                                      state->complete(std::move(result));
-                                    });
+  auto done =
+      complete<kv::DoneReply>(state, [fill = std::move(fill)](const kv::DoneReply& reply, OpResult& result) {
+        result.revision = reply.revision;
+        if (fill) fill(reply, result);
+      });
+  auto id =
+      node->handle->node->run(std::move(command), timeout_or_default(options.timeout_ns), std::move(done));
   cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

@@ -4,6 +4,7 @@
 using aspen::NodeId;
 using aspen::Result;
 using aspen::capi::begin;
+using aspen::capi::complete;
 using aspen::capi::OpResult;
 
 int32_t aspen_member_remove(aspen_node_t* node, const char* node_id, const aspen_call_options_t* options,
@@ -19,12 +20,7 @@ int32_t aspen_member_remove(aspen_node_t* node, const char* node_id, const aspen
   auto id = node->handle->node->remove_member(
       aspen::node::kStoreGroup, *member,
       call.timeout_ns > 0 ? call.timeout_ns : aspen::capi::kRemovalTimeoutDefault,
-      [state](Result<bool> removed) {
-        if (!removed) return aspen::capi::complete_with_error(*state, removed.error());
-        OpResult result;
-        result.succeeded = *removed;
-        state->complete(std::move(result));
-      });
+      complete<bool>(state, [](bool removed, OpResult& result) { result.succeeded = removed; }));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }
@@ -45,13 +41,8 @@ int32_t aspen_leader_transfer(aspen_node_t* node, const char* node_id, const asp
   if (!to) return aspen::capi::refuse(*state, to.error());
   auto id = node->handle->node->transfer_leadership(
       aspen::node::kStoreGroup, *to, aspen::capi::timeout_or_default(call.timeout_ns),
-      [state](Result<NodeId> leader) {
-        if (!leader) return aspen::capi::complete_with_error(*state, leader.error());
-        OpResult result;
-        result.succeeded = true;
-        result.text = leader->to_string();
-        state->complete(std::move(result));
-      });
+      complete<NodeId>(state,
+                       [](const NodeId& leader, OpResult& result) { result.text = leader.to_string(); }));
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;
 }

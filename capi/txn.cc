@@ -208,17 +208,13 @@ int32_t aspen_txn_commit(aspen_txn_t* txn, const aspen_call_options_t* options, 
     const Result<> fenced = add_step(*txn, aspen::capi::fence_op(call.fence_name, call.fence_token));
     if (!fenced) return aspen::capi::refuse(*state, fenced.error());
   }
+  const auto fill = [](SharedDraft::Committed& committed, OpResult& result) {
+    result.succeeded = committed.succeeded;
+    result.revision = committed.revision;
+    result.conflicts = std::move(committed.conflicts);
+  };
   auto id = txn->node.handle->node->commit(txn->draft, timeout_or_default(call.timeout_ns),
-                                           [state](Result<SharedDraft::Committed> committed) {
-                                             if (!committed) {
-                                               return complete_with_error(*state, committed.error());
-                                             }
-                                             OpResult result;
-                                             result.succeeded = committed->succeeded;
-                                             result.revision = committed->revision;
-                                             result.conflicts = std::move(committed->conflicts);
-                                             state->complete(std::move(result));
-                                           });
+                                           aspen::capi::complete<SharedDraft::Committed>(state, fill));
   aspen::capi::cancel_with(*state, txn->node.handle, id);
   return ASPEN_OK;
 }
