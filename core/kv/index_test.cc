@@ -305,7 +305,7 @@ TEST_F(IndexTest, AStateOfAFormatBeforeIsTakenOver) {
   EXPECT_EQ(must(layout::decode_head(*must(store.get(layout::head_key())))).version, layout::kFormatVersion);
   head[0] = 1;
   EXPECT_EQ(layout::decode_head(head).error().to_string(),
-            "UNSUPPORTED: the key-value state has format version 1; this build reads 2 to 8");
+            "UNSUPPORTED: the key-value state has format version 1; this build reads 2 to 9");
 }
 
 // --- random logs ---

@@ -223,8 +223,8 @@ TEST(Opening, RefusesOtherVersionsAndOtherData) {
   newer[0] = layout::kFormatVersion + 1;
   auto refused = with(layout::head_key(), newer);
   EXPECT_EQ(code_of(refused), Code::UNSUPPORTED);
-  EXPECT_NE(refused.error().message.find("version 9"), std::string::npos);
-  EXPECT_NE(refused.error().message.find("reads 2 to 8"), std::string::npos);
+  EXPECT_NE(refused.error().message.find("version 10"), std::string::npos);
+  EXPECT_NE(refused.error().message.find("reads 2 to 9"), std::string::npos);
 }
 
 TEST(Opening, ASessionOfAnOlderVersionIsAnybodys) {
