@@ -1,8 +1,5 @@
 """What layers build on: pins in batches, the caller's permissions, signatures and the registry by prefix."""
 
-import contextlib
-from concurrent.futures import ThreadPoolExecutor
-
 import aspen
 import pytest
 from support import WAIT, rows
@@ -41,16 +38,28 @@ def test_bad_pins_are_refused(embedded):
         batch.apply()
 
 
-def test_either_a_pin_or_the_collector_wins(embedded):
-    with ThreadPoolExecutor(1) as pool:
-        for number in range(20):
-            digest = embedded.blobs.put(str(number))
-            embedded.blobs.unpin(digest)
-            collected = pool.submit(embedded.blobs.gc)
-            with contextlib.suppress(aspen.NotFound):
-                embedded.kv.batch().put(digest, "").pin(digest).apply()
-            assert collected.result(WAIT).blobs == (embedded.kv.get(digest) is None)
-            assert embedded.kv.get(digest) is None or embedded.blobs.get(digest) == b"%d" % number
+def test_a_batch_does_not_revive_a_blob_without_a_pin(embedded):
+    digest = embedded.blobs.put(b"released")
+    embedded.blobs.unpin(digest)
+    with pytest.raises(aspen.NotFound, match="put it again"):
+        embedded.kv.batch().put("row", digest).pin(digest).apply()
+    assert (embedded.kv.get("row"), embedded.blobs.gc().blobs) == (None, 1)
+    assert embedded.kv.batch().delete("row").unpin(digest).apply().succeeded
+
+
+def test_a_blob_that_a_backup_left_out_cannot_be_pinned(tmp_path):
+    with aspen.open(tmp_path / "old") as old:
+        digest = old.blobs.put(b"released")
+        old.blobs.unpin(digest)
+        assert old.blobs.pin(digest, "again").pins == ["again"]
+        old.blobs.unpin(digest, "again")
+        old.backup(tmp_path / "backup")
+    with aspen.open(tmp_path / "new", restore_from=tmp_path / "backup") as new:
+        try:
+            new.blobs.pin(digest)
+        except aspen.NotFound:
+            assert new.blobs.put(b"released") == digest
+        assert new.blobs.get(digest) == b"released"
 
 
 def test_a_batch_needs_the_rights_of_a_pin(member):

@@ -47,6 +47,9 @@ struct Entry {
   // An existing pin of that name is only ever extended. A `ttl` of 0 is for ever. Errors: LIMIT_EXCEEDED.
   Result<> pin(const std::string& name, DurationNs ttl, WallNs now);
   void unpin(const std::string& name, WallNs now);
+  bool pinned(WallNs now) const {
+    return std::ranges::any_of(pins, [now](const Pin& one) { return one.live(now); });
+  }
   bool collectable(WallNs now, DurationNs grace) const;
   Result<> authorize_read(const crypto::Membership& who, WallNs now) const;
   // Removes the pins that have expired or that `who` may not see.

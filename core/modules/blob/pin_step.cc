@@ -39,8 +39,13 @@ Result<Bytes> run_pin_op(kv::StepContext& context, const kv::Op& op) {
   ASPEN_TRY(const PinStep step, to_pin_step(op));
   Result<kv::Found> found = context.revision.find(op.key);
   if (!found) return std::unexpected(context.store_failure.emplace(found.error()));
-  if (!found->exists()) return no_such_blob(op.key.substr(1));
-  ASPEN_TRY(Entry entry, decode_entry(found->value()));
+  if (!found->exists() && step.remove) return Bytes();
+  ASPEN_TRY(Entry entry, found->exists() ? decode_entry(found->value()) : Result<Entry>());
+  // Backups and removals of members keep only the copies of pinned blobs.
+  if (!step.remove && !entry.pinned(context.now)) {
+    return fail(Code::NOT_FOUND, "blob {} does not exist, or its last pin has ended; put it again",
+                op.key.substr(1));
+  }
   if (step.remove) {
     entry.unpin(step.pin, context.now);
   } else if (may_pin(entry, step, context.now)) {

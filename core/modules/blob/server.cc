@@ -1,5 +1,6 @@
 #include "core/modules/blob/server.h"
 
+#include "core/module/peer_table.h"
 #include "core/modules/blob/outside.h"
 
 namespace aspen::blob {
@@ -159,6 +160,11 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     }
     // Otherwise a pin would give access to any blob whose digest the caller knows.
     if (!visible) ASPEN_CHECK(entry.authorize_read(call.who, parts_.wall_now()));
+    // Without a pin, it may have lost its copies in a restore or with a member.
+    const auto holds = [&](const crypto::TicketPeer& member) { return entry.holders.contains(member.node); };
+    if (!entry.pinned(parts_.wall_now()) && entry.location.empty() &&
+        std::ranges::none_of(parts_.context.peers.members(), holds))
+      return no_such_blob(entry.digest);
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
     return true;
   };
