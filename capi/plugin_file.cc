@@ -2,8 +2,10 @@
 
 #include <dlfcn.h>
 #include <fmt/ranges.h>
+#include <link.h>
 
 #include <filesystem>
+#include <fstream>
 #include <ranges>
 #include <set>
 
@@ -72,7 +74,27 @@ std::string manifest_problem(const aspen_plugin_manifest_t& manifest) {
   return {};
 }
 
+// dlopen() maps segments without looking at the file's size, and touching a missing one raises SIGBUS.
+bool is_truncated(const std::string& path) {
+  std::ifstream file(path, std::ios::binary | std::ios::ate);
+  const auto size = static_cast<uint64_t>(file.tellg());
+  const auto read = [&file](uint64_t offset, auto& into) {
+    return file.seekg(static_cast<std::streamoff>(offset))
+        .read(reinterpret_cast<char*>(&into), sizeof into)
+        .good();
+  };
+  ElfW(Ehdr) header;
+  if (!read(0, header) || std::memcmp(header.e_ident, ELFMAG, SELFMAG) != 0) return false;
+  for (size_t i = 0; i < header.e_phnum; ++i) {
+    ElfW(Phdr) segment;
+    if (!read(header.e_phoff + (i * sizeof segment), segment) || segment.p_offset + segment.p_filesz > size)
+      return true;
+  }
+  return false;
+}
+
 Result<const aspen_plugin_manifest_t*> read_manifest(const std::string& path) {
+  if (is_truncated(path)) return fail(Code::UNSUPPORTED, "{} is truncated; install it again", path);
   // The dynamic linker resolves the plug-in's libaspen.so.0 by that soname, so to this library, wherever it
   // was loaded from and even with RTLD_LOCAL.
   void* library = ::dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);

@@ -15,7 +15,7 @@ enum { kEcho, kFail, kBlock, kCount, kSent, kFailIn, kCommand };
 static const aspen_plugin_item_t items[] = {
     {ASPEN_PLUGIN_METHOD, "echo", "reply with the request", NULL},
     {ASPEN_PLUGIN_METHOD, "fail", "fail with NOT_FOUND", NULL},
-    {ASPEN_PLUGIN_METHOD, "block", "wait until the call is cancelled", NULL},
+    {ASPEN_PLUGIN_METHOD, "block", "wait until the call is cancelled; with one raw byte, for ever", NULL},
     {ASPEN_PLUGIN_STREAM, "count", "send 0, 1, 2 and so on; with a request, fail after 2", NULL},
     {ASPEN_PLUGIN_METRIC, "sent_total", "parts sent", NULL},
     {ASPEN_PLUGIN_SETTING, "fail_in", "start or stop", ""},
@@ -35,7 +35,7 @@ static void call(aspen_plugin_request_t* request) {
   }
   if (request->item == kBlock) {
     sem_init(&cancelled, 0, 0);
-    request->on_cancel(request, wake, &cancelled);
+    if (request->size != 1 || request->json) request->on_cancel(request, wake, &cancelled);
     sem_wait(&cancelled);
     request->on_cancel(request, NULL, NULL);
   }

@@ -12,6 +12,8 @@ namespace {
 
 using Manifest = aspen_plugin_manifest_t;
 
+constexpr int64_t kUnloadTimeNs = 2'000'000'000;  // after a call was given up
+
 std::span<const aspen_plugin_item_t> items_of(const Manifest& manifest) {
   return {manifest.items, manifest.items_count};
 }
@@ -161,7 +163,16 @@ Result<int> run_method(const Common& common, PluginArguments& arguments, bool ti
   if (!called) {
     called.error().needed = false;  // NOT_FOUND is the method's answer
     if (called.error().code == ASPEN_DEADLINE_EXCEEDED) called.error().hint = "--timeout allows more time";
-    return std::unexpected(called.error());
+    if (called.error().code != ASPEN_DEADLINE_EXCEEDED && !client.interrupted())
+      return std::unexpected(called.error());
+    client.restart_deadline(kUnloadTimeNs);
+    const Result<Op> unloaded =
+        client.run(Kind::READ, aspen_plugin_unload, client.options(aspen_plugin_options_init), manifest.name);
+    if (unloaded || unloaded.error().code != ASPEN_DEADLINE_EXCEEDED) return std::unexpected(called.error());
+    // The method ignores its cancellation, and closing the node would wait for it.
+    std::fflush(stdout);
+    print_failure(called.error(), common.format);
+    std::_Exit(called.error().exit_code());
   }
   client.restart_deadline();
   TOOLS_CHECK(

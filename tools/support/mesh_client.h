@@ -26,6 +26,7 @@ class MeshClient {
   void adopt(Node node) { node_ = std::move(node); }
   // Gives the next step the whole --timeout again.
   void restart_deadline() { deadline_ = Deadline(common_.timeout_ns); }
+  void restart_deadline(int64_t time_ns) { deadline_ = Deadline(time_ns); }
 
   // Connects if need be, calls `function(node, arguments..., &options, queue, tag, op)` and waits.
   template <typename Function, typename Options, typename... Arguments>

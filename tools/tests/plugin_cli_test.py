@@ -4,8 +4,10 @@
 import json
 import os
 import signal
+import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from cli_case import ASPEN, Case, Server, aspen
 
@@ -30,12 +32,19 @@ class Plugins(Case):
         self.assert_fails(aspen("../plugins/aspen-probe"), 2, "there is no command")
         self.assert_fails(aspen("future", "echo"), 1, "cannot load plug-in future", "rebuild it")
 
+    def test_a_truncated_file_is_named(self):
+        with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, ASPEN_PLUGIN_PATH=folder):
+            Path(folder, "aspen-probe.so").write_bytes(Path(PLUGINS, "aspen-probe.so").read_bytes()[:2000])
+            self.assertRegex(aspen("help").stdout.decode(), r"probe +cannot be used")
+            self.assert_fails(aspen("probe", "echo"), 1, "aspen-probe.so is truncated")
+
     def test_methods(self):
         with Server("up", "-o", "json") as up:
             probe = ["--ticket", json.loads(up.ready)["ticket"], "probe"]
             self.assertEqual(self.json_of(aspen(*probe, "echo", '{"a": 1}')), {"a": 1})
             self.assert_fails(aspen(*probe, "fail"), 3, "plug-in probe, method fail: nothing is left")
             self.assert_fails(aspen(*probe, "block", "--setting", "fail_in=start"), 1, "cannot load plug-in probe")
+            self.assert_fails(aspen(*probe, "block", "--raw", "x", "--timeout", "5s"), 1, "--timeout allows more time")
             with Server(*probe, "count", "--raw") as endless:
                 self.assertEqual(endless.ready, b"0\n")
                 status, said = endless.end(signal.SIGTERM)

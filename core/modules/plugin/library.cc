@@ -14,7 +14,8 @@ Result<> check_name(std::string_view name) {
 
 Result<> check_version(const Info& info, const std::string& wanted) {
   if (wanted.empty() || (info.version + ".").starts_with(wanted + ".")) return {};
-  return fail(Code::UNSUPPORTED, "{} has version {}, not {}; install that version, or ask for this one",
+  return fail(Code::UNSUPPORTED,
+              "{} has version {}, not {}; install that version and restart the program, or ask for this one",
               info.path, info.version, wanted);
 }
 
