@@ -200,7 +200,7 @@ class TidyTest(unittest.TestCase):
         self.plant("tools/commands/a.cc", "int x;\n")
         self.expect(
             "architecture",
-            "docs/architecture.md:1: the folder table does not name `core/modules/mesh`",
+            "docs/architecture.md:1: the folder table does not name `core/modules`",
             "docs/architecture.md:1: the folder table does not name `tools`",
         )
 
