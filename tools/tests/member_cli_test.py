@@ -25,7 +25,7 @@ class Member(Case):
         server = Server("node", "--dir", os.path.join(self.dir, name), "--listen", "127.0.0.1:0", *how)
         self.addCleanup(server.__exit__)
         ready = json.loads(server.ready)
-        self.ticket = self.ticket or ready["ticket"]
+        self.ticket = ready["ticket"]  # names every member so far, so that any one may go
         self.nodes[name] = (server, ready["node_id"])
 
     def restart(self, name):
