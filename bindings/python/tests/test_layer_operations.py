@@ -55,10 +55,9 @@ def test_a_blob_that_a_backup_left_out_cannot_be_pinned(tmp_path):
         old.blobs.unpin(digest, "again")
         old.backup(tmp_path / "backup")
     with aspen.open(tmp_path / "new", restore_from=tmp_path / "backup") as new:
-        try:
+        with pytest.raises(aspen.NotFound):
             new.blobs.pin(digest)
-        except aspen.NotFound:
-            assert new.blobs.put(b"released") == digest
+        assert new.blobs.put(b"released") == digest
         assert new.blobs.get(digest) == b"released"
 
 

@@ -43,7 +43,7 @@ Result<Bytes> run_pin_op(kv::StepContext& context, const kv::Op& op) {
   ASPEN_TRY(Entry entry, found->exists() ? decode_entry(found->value()) : Result<Entry>());
   // Backups and removals of members keep only the copies of pinned blobs.
   if (!step.remove && !entry.pinned(context.now)) {
-    return fail(Code::NOT_FOUND, "blob {} does not exist, or its last pin has ended; put it again",
+    return fail(Code::NOT_FOUND, "there is no blob {} with a pin that has not ended; put it again",
                 op.key.substr(1));
   }
   if (step.remove) {

@@ -162,8 +162,9 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     if (!visible) ASPEN_CHECK(entry.authorize_read(call.who, parts_.wall_now()));
     // Without a pin, it may have lost its copies in a restore or with a member.
     const auto holds = [&](const crypto::TicketPeer& member) { return entry.holders.contains(member.node); };
-    if (!entry.pinned(parts_.wall_now()) && entry.location.empty() &&
-        std::ranges::none_of(parts_.context.peers.members(), holds))
+    const bool held = entry.holders.contains(parts_.context.identity.id()) ||
+                      std::ranges::any_of(parts_.context.peers.members(), holds);
+    if (!held && entry.location.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
     return true;
