@@ -77,7 +77,8 @@ TEST_F(FarBehind, ItGetsASnapshotAndThenTheLog) {
   EXPECT_TRUE(caught_up());
   EXPECT_GE(snapshots_sent, 1u);
   Index after = member(3).machine.restored()->index + 1;
-  EXPECT_TRUE(run_until([&] { return member(3).driver->core().first_index() == after; }));
+  // The snapshot may date from the time when it was cut off, so that it compacts the log behind it at once.
+  EXPECT_TRUE(run_until([&] { return member(3).driver->core().first_index() >= after; }));
   put("after");
   EXPECT_TRUE(caught_up());
 }
