@@ -115,7 +115,12 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request)
     ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
   }
   const Layout layout = draft.finish();
+  const WallNs received = parts_.wall_now();
   const auto add = [&](Entry& entry) -> Result<bool> {
+    // A put returns without its slowest holders, whose pin would then undo a later unpin.
+    const bool late = parts_.wall_now() - received > kStragglerTime / 2 && entry.released >= received;
+    if (late || (entry.released != 0 && !call.pipe->take()))
+      return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
     ASPEN_CHECK(keeper_.enlist(entry));
     ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now()));
