@@ -69,7 +69,7 @@ function(aspen_engine_options target)
   if(target IN_LIST ASPEN_UNOPTIMISED)
     set(pch aspen_lab_pch)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
-  elseif(target IN_LIST ASPEN_LIGHT AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  elseif(target IN_LIST ASPEN_LIGHT AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-O[23]")
     target_compile_options(${target} PRIVATE
       "$<$<CONFIG:Release>:SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25>")
   endif()
