@@ -28,6 +28,11 @@ def write_wheel(python: str, work: Path) -> Bundle:
 
 def write_sdist() -> None:
     commit = ROOT / "COMMIT"  # for cmake/release.cmake, as the package has no .git
-    if (ROOT / ".git").exists():
+    in_checkout = (ROOT / ".git").exists()
+    if in_checkout:
         commit.write_text(run("git", "rev-parse", "HEAD"))
-    run(sys.executable, "-P", "-m", "build", "--sdist", "--no-isolation", "--outdir", OUT, ROOT)
+    try:
+        run(sys.executable, "-P", "-m", "build", "--sdist", "--no-isolation", "--outdir", OUT, ROOT)
+    finally:
+        if in_checkout:
+            commit.unlink()
