@@ -96,7 +96,7 @@ def test_under_a_full_quota_producers_fail_and_triggers_wait(root: aspen.Node, t
             produce()
     root.jobs.hook("a/changed", prefix="b/")
     root.kv.put("b/key", "v")
-    wait_until(lambda: root.status()["modules"]["job_hooks"]["errors_total"] > 0)
+    wait_until(lambda: root.status().modules["job_hooks"]["errors_total"] > 0)
     root.admin.remove_object("job-kind", "a/tick")
     wait_until(lambda: len(list(team.jobs.list("a/changed"))) == 1)
 
@@ -115,8 +115,12 @@ def test_a_workflow_waits_for_its_quota(root: aspen.Node, team: aspen.Node, capl
 
     root.kv.set_quota("a/", bytes_max=100_000, covers="all")
     with team.jobs.workflow("a/flow", flow):
-        job = team.jobs.submit("a/flow")
-        wait_until(lambda: "a worker of job kind a/flow waits" in caplog.text)
+        aspen.log_to_logging("warn")
+        try:
+            job = team.jobs.submit("a/flow")
+            wait_until(lambda: "a worker of job kind a/flow waits" in caplog.text)
+        finally:
+            aspen.log_to_logging("off")
         root.kv.set_quota("a/", bytes_max=100_000_000, covers="all")
         assert len(job.result(WAIT)) == 60_000
     assert (ran, job.info().attempt) == ([*range(6)], 1)
