@@ -303,7 +303,7 @@ def test_a_grant_serves_only_its_pools_users_and_ends_with_its_ticket(node, gues
         assert reminders.next(timeout=60).data == b"tea"
 
     node.revoke(ticket)
-    until(lambda: node.daemons.get("team/a").info().host is None)
+    until(lambda: not node.daemons.get("team/a").info().host)
     assert any("deployed it was revoked" in finding.detail for finding in node.diagnose(timeout=60))
     with aspen.connect(node.ticket(allow=["admin"])) as admin:
         admin.daemons.get("team/a").stop()
