@@ -39,10 +39,17 @@ RevocationLoad::Team::Team(World& world, size_t number, std::string given)
       ticket(std::move(given)),
       machine(world, kTeamMachine + number, fmt::format("10.0.3.{}:7000", number + 1)) {}
 
-bool RevocationLoad::add_team(node::Engine* issuer) {
-  const std::vector<std::string> allowed{"admin", "invite", "job", "kv-write"};
-  const Result<std::string> ticket = issuer->ticket({.allow = crypto::parse_allow(allowed).value()});
-  ASPEN_ASSERT(ticket);
+bool RevocationLoad::add_team(Machine& issuer) {
+  const auto ticket = std::make_shared<std::string>();
+  const auto invite = [ticket](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+    const std::vector<std::string> allowed{"admin", "invite", "job", "kv-write"};
+    const node::TicketOptions wanted{.allow = crypto::parse_allow(allowed).value()};
+    ASPEN_CO_TRY(*ticket, co_await at.engine->ticket(cx, wanted));
+    co_return Result<>();
+  };
+  if (!lab::visit(world_, cluster_, issuer, Random(0), kTeamTimeMax, "team", invite) ||
+      !world_.run_until([&] { return !ticket->empty(); }, kTeamTimeMax))
+    return false;
   Team& team = teams_.emplace_back(world_, teams_.size(), *ticket);
   team.machine.start({.mode = node::Mode::client, .ticket = team.ticket});
   const auto set = std::make_shared<bool>(false);
@@ -56,8 +63,7 @@ bool RevocationLoad::add_team(node::Engine* issuer) {
 }
 
 void RevocationLoad::start() {
-  if (!add_team(cluster_.member(0).engine()) || !add_team(teams_.front().machine.engine()) ||
-      !add_team(cluster_.member(0).engine()))
+  if (!add_team(cluster_.member(0)) || !add_team(teams_.front().machine) || !add_team(cluster_.member(0)))
     world_.violate("liveness", "a team cannot set its schedule and hook");
   revoke_at_ = world_.now() + world_.random("revocation").exponential(2 * kSecond);
 }

@@ -2,11 +2,9 @@
 // members fail. Meanwhile the first team's ticket is revoked, from which the second team's was made.
 //
 // Oracles:
-//   "revoked work stops"  no schedule, hook or delayed job of those two starts a job after the revocation's
-//   log
-//                         entry, and once it has settled their nodes write nothing
-//   "other work goes on"  the third team still writes, and its schedule, hook and delayed jobs still start
-//   jobs
+//   "revoked work stops"  no schedule, hook or delayed job of those two starts a job after the revocation,
+//                         and once it has settled their nodes write nothing
+//   "other work goes on"  the third team still writes, and its schedule, hook and delayed jobs still run
 #pragma once
 
 #include <deque>
@@ -36,7 +34,7 @@ class RevocationLoad final : public Load {
     uint64_t write = 0, tick = 0, hook = 0, delayed = 0;
   };
 
-  bool add_team(node::Engine* issuer);
+  bool add_team(Machine& issuer);
   void act(Team& team, Random& random);
   void act_as_member(Random& random, bool revokes);
   // Of the system keyspace or the user's, at some member that serves.
