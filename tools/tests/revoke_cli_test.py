@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -31,6 +32,10 @@ class Revoke(Case):
 
     def create(self, *arguments):
         return self.admin("ticket", "create", *arguments)["ticket"]
+
+    def most_connections(self) -> int:
+        metrics = aspen("metrics", ticket=self.ticket).stdout
+        return max(int(count) for count in re.findall(rb"^aspen_net_connections\S* (\d+)", metrics, re.MULTILINE))
 
     def assert_revoked(self, ticket):
         self.assert_fails(aspen("status", ticket=ticket), 1, "PERMISSION_DENIED", "was revoked")
@@ -94,7 +99,7 @@ class Revoke(Case):
             running[command] = self.enterContext(subprocess.Popen([ASPEN, *command.split()], env=environment, **pipes))
             self.addCleanup(running[command].kill)
         deadline = time.monotonic() + SECONDS_MAX
-        while len(self.admin("peers")["peers"]) < len(commands) + 2:
+        while self.most_connections() < len(commands) + 2:
             ended = {command: one.stderr.read() for command, one in running.items() if one.poll() is not None}
             self.assertEqual(ended, {})
             self.assertLess(time.monotonic(), deadline)
