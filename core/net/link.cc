@@ -313,7 +313,7 @@ void Link::remove_done_streams() {
     std::erase(unopened_, stream);
     // A stream that was reset goes before QUIC has forgotten it, which may still repeat what was lost of it.
     if (stream->id >= 0 && stream->out.buffered() > 0) {
-      buffered_bytes_ += stream->out.buffered();
+      buffered_bytes_ += stream->out.held();
       unforgotten_.emplace(stream->id, std::move(stream->out));
     }
     buffered_bytes_ -= stream->counted_bytes;

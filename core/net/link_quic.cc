@@ -130,7 +130,7 @@ struct LinkCallbacks {
   static int stream_close(ngtcp2_conn* quic, uint32_t flags, int64_t id, uint64_t code, void* user,
                           void* stream_user) {
     Link& self = link(user);
-    if (const auto kept = self.unforgotten_.extract(id)) self.buffered_bytes_ -= kept.mapped().buffered();
+    if (const auto kept = self.unforgotten_.extract(id)) self.buffered_bytes_ -= kept.mapped().held();
     if (StreamState* to = stream(stream_user); to != nullptr) {
       if ((flags & NGTCP2_STREAM_CLOSE_FLAG_APP_ERROR_CODE_SET) != 0) {
         to->end(from_wire(code, {}, "the peer reset the stream"));

@@ -59,7 +59,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   bool has_frames() const { return frames_begin < frames.size() || !backlog.empty(); }
 
   size_t held_bytes() const {
-    return out.buffered() + queued_bytes + reader.pending_bytes() + frames_bytes + backlog.size();
+    return out.held() + queued_bytes + reader.pending_bytes() + frames_bytes + backlog.size();
   }
   // Runs the callbacks that are due. Requires: an established connection.
   void deliver();
