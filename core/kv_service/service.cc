@@ -60,14 +60,24 @@ void send_response(net::Stream* stream, uint64_t id, const Response& response) {
   }
 }
 
+struct RequestStream {
+  net::Stream* stream;  // null once it has closed
+  ShareHold writes;
+  bool read_refused = false;  // since the ticket is short of buffers
+};
+
+Response too_many_replies() {
+  return {fail(Code::OVERLOADED, "the ticket has its full share of unread replies; read less at once"),
+          std::nullopt};
+}
+
 // The caller repeats a refused read, which costs it less than a closed connection.
-void send_read(net::Stream* stream, uint64_t id, const Response& response) {
+void send_read(RequestStream& to, uint64_t id, const Response& response) {
   const bool large = response.body && response.body->size() > limits::kSmallFrameBytes;
-  if (stream == nullptr || !large || !stream->connection().short_of_buffers())
-    return send_response(stream, id, response);
-  send_response(stream, id,
-                {fail(Code::OVERLOADED, "the ticket has its full share of unread replies; read less at once"),
-                 std::nullopt});
+  if (to.stream == nullptr || !large || !to.stream->connection().short_of_buffers())
+    return send_response(to.stream, id, response);
+  to.read_refused = true;
+  send_response(to.stream, id, too_many_replies());
 }
 
 bool may_observe(const Caller& caller, BytesView prefix) {
@@ -631,30 +641,34 @@ void Service::accept(net::Stream& stream) {
   }
   ++streams;
   // Replies find the stream gone when the peer left meanwhile.
-  auto open = std::make_shared<net::Stream*>(&stream);
+  auto open = std::make_shared<RequestStream>(&stream, writes_.open(connection.membership().share));
   stream.on_close([this, open, alive = std::weak_ptr<bool>(alive_), peer = connection.peer()](const Error&) {
-    *open = nullptr;
+    open->stream = nullptr;
     if (alive.expired()) return;
     if (auto it = streams_.find(peer); --it->second == 0) streams_.erase(it);
   });
   Caller caller = Caller::peer(connection.peer(), connection.membership());
-  auto writes = std::make_shared<ShareHold>(writes_.open(connection.membership().share));
-  stream.on_frame([this, open, writes, caller = std::move(caller)](Bytes frame) {
+  stream.on_frame([this, open, caller = std::move(caller)](Bytes frame) {
     auto request = decode_request(frame);
-    if (!request) return (*open)->reset(Code::PROTOCOL, request.error().message);
+    if (!request) return open->stream->reset(Code::PROTOCOL, request.error().message);
     const RequestKind kind = request->request.kind;
-    Result<ShareHold> hold = kind == RequestKind::write
-                                 ? writes->take(frame.size() + limits::kWriteOverheadBytes, "bytes of writes")
-                                 : (*open)->connection().requests.take(
-                                       frame.size() + limits::kRequestOverheadBytes, "request bytes");
-    if (!hold) return send_response(*open, request->id, failure(std::move(hold).error()));
+    Result<ShareHold> hold =
+        kind == RequestKind::write
+            ? open->writes.take(frame.size() + limits::kWriteOverheadBytes, "bytes of writes")
+            : open->stream->connection().requests.take(frame.size() + limits::kRequestOverheadBytes,
+                                                       "request bytes");
+    if (!hold) return send_response(open->stream, request->id, failure(std::move(hold).error()));
     const bool reads =
         kind == RequestKind::get || kind == RequestKind::range || kind == RequestKind::index_scan;
     const uint64_t id = request->id;
+    if (reads && open->read_refused) {  // probably a repetition, whose value would be read in vain
+      open->read_refused = open->stream->connection().short_of_buffers();
+      if (open->read_refused) return send_response(open->stream, id, too_many_replies());
+    }
     // Two lambdas, because one that also captured `reads` would need an allocation.
     Respond respond =
         reads ? Respond([open, id](const Response& response) { send_read(*open, id, response); })
-              : Respond([open, id](const Response& response) { send_response(*open, id, response); });
+              : Respond([open, id](const Response& response) { send_response(open->stream, id, response); });
     handle(caller, std::move(request->request), std::move(respond), *std::move(hold));
   });
 }

@@ -272,7 +272,7 @@ RESOURCES = [
     ),
     Resource("retained messages", retained_messages),
     Resource("watch fan-out", watch_fan_out),
-    Resource("unread events", unread_events, 384, quota_mib=8),
+    Resource("unread events", unread_events, 352, quota_mib=8),
     Resource("unread replies", unread_replies, 384, long=True, quota_mib=8),
     Resource("large writes", large_writes, 384, long=True, quota_mib=8),
     Resource("pins of a blob", blob_pins, long=True),
