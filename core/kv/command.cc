@@ -57,9 +57,7 @@ void encode_body(wire::Writer& writer, const Command& command) {
       return;
     case Kind::write:
       encode(writer, command.transaction);
-      if (command.objects_bytes_max == 0) return encode_forgets(writer, command);
-      writer.boolean(false);  // steps never forget
-      return writer.u64(command.objects_bytes_max);
+      return encode_forgets(writer, command);
     case Kind::compact:
       return writer.u64(command.revision);
     case Kind::raise_version:
@@ -80,9 +78,7 @@ void encode_body(wire::Writer& writer, const Command& command) {
       writer.bytes(command.prefix);
       writer.u64(command.bytes_max);
       writer.u64(command.keys_max);
-      if (!command.covers_all) return encode_rows_max(writer, command);
-      writer.u64(command.rows_max);
-      return writer.boolean(true);
+      return encode_rows_max(writer, command);
     case Kind::index_create:
       writer.bytes(command.name);
       writer.bytes(command.prefix);
@@ -105,9 +101,7 @@ void decode_body(wire::Reader& reader, Command& command) {
       return;
     case Kind::write:
       command.transaction = decode_transaction(reader);
-      if (reader.at_end() || (command.forgets = reader.boolean())) return;
-      if (!reader.at_end()) command.objects_bytes_max = reader.u64_max(INT64_MAX, "objects_bytes_max");
-      if (command.objects_bytes_max == 0) reader.refuse("a command that says that it does not forget");
+      command.forgets = decode_forgets(reader);
       return;
     case Kind::compact:
       command.revision = reader.u64();
@@ -139,10 +133,7 @@ void decode_body(wire::Reader& reader, Command& command) {
       command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
       command.bytes_max = reader.u64();
       command.keys_max = reader.u64();
-      if (reader.at_end()) return;
-      command.rows_max = reader.u64();
-      if (reader.at_end() && command.rows_max == 0) reader.refuse("a step of 0 records");
-      if (!reader.at_end() && !(command.covers_all = reader.boolean())) reader.refuse("covers_all is false");
+      command.rows_max = decode_rows_max(reader);
       return;
     case Kind::index_create:
       command.name = reader.bytes(limits::kIndexNameBytesMax, "index name");
@@ -180,7 +171,6 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
-  if (command.covers_all || command.objects_bytes_max != 0) return kClusterVersionTeams;
   if (is_step_lease(command.prefix, command.keyspace) || !steps_of(command.transaction).empty()) {
     return kClusterVersionSteps;
   }

@@ -221,4 +221,4 @@ class Jobs {
   }
 }
 
-module.exports = { Jobs, allPages };
+module.exports = { Jobs };

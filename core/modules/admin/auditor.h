@@ -2,8 +2,6 @@
 #pragma once
 
 #include "core/kv_service/service.h"
-#include "core/module/attribution.h"
-#include "core/module/module.h"
 
 namespace aspen::admin {
 class AuditLog;
@@ -12,7 +10,6 @@ class AuditLog;
 namespace aspen::node {
 
 // Both outlive the result's use.
-std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica, const module::Identity& self,
-                                      const module::Attributor& attributor);
+std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica);
 
 }  // namespace aspen::node

@@ -4,18 +4,8 @@
 namespace aspen::channel {
 namespace {
 
-std::optional<module::AuditEvent> audit_policy(const kv::Op& change) {
-  const Bytes pattern = change.key.substr(1);
-  if (pattern == " subnets") return module::AuditEvent{"subnet-rules-set", {}};
-  return module::AuditEvent{change.kind == kv::Op::Kind::put ? "channel-policy-set" : "channel-policy-remove",
-                            pattern};
-}
-
 constexpr module::AreaRule kAreas[] = {
-    {.area = module::Area::channel_policy,
-     .read = module::kAnyTicket,
-     .write = module::kOnlyAdmin,
-     .audit = audit_policy},
+    {module::Area::channel_policy, module::kAnyTicket, module::kOnlyAdmin},
 };
 
 constexpr module::Metric kMetrics[] = {

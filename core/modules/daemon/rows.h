@@ -2,7 +2,6 @@
 // new kind.
 #pragma once
 
-#include "core/modules/daemon/authority.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
 
@@ -433,6 +432,6 @@ struct Quarantined {
   }
 };
 
-using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes, Authority>;
+using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes>;
 
 }  // namespace aspen::daemon

@@ -7,7 +7,6 @@
 
 #include <map>
 
-#include "core/base/share.h"
 #include "core/module/series.h"
 #include "core/modules/wasm/instance.h"
 #include "core/rt/blocking.h"
@@ -41,7 +40,6 @@ class Sandbox {
   // Gives the instance's place back, and frees it off the engine thread.
   struct Dispose {
     Sandbox* sandbox;
-    Share share = kMembersShare;
     void operator()(Instance* instance) const;
   };
   using Guest = std::unique_ptr<Instance, Dispose>;
@@ -64,8 +62,7 @@ class Sandbox {
   // Fetches and compiles it, once. Errors: those of runtime(), blobs and Compiled::make.
   rt::Task<Result<std::shared_ptr<const Compiled>>> compile(rt::Cx& cx, std::string digest);
   // Errors: OVERLOADED.
-  Result<Guest> admit(std::shared_ptr<const Compiled> code, uint64_t memory_max, bool lasting,
-                      Share share = kMembersShare);
+  Result<Guest> admit(std::shared_ptr<const Compiled> code, uint64_t memory_max, bool lasting);
   // Runs the call that `guest` has begun. After a cancel, the guest can only be disposed of.
   rt::Task<Result<Output>> drive(rt::Cx& cx, Instance& guest, Tank& tank, const Answer& answer);
 
@@ -94,7 +91,7 @@ class Sandbox {
   const std::string library_;
   const size_t instances_max_;
   rt::ThreadLane compiler_;  // its own, so that one pool cannot hold up another
-  ShareCounts instances_;
+  size_t instances_ = 0;
   std::map<std::string, std::shared_ptr<Cached>> cache_;  // by digest
   uint64_t uses_ = 0;
 };
