@@ -144,7 +144,7 @@ def test_a_state_of_one_gibibyte_streams(tmp_path):
             huge = node.daemons.spawn("huge", "huge")
             huge.snapshot_to(nowhere, timeout=600)
             written = huge.call()
-        node.daemons.register("huge", Huge)
+        node.daemons.register("huge", Huge, timeout=600)  # waits until the closed one has saved the state
         assert huge.call(timeout=600) == written
         assert huge.statistics().state_bytes == 1 << 30
         Huge.parts += 1
