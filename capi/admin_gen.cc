@@ -50,6 +50,14 @@ void export_audit_entry(capi::RecordStore& store, const aspen::admin::Entry& fro
   store.set(from.signers, to.signers, to.signers_count);
 }
 
+void export_object_info(capi::RecordStore& store, const aspen::admin::ObjectInfo& from,
+                        aspen_object_info_t& to) {
+  store.set(from.kind, to.kind);
+  store.set(from.name, to.name);
+  store.set(from.stored_bytes, to.stored_bytes);
+  store.set(from.claims, to.claims);
+}
+
 }  // namespace
 
 const aspen_forced_action_t* aspen_op_forced_action(const aspen_op_t* op) {
@@ -70,6 +78,10 @@ const aspen_operators_t* aspen_op_operators(const aspen_op_t* op) {
 
 const aspen_audit_entry_t* const* aspen_op_audit_entry_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_audit_entry_t>(op, count);
+}
+
+const aspen_object_info_t* const* aspen_op_object_info_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_object_info_t>(op, count);
 }
 
 void aspen_admin_options_init(aspen_admin_options_t* options, size_t struct_size) {
@@ -148,4 +160,24 @@ int32_t aspen_audit_list(aspen_node_t* node, const aspen_admin_options_t* option
   capi::ModuleCall in({.name = "audit_list", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::admin::Admin::audit, std::tuple{}, &export_audit_entry);
+}
+
+int32_t aspen_object_list(aspen_node_t* node, const char* prefix, const char* after_kind,
+                          const char* after_name, const aspen_admin_options_t* options, aspen_cq_t* queue,
+                          uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "object_list", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::admin::Admin::objects,
+                   std::tuple{in.text("prefix", prefix), in.text("after_kind", after_kind),
+                              in.text("after_name", after_name)},
+                   &export_object_info);
+}
+
+int32_t aspen_object_remove(aspen_node_t* node, const char* kind, const char* name,
+                            const aspen_admin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                            aspen_op_t** op) {
+  capi::ModuleCall in({.name = "object_remove"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::admin::Admin::remove_object,
+                   std::tuple{in.text("kind", kind), in.text("name", name)}, capi::Plain{});
 }

@@ -199,9 +199,13 @@ int32_t aspen_daemon_register(aspen_node_t* node, const char* kind,
                               aspen_op_t** op) {
   capi::ModuleCall in({.name = "daemon_register"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::daemon::Daemons::register_host,
-                   std::tuple{in.text("kind", kind), given.stream_restore != 0, given.version},
-                   &kDaemonHostKind);
+  return in.submit(
+      &aspen::daemon::Daemons::register_host,
+      std::tuple{in.text("kind", kind),
+                 aspen::daemon::KindOptions{.stream_restore = given.stream_restore != 0,
+                                            .version = given.version,
+                                            .names = in.text_list("names", given.names, given.names_count)}},
+      &kDaemonHostKind);
 }
 
 int32_t aspen_daemon_host_next(aspen_daemon_host_t* daemon_host, const aspen_daemon_options_t* options,

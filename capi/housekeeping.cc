@@ -21,6 +21,13 @@ int32_t aspen_kv_compact(aspen_node_t* node, uint64_t revision, const aspen_call
 int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_size, uint64_t bytes_max,
                         uint64_t keys_max, const aspen_call_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
+  return aspen_quota_set_covering(node, prefix, prefix_size, bytes_max, keys_max, 0, options, queue, tag, op);
+}
+
+int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t prefix_size,
+                                 uint64_t bytes_max, uint64_t keys_max, uint8_t covers_all,
+                                 const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                 aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
   if (!aspen::capi::readable(prefix, prefix_size)) return ASPEN_INVALID_ARGUMENT;
   aspen_call_options_t call;
@@ -32,7 +39,12 @@ int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_si
   kv::Command command{.kind = kv::Command::Kind::quota_set,
                       .prefix = aspen::capi::copy(prefix, prefix_size),
                       .bytes_max = bytes_max,
-                      .keys_max = keys_max};
+                      .keys_max = keys_max,
+                      .covers_all = covers_all != 0};
+  if (command.covers_all && bytes_max == 0 && keys_max != 0) {
+    return aspen::capi::refuse(
+        *state, {aspen::Code::INVALID_ARGUMENT, "a quota that covers all data needs a limit of bytes"});
+  }
   return aspen::capi::submit_command(node, std::move(command), call, state);
 }
 

@@ -95,6 +95,8 @@ Result<> convert_store_options(const aspen_node_options_t& in, NodeOptions& opti
   options.journal_segment_bytes = in.journal_segment_bytes;
   ASPEN_CHECK(within(in.cache_bytes, kCacheBytesMin, kCacheBytesMax, "cache_bytes"));
   options.cache_bytes = in.cache_bytes;
+  ASPEN_CHECK(within(in.object_capacity_bytes, kCacheBytesMin, uint64_t{1} << 60, "object_capacity_bytes"));
+  options.object_capacity_bytes = in.object_capacity_bytes;
   ASPEN_CHECK(within(in.clock_drift_ppm_max, 1, kDriftPpmMax, "clock_drift_ppm_max"));
   options.clock_drift_ppm_max = in.clock_drift_ppm_max;
   options.lease_reads = in.lease_reads != 0;

@@ -354,7 +354,7 @@ int32_t aspen_op_quota(const aspen_op_t* op, size_t index, aspen_quota_t* quota)
             found.prefix.size(),
             found.bytes_max,
             found.keys_max,
-            found.bytes,
+            found.total_bytes(),
             found.keys};
   return ASPEN_OK;
 }
@@ -362,6 +362,15 @@ int32_t aspen_op_quota(const aspen_op_t* op, size_t index, aspen_quota_t* quota)
 uint8_t aspen_op_quota_counting(const aspen_op_t* op, size_t index) {
   const OpResult* result = result_of(op);
   return result != nullptr && index < result->quotas.size() && result->quotas[index].counting() ? 1 : 0;
+}
+
+const char* aspen_op_quota_use(const aspen_op_t* op, size_t index, size_t kind, uint64_t* bytes) {
+  const OpResult* result = result_of(op);
+  if (result == nullptr || index >= result->quotas.size() || bytes == nullptr) return nullptr;
+  const aspen::kv::Quota& found = result->quotas[index];
+  if (!found.other || kind > found.other->kinds.size()) return nullptr;
+  *bytes = kind == 0 ? found.bytes : found.other->kinds[kind - 1].bytes;
+  return kind == 0 ? "keys" : aspen::kv::kUseKindNames[kind - 1];
 }
 
 size_t aspen_op_change_count(const aspen_op_t* op) {

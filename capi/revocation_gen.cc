@@ -19,6 +19,12 @@ void export_revoked_member(capi::RecordStore& store, const aspen::revocation::Re
   store.set(from.warning, to.warning);
 }
 
+void export_belonging(capi::RecordStore& store, const aspen::module::Belonging& from, aspen_belonging_t& to) {
+  store.set(from.kind, to.kind);
+  store.set(from.name, to.name);
+  store.set(from.fate, to.fate);
+}
+
 }  // namespace
 
 const aspen_revocation_t* aspen_op_revocation(const aspen_op_t* op) {
@@ -31,6 +37,10 @@ const aspen_revoked_member_t* aspen_op_revoked_member(const aspen_op_t* op) {
 
 const aspen_revocation_t* const* aspen_op_revocation_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_revocation_t>(op, count);
+}
+
+const aspen_belonging_t* const* aspen_op_belonging_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_belonging_t>(op, count);
 }
 
 void aspen_revocation_options_init(aspen_revocation_options_t* options, size_t struct_size) {
@@ -58,4 +68,19 @@ int32_t aspen_revocations(aspen_node_t* node, const aspen_revocation_options_t* 
   capi::ModuleCall in({.name = "revocations", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::revocation::Revocations::list, std::tuple{}, &export_revocation);
+}
+
+int32_t aspen_belongings(aspen_node_t* node, const char* target, const aspen_revocation_options_t* options,
+                         aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "belongings", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::revocation::Revocations::belongings, std::tuple{in.text("target", target)},
+                   &export_belonging);
+}
+
+int32_t aspen_wait_revoked(aspen_node_t* node, const aspen_revocation_options_t* options, aspen_cq_t* queue,
+                           uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "wait_revoked", .read_only = true, .blocks = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::revocation::Revocations::await_revocation, std::tuple{}, capi::Plain{});
 }

@@ -5,6 +5,7 @@
 #include <semaphore.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #ifndef NAME
 #define NAME "probe"
@@ -65,6 +66,9 @@ static void stop(aspen_plugin_request_t* request) {
 }
 
 static int run(aspen_plugin_command_t* command) {
+  if (command->argc == 2 && strcmp(command->argv[1], "--idle") == 0 && command->connect(command) != NULL) {
+    for (;;) pause();
+  }
   for (int i = 0; i < command->argc; ++i) dprintf(fileno(stdout), "%s\n", command->argv[i]);
   return command->argc - 1;
 }

@@ -103,7 +103,8 @@ int32_t aspen_wasm_start_host(aspen_node_t* node, const aspen_wasm_start_host_op
                                           .time_limit = in.duration("time_limit_ns", given.time_limit_ns),
                                           .concurrency = given.concurrency,
                                           .instances = given.instances,
-                                          .library = in.optional_text("library", given.library)}},
+                                          .library = in.optional_text("library", given.library),
+                                          .names = in.text_list("names", given.names, given.names_count)}},
       &kWasmHostKind);
 }
 

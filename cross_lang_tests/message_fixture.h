@@ -17,7 +17,11 @@ struct FieldsToJson {
 
   template <typename T>
   void operator()(const char* name, const T& value, codec::Bounds bounds = {}) {
-    object[name] = convert(value, bounds.text, true);
+    if constexpr (codec::kIs<T, codec::Added>) {
+      if (value) (*this)(name, *value, bounds);
+    } else {
+      object[name] = convert(value, bounds.text, true);
+    }
   }
 
   // A struct that is a field is written without its kind, unless it is in a variant.

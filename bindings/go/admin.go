@@ -117,3 +117,27 @@ func (a *Admin) Audit(ctx context.Context) ([]AuditEntry, error) {
 	entries, err := apiAuditList(ctx, a.node)
 	return convertAll(entries, toAuditEntry), err
 }
+
+// ObjectInfo describes a queue, a collection, a job kind, a service of the registry, or a lock or another coordination
+// object.
+type ObjectInfo struct {
+	Kind        string // such as lock, queue, map, service or job-kind
+	Name        string
+	StoredBytes uint64
+	Claims      uint64 // its holders, waiters, workers or endpoints
+}
+
+// Objects returns everybody's objects whose names start with prefix: first job kinds, then the others, each by name.
+func (a *Admin) Objects(ctx context.Context, prefix string) ([]ObjectInfo, error) {
+	return jobPages(func(last apiObjectInfo) ([]apiObjectInfo, error) {
+		return apiObjectList(ctx, a.node, prefix, last.kind, last.name)
+	}, func(o apiObjectInfo) ObjectInfo { return ObjectInfo{o.kind, o.name, o.storedBytes, o.claims} })
+}
+
+// RemoveObject deletes an object with all that it stores, and ends its claims.
+func (a *Admin) RemoveObject(ctx context.Context, kind, name string) error {
+	if err := refuseInDaemon(ctx); err != nil {
+		return err
+	}
+	return apiObjectRemove(ctx, a.node, kind, name)
+}

@@ -107,6 +107,23 @@ func apiCopyAuditEntry(from *C.aspen_audit_entry_t) apiAuditEntry {
 	}
 }
 
+// A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object.
+type apiObjectInfo struct {
+	kind        string
+	name        string
+	storedBytes uint64
+	claims      uint64
+}
+
+func apiCopyObjectInfo(from *C.aspen_object_info_t) apiObjectInfo {
+	return apiObjectInfo{
+		C.GoString(from.kind),
+		C.GoString(from.name),
+		uint64(from.stored_bytes),
+		uint64(from.claims),
+	}
+}
+
 // apiForce forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an
 // empty target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its
 // request signed, and submit that.
@@ -236,4 +253,43 @@ func apiAuditList(ctx context.Context, node *Node) (result []apiAuditEntry, err 
 	var count C.size_t
 	items := C.aspen_op_audit_entry_list(op.result.op, &count)
 	return apiList(items, count, apiCopyAuditEntry), nil
+}
+
+// apiObjectList lists the objects whose names start with `prefix`, after the given one: first job kinds,
+// then the others, each by name. An empty page is the end.
+func apiObjectList(ctx context.Context, node *Node, prefix string, afterKind string, afterName string) (result []apiObjectInfo, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cPrefix := in.text("prefix", prefix)
+	cAfterKind := in.text("afterKind", afterKind)
+	cAfterName := in.text("afterName", afterName)
+	options := C.aspen_admin_options_t{struct_size: C.sizeof_aspen_admin_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_object_list(node.pointer, cPrefix, cAfterKind, cAfterName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_object_info_list(op.result.op, &count)
+	return apiList(items, count, apiCopyObjectInfo), nil
+}
+
+// apiObjectRemove deletes an object with all that it stores, and ends its claims. A large one takes
+// several writes; repeat it after a timeout.
+func apiObjectRemove(ctx context.Context, node *Node, kind string, name string) error {
+	var in apiInputs
+	defer in.release(node)
+	cKind := in.text("kind", kind)
+	cName := in.text("name", name)
+	options := C.aspen_admin_options_t{struct_size: C.sizeof_aspen_admin_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_object_remove(node.pointer, cKind, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
 }

@@ -262,15 +262,17 @@ func (h *apiDaemonHost) close() {
 func (h *apiDaemonHost) free() { C.aspen_daemon_host_free(h.pointer) }
 
 // apiDaemonRegister makes this node a host of the daemon kind `kind`.
-func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32) (result *apiDaemonHost, err error) {
+func apiDaemonRegister(ctx context.Context, node *Node, kind string, streamRestore bool, version uint32, names []string) (result *apiDaemonHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cKind := in.text("kind", kind)
 	cStreamRestore := apiFlag(streamRestore)
 	cVersion := C.uint32_t(version)
+	cNames := in.textList("names", names)
 	options := C.aspen_daemon_register_options_t{struct_size: C.sizeof_aspen_daemon_register_options_t, timeout_ns: timeout(ctx)}
 	options.stream_restore = cStreamRestore
 	options.version = cVersion
+	options.names, options.names_count = cNames, C.size_t(len(names))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_daemon_register(node.pointer, cKind, &options, queue, tag, op)
 	})

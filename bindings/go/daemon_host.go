@@ -55,10 +55,21 @@ func (d *Daemons) Register(ctx context.Context, kind string, create func() Daemo
 // if a replay differs from the first run in a reply or an output. With version 0 it stops only if one of them fails and
 // the other does not.
 func (d *Daemons) RegisterVersion(ctx context.Context, kind string, version uint32, create func() Daemon) (*DaemonHost, error) {
+	return d.RegisterWith(ctx, kind, RegisterOptions{Version: version}, create)
+}
+
+// RegisterOptions are those of a daemon kind on one host.
+type RegisterOptions struct {
+	Version uint32   // as in RegisterVersion
+	Names   []string // hosts only the daemons whose names start with one of these prefixes; empty means any
+}
+
+// RegisterWith is Register with options.
+func (d *Daemons) RegisterWith(ctx context.Context, kind string, o RegisterOptions, create func() Daemon) (*DaemonHost, error) {
 	if create == nil {
 		return nil, localError(ErrInvalidArgument, "Register needs a function that creates the daemon")
 	}
-	handle, err := apiDaemonRegister(ctx, d.node, kind, true, version)
+	handle, err := apiDaemonRegister(ctx, d.node, kind, true, o.Version, o.Names)
 	if err != nil {
 		return nil, err
 	}

@@ -328,7 +328,8 @@ func apiDaemonGroupResize(ctx context.Context, node *Node, name string, size uin
 	return apiCopyDaemonGroup(C.aspen_op_daemon_group(op.result.op)), nil
 }
 
-// apiDaemonGroupResume makes a supervisor that gave up start its children again.
+// apiDaemonGroupResume makes a supervisor that gave up start its children again. The caller replaces a
+// revoked author.
 func apiDaemonGroupResume(ctx context.Context, node *Node, name string) error {
 	var in apiInputs
 	defer in.release(node)
@@ -447,7 +448,7 @@ func apiDaemonKill(ctx context.Context, node *Node, name string, message string)
 	return nil
 }
 
-// apiDaemonResume starts a daemon that has exited, with its state.
+// apiDaemonResume starts a daemon that has exited, with its state. The caller replaces a revoked author.
 func apiDaemonResume(ctx context.Context, node *Node, name string) error {
 	var in apiInputs
 	defer in.release(node)

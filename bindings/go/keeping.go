@@ -33,6 +33,9 @@ type Quota struct {
 	Bytes    uint64 // that there are; SetQuota does not look at it
 	Keys     uint64
 	Counting bool // keys that were there before are still being counted; until then it refuses nothing
+	// CoversAll makes BytesMax also limit the prefix's queues, collections, jobs, daemons, logs and blobs.
+	CoversAll bool
+	Use       map[string]uint64 // Bytes by kind of data ("keys", "queues", ...), with CoversAll
 }
 
 // SetQuota sets the quota of its prefix; with both limits 0 it has none any more. Writes that would exceed it give
@@ -41,9 +44,13 @@ type Quota struct {
 // (too many), ErrPermissionDenied.
 func (kv *KV) SetQuota(ctx context.Context, quota Quota) error {
 	p := lend(quota.Prefix)
+	var coversAll C.uint8_t
+	if quota.CoversAll {
+		coversAll = 1
+	}
 	op, err := kv.node.run(ctx, direct(func(c *directCall) C.int32_t {
-		return C.aspen_quota_set(kv.node.pointer, unsafe.Pointer(&p[0]), C.size_t(len(quota.Prefix)),
-			C.uint64_t(quota.BytesMax), C.uint64_t(quota.KeysMax), c.options(ctx), c.queue, c.tag, &c.op)
+		return C.aspen_quota_set_covering(kv.node.pointer, unsafe.Pointer(&p[0]), C.size_t(len(quota.Prefix)),
+			C.uint64_t(quota.BytesMax), C.uint64_t(quota.KeysMax), coversAll, c.options(ctx), c.queue, c.tag, &c.op)
 	}))
 	if err == nil {
 		op.free()
@@ -71,6 +78,16 @@ func (kv *KV) Quotas(ctx context.Context) ([]Quota, error) {
 			Bytes:    uint64(from.bytes),
 			Keys:     uint64(from.keys),
 			Counting: C.aspen_op_quota_counting(op.result.op, C.size_t(i)) != 0,
+		}
+		use := map[string]uint64{}
+		for {
+			var bytes C.uint64_t
+			kind := C.aspen_op_quota_use(op.result.op, C.size_t(i), C.size_t(len(use)), &bytes)
+			if kind == nil {
+				break
+			}
+			use[C.GoString(kind)] = uint64(bytes)
+			quotas[i].CoversAll, quotas[i].Use = true, use
 		}
 	}
 	return quotas, nil

@@ -42,6 +42,7 @@ type NodeOptions struct {
 	DeadVoter           time.Duration // one that is dead or lags for so long, at least 10 elections, has no vote; 0: never
 	JournalSegmentBytes uint64        // of the log's files, each made whole beforehand; 0: 16 MiB; at most 1 GiB
 	CacheBytes          uint64        // of memory, for what is read from the store's files; 0: 512 MiB
+	ObjectCapacityBytes uint64        // for all queues, collections, jobs and coordination objects; 0: half of the disk
 	ClockDriftPPM       uint32        // what a monotonic clock gains or loses at most, for leases; 0: 1,000
 	LeaseReads          bool          // promises the leader not to vote for another, which is what ByLease needs of most members
 	MemberReads         bool          // reads at this node are served by it also when another one leads, and see as much
@@ -170,6 +171,7 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			dead_voter_ns:          C.int64_t(options.DeadVoter),
 			journal_segment_bytes:  C.uint64_t(options.JournalSegmentBytes),
 			cache_bytes:            C.uint64_t(options.CacheBytes),
+			object_capacity_bytes:  C.uint64_t(options.ObjectCapacityBytes),
 			clock_drift_ppm_max:    C.uint32_t(options.ClockDriftPPM),
 			lease_reads:            flag(options.LeaseReads),
 			member_reads:           flag(options.MemberReads),

@@ -20,6 +20,13 @@ type RevokedMember struct {
 	Warning string   // why its ticket was not revoked; otherwise empty
 }
 
+// A Belonging is something that a ticket has left in the cluster, and that acts without its node.
+type Belonging struct {
+	Kind string // such as schedule, hook or job
+	Name string // of a schedule or a hook: the job kind, a space and its own name
+	Fate string // what a revocation does to it: stopped, cancelled or kept
+}
+
 func toRevocation(r apiRevocation) Revocation {
 	return Revocation{ID: r.id, By: r.by, Time: time.UnixMilli(int64(r.timeUnixMs))}
 }
@@ -50,4 +57,16 @@ func (n *Node) RevokeMember(ctx context.Context, nodeID string) (RevokedMember, 
 func (n *Node) Revocations(ctx context.Context) ([]Revocation, error) {
 	entries, err := apiRevocations(ctx, n)
 	return convertAll(entries, toRevocation), err
+}
+
+// Belongings returns what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and
+// as many for daemons. The target is a ticket or its id, revoked or not. It needs the admin permission.
+func (n *Node) Belongings(ctx context.Context, target string) ([]Belonging, error) {
+	all, err := apiBelongings(ctx, n, target)
+	return convertAll(all, func(b apiBelonging) Belonging { return Belonging{b.kind, b.name, b.fate} }), err
+}
+
+// WaitRevoked waits until this node loses its access, and then returns ErrPermissionDenied or ErrGrantExpired.
+func (n *Node) WaitRevoked(ctx context.Context) error {
+	return apiWaitRevoked(ctx, n)
 }

@@ -37,6 +37,21 @@ func apiCopyRevokedMember(from *C.aspen_revoked_member_t) apiRevokedMember {
 	}
 }
 
+// Something that a ticket has left in the cluster, and that acts without its node.
+type apiBelonging struct {
+	kind string
+	name string
+	fate string
+}
+
+func apiCopyBelonging(from *C.aspen_belonging_t) apiBelonging {
+	return apiBelonging{
+		C.GoString(from.kind),
+		C.GoString(from.name),
+		C.GoString(from.fate),
+	}
+}
+
 // apiRevoke revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket,
 // a ticket id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum
 // or the caller.
@@ -87,4 +102,39 @@ func apiRevocations(ctx context.Context, node *Node) (result []apiRevocation, er
 	var count C.size_t
 	items := C.aspen_op_revocation_list(op.result.op, &count)
 	return apiList(items, count, apiCopyRevocation), nil
+}
+
+// apiBelongings lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries
+// for jobs, and as many for daemons. `target` is a ticket or its id, revoked or not.
+func apiBelongings(ctx context.Context, node *Node, target string) (result []apiBelonging, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cTarget := in.text("target", target)
+	options := C.aspen_revocation_options_t{struct_size: C.sizeof_aspen_revocation_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_belongings(node.pointer, cTarget, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_belonging_list(op.result.op, &count)
+	return apiList(items, count, apiCopyBelonging), nil
+}
+
+// apiWaitRevoked waits until this node is revoked or a client's ticket expires, and then fails with the
+// reason.
+func apiWaitRevoked(ctx context.Context, node *Node) error {
+	var in apiInputs
+	defer in.release(node)
+	options := C.aspen_revocation_options_t{struct_size: C.sizeof_aspen_revocation_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_wait_revoked(node.pointer, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
 }

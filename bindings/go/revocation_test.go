@@ -1,15 +1,29 @@
 package aspen
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestRevocation(t *testing.T) {
 	ctx := background(t)
 	_, nodes, ticket := network(t, 2)
 	client := connect(t, ticket)
+	if _, err := client.Jobs().SubmitWith(ctx, "k", nil, SubmitOptions{Delay: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := nodes[0].Belongings(ctx, ticket); err != nil || len(left) != 1 || left[0].Name != "k/1" {
+		t.Fatalf("got %+v, %v", left, err)
+	}
+	if all, err := nodes[0].Admin().Objects(ctx, ""); err != nil || len(all) != 1 || all[0].Kind != "job-kind" {
+		t.Fatalf("got %+v, %v", all, err)
+	}
+	_ = wantCode(t, nodes[0].Admin().RemoveObject(ctx, "lock", "k"), ErrNotFound)
 	entry, err := nodes[0].Revoke(ctx, client.ID())
 	if err != nil || entry.ID != client.ID() || entry.By != nodes[0].ID() {
 		t.Fatalf("got %+v, %v", entry, err)
 	}
+	_ = wantCode(t, client.WaitRevoked(ctx), ErrPermissionDenied)
 	_, err = client.Status(ctx)
 	_ = wantCode(t, err, ErrPermissionDenied)
 	if all, err := nodes[0].Revocations(ctx); err != nil || len(all) != 1 || all[0] != entry {

@@ -25,6 +25,8 @@ type WasmHostOptions struct {
 	Concurrency uint32 // runs at a time, of each job kind and service; 0 means 32
 	Instances   uint32 // in all, with daemons and children; 0 means 1,024
 	Library     string // the path of Wasmtime's C library; "" means ASPEN_WASMTIME, or libwasmtime.so
+	// Hosts only the daemons whose names start with one of these prefixes; empty means any.
+	Names []string
 }
 
 // WasmRunOptions are those of a run.
@@ -89,7 +91,7 @@ func (h *WasmHost) Close() {
 // Host lets this node run a pool's guests.
 func (w *Wasm) Host(ctx context.Context, o WasmHostOptions) (*WasmHost, error) {
 	handle, err := apiWasmStartHost(ctx, w.node, o.Pool, o.Allow, o.MemoryBytes, o.Fuel, o.Children, o.TimeLimit,
-		o.Concurrency, o.Instances, o.Library)
+		o.Concurrency, o.Instances, o.Library, o.Names)
 	if err != nil {
 		return nil, err
 	}

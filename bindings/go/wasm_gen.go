@@ -89,7 +89,7 @@ func (h *apiWasmHost) free() { C.aspen_wasm_host_free(h.pointer) }
 
 // apiWasmStartHost lets this node run a pool's guests. Without Wasmtime it logs a warning, and each guest
 // fails.
-func apiWasmStartHost(ctx context.Context, node *Node, pool string, allow []string, memoryBytes uint64, fuel uint64, children uint32, timeLimit time.Duration, concurrency uint32, instances uint32, library string) (result *apiWasmHost, err error) {
+func apiWasmStartHost(ctx context.Context, node *Node, pool string, allow []string, memoryBytes uint64, fuel uint64, children uint32, timeLimit time.Duration, concurrency uint32, instances uint32, library string, names []string) (result *apiWasmHost, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cPool := in.optionalText("pool", pool)
@@ -101,6 +101,7 @@ func apiWasmStartHost(ctx context.Context, node *Node, pool string, allow []stri
 	cConcurrency := C.uint32_t(concurrency)
 	cInstances := C.uint32_t(instances)
 	cLibrary := in.optionalText("library", library)
+	cNames := in.textList("names", names)
 	options := C.aspen_wasm_start_host_options_t{struct_size: C.sizeof_aspen_wasm_start_host_options_t, timeout_ns: timeout(ctx)}
 	options.pool = cPool
 	options.allow, options.allow_count = cAllow, C.size_t(len(allow))
@@ -111,6 +112,7 @@ func apiWasmStartHost(ctx context.Context, node *Node, pool string, allow []stri
 	options.concurrency = cConcurrency
 	options.instances = cInstances
 	options.library = cLibrary
+	options.names, options.names_count = cNames, C.size_t(len(names))
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_wasm_start_host(node.pointer, &options, queue, tag, op)
 	})

@@ -292,6 +292,9 @@ typedef struct aspen_node_options {
   const char* const* dht_bootstrap; /* "host:port" of BitTorrent DHT nodes; none: no DHT */
   size_t dht_bootstrap_count;
   const char* peers_file; /* remembers peers' addresses; NULL: in `dir`, or beside `key_file` */
+  /* What all queues, collections, jobs and coordination objects may store while this member leads; 0: half of
+   * its disk; at least 1 MiB. */
+  uint64_t object_capacity_bytes;
 } aspen_node_options_t;
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
@@ -650,6 +653,12 @@ typedef struct aspen_quota {
 ASPEN_API int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_size,
                                   uint64_t bytes_max, uint64_t keys_max, const aspen_call_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+/* Likewise, but with `covers_all` 1, bytes_max also limits the queues, collections, jobs, daemons, logs, blobs
+ * and coordination objects whose names have the prefix. Errors: also UNSUPPORTED until all members are upgraded. */
+ASPEN_API int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t prefix_size,
+                                           uint64_t bytes_max, uint64_t keys_max, uint8_t covers_all,
+                                           const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                           aspen_op_t** op);
 /* All quotas, by prefix; of a caller whose ticket covers only some keys, those within. */
 ASPEN_API int32_t aspen_quota_list(aspen_node_t* node, const aspen_call_options_t* options, aspen_cq_t* queue,
                                    uint64_t tag, aspen_op_t** op);
@@ -658,6 +667,9 @@ ASPEN_API size_t aspen_op_quota_count(const aspen_op_t* op);
 ASPEN_API int32_t aspen_op_quota(const aspen_op_t* op, size_t index, aspen_quota_t* quota);
 /* 1 while keys of the quota are still to be counted, and it refuses nothing; else 0. */
 ASPEN_API uint8_t aspen_op_quota_counting(const aspen_op_t* op, size_t index);
+/* The name of the `kind`th kind of data that the quota counts ("keys", "queues", ...), whose bytes it stores in
+ * `bytes`. NULL past the end, and for a quota that covers only keys. The name is static. */
+ASPEN_API const char* aspen_op_quota_use(const aspen_op_t* op, size_t index, size_t kind, uint64_t* bytes);
 
 /* ---- leases ------------------------------------------------------------------------------------------ */
 
@@ -1307,8 +1319,8 @@ ASPEN_API uint32_t aspen_op_application_status(const aspen_op_t* op);
 
 /* ---- Administration --------------------------------------------------------------------------------- */
 
-/* Forced actions, operators' signatures and the audit log. Making a key, inspecting and signing work on
- * any node, without a network; the other operations need the admin permission. */
+/* Forced actions, operators' signatures, the audit log, and everybody's objects. Making a key, inspecting
+ * and signing work on any node, without a network; the other operations need the admin permission. */
 
 /* A request for a forced action and, unless it was only inspected, the leader's answer. */
 typedef struct aspen_forced_action {
@@ -1364,6 +1376,15 @@ typedef struct aspen_audit_entry {
   size_t signers_count;
 } aspen_audit_entry_t;
 ASPEN_API const aspen_audit_entry_t* const* aspen_op_audit_entry_list(const aspen_op_t* op, size_t* count);
+
+/* A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object. */
+typedef struct aspen_object_info {
+  const char* kind; /* such as lock, queue, map, service or job-kind */
+  const char* name;
+  uint64_t stored_bytes; /* of its items and claims */
+  uint64_t claims;       /* its holders, waiters, workers or endpoints */
+} aspen_object_info_t;
+ASPEN_API const aspen_object_info_t* const* aspen_op_object_info_list(const aspen_op_t* op, size_t* count);
 
 typedef struct aspen_force_options {
   uint32_t struct_size;
@@ -1429,6 +1450,19 @@ ASPEN_API int32_t aspen_operator_list(aspen_node_t* node, const aspen_admin_opti
  * aspen_op_audit_entry_list. Errors: PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_audit_list(aspen_node_t* node, const aspen_admin_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the objects whose names start with `prefix`, after the given one: first job kinds, then the
+ * others, each by name. An empty page is the end. Result: aspen_op_object_info_list. Errors:
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_object_list(aspen_node_t* node, const char* prefix, const char* after_kind,
+                                    const char* after_name, const aspen_admin_options_t* options,
+                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Deletes an object with all that it stores, and ends its claims. A large one takes several writes;
+ * repeat it after a timeout. Errors: PERMISSION_DENIED, NOT_FOUND, WRONG_KIND, UNSUPPORTED. */
+ASPEN_API int32_t aspen_object_remove(aspen_node_t* node, const char* kind, const char* name,
+                                      const aspen_admin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                      aspen_op_t** op);
 
 /* ---- Blobs ------------------------------------------------------------------------------------------ */
 
@@ -2437,9 +2471,11 @@ ASPEN_API void aspen_daemon_host_free(aspen_daemon_host_t* daemon_host);
 
 typedef struct aspen_daemon_register_options {
   uint32_t struct_size;
-  int64_t timeout_ns;     /* 0: the default */
-  uint8_t stream_restore; /* a restore item has only the first part; read the others */
-  uint32_t version;       /* of the kind's code; with 0, a replay is checked only for raising */
+  int64_t timeout_ns;       /* 0: the default */
+  uint8_t stream_restore;   /* a restore item has only the first part; read the others */
+  uint32_t version;         /* of the kind's code; with 0, a replay is checked only for raising */
+  const char* const* names; /* hosts only daemons whose names have one of these prefixes; empty: any */
+  size_t names_count;
 } aspen_daemon_register_options_t;
 ASPEN_API void aspen_daemon_register_options_init(aspen_daemon_register_options_t* options,
                                                   size_t struct_size);
@@ -2984,7 +3020,8 @@ ASPEN_API int32_t aspen_daemon_group_resize(aspen_node_t* node, const char* name
                                             const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
 
-/* Makes a supervisor that gave up start its children again. Errors: NOT_FOUND, PERMISSION_DENIED. */
+/* Makes a supervisor that gave up start its children again. The caller replaces a revoked author. Errors:
+ * NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_group_resume(aspen_node_t* node, const char* name,
                                             const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                             uint64_t tag, aspen_op_t** op);
@@ -3029,7 +3066,8 @@ ASPEN_API int32_t aspen_daemon_kill(aspen_node_t* node, const char* name, const 
                                     const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op);
 
-/* Starts a daemon that has exited, with its state. Errors: NOT_FOUND, PERMISSION_DENIED. */
+/* Starts a daemon that has exited, with its state. The caller replaces a revoked author. Errors:
+ * NOT_FOUND, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_daemon_resume(aspen_node_t* node, const char* name,
                                       const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
@@ -3484,7 +3522,7 @@ typedef struct aspen_jobs_schedule_info {
   const char* missed;
   int64_t next_ms;
   const char* last_job;
-  uint64_t refused; /* ticks without a job, because the kind was full */
+  uint64_t refused; /* ticks without a job, because the kind or its quota was full */
 } aspen_jobs_schedule_info_t;
 ASPEN_API const aspen_jobs_schedule_info_t* const* aspen_op_jobs_schedule_info_list(const aspen_op_t* op,
                                                                                     size_t* count);
@@ -4624,7 +4662,8 @@ ASPEN_API int32_t aspen_mesh_nat(aspen_node_t* node, const aspen_mesh_path_optio
 
 /* ---- Revocation ------------------------------------------------------------------------------------- */
 
-/* Ends the access of a ticket or a node for good. Every operation needs the admin permission. */
+/* Ends the access of a ticket or a node for good. Every operation but the wait needs the admin
+ * permission. */
 
 /* A revoked ticket or node. */
 typedef struct aspen_revocation {
@@ -4642,6 +4681,14 @@ typedef struct aspen_revoked_member {
   const char* warning; /* why its ticket was not revoked; otherwise empty */
 } aspen_revoked_member_t;
 ASPEN_API const aspen_revoked_member_t* aspen_op_revoked_member(const aspen_op_t* op);
+
+/* Something that a ticket has left in the cluster, and that acts without its node. */
+typedef struct aspen_belonging {
+  const char* kind; /* such as schedule, hook or job */
+  const char* name; /* of a schedule or a hook: the job kind, a space and its own name */
+  const char* fate; /* what a revocation does to it: stopped, cancelled or kept */
+} aspen_belonging_t;
+ASPEN_API const aspen_belonging_t* const* aspen_op_belonging_list(const aspen_op_t* op, size_t* count);
 
 typedef struct aspen_revocation_options {
   uint32_t struct_size;
@@ -4667,6 +4714,18 @@ ASPEN_API int32_t aspen_revoke_member(aspen_node_t* node, const char* member,
  * PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_revocations(aspen_node_t* node, const aspen_revocation_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and
+ * as many for daemons. `target` is a ticket or its id, revoked or not. Result: aspen_op_belonging_list.
+ * Errors: PERMISSION_DENIED, TICKET_INVALID. */
+ASPEN_API int32_t aspen_belongings(aspen_node_t* node, const char* target,
+                                   const aspen_revocation_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
+/* Waits until this node is revoked or a client's ticket expires, and then fails with the reason. Errors:
+ * PERMISSION_DENIED, GRANT_EXPIRED. */
+ASPEN_API int32_t aspen_wait_revoked(aspen_node_t* node, const aspen_revocation_options_t* options,
+                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* ---- RPC -------------------------------------------------------------------------------------------- */
 
@@ -4961,13 +5020,15 @@ typedef struct aspen_wasm_start_host_options {
   const char* pool;         /* empty: `wasm` */
   const char* const* allow; /* the most that a guest can be granted, as PERMISSION or PERMISSION:PREFIX */
   size_t allow_count;
-  uint64_t memory_bytes; /* the most for one instance; 0: 256 MiB */
-  uint64_t fuel;         /* the most for one run; 0: 10^12 */
-  uint32_t children;     /* the most for one run; 0: 64 */
-  int64_t time_limit_ns; /* the most for one run; 0: an hour */
-  uint32_t concurrency;  /* runs at a time, of each job kind and service; 0: 32 */
-  uint32_t instances;    /* in all, with daemons and children; 0: 1,024 */
-  const char* library;   /* the path of Wasmtime's C library; empty: ASPEN_WASMTIME, or libwasmtime.so */
+  uint64_t memory_bytes;    /* the most for one instance; 0: 256 MiB */
+  uint64_t fuel;            /* the most for one run; 0: 10^12 */
+  uint32_t children;        /* the most for one run; 0: 64 */
+  int64_t time_limit_ns;    /* the most for one run; 0: an hour */
+  uint32_t concurrency;     /* runs at a time, of each job kind and service; 0: 32 */
+  uint32_t instances;       /* in all, with daemons and children; 0: 1,024 */
+  const char* library;      /* the path of Wasmtime's C library; empty: ASPEN_WASMTIME, or libwasmtime.so */
+  const char* const* names; /* hosts only daemons whose names have one of these prefixes; empty: any */
+  size_t names_count;
 } aspen_wasm_start_host_options_t;
 ASPEN_API void aspen_wasm_start_host_options_init(aspen_wasm_start_host_options_t* options,
                                                   size_t struct_size);

@@ -58,6 +58,13 @@ inline constexpr size_t kStreamSendBufferBytesMax = 32u << 20;
 inline constexpr size_t kDatagramsQueuedMax = 1024;
 inline constexpr DurationNs kIdleTimeout = 10 * kSecond;
 inline constexpr DurationNs kKeepAlive = 3 * kSecond;
+// Memory for peers that are not members, divided among their tickets (share_budget.h).
+inline constexpr size_t kConnectionsBytesMax = 1u << 30;    // buffers, streams and QUIC's state
+inline constexpr size_t kConnectionFreeBytes = 256u << 10;  // of each connection, not counted
+inline constexpr size_t kRequestsBytesMax = 512u << 20;     // unanswered requests and watches
+inline constexpr size_t kRequestOverheadBytes = 1024;
+inline constexpr size_t kWriteOverheadBytes = 256;     // writes share kProposalsQueuedBytesMax instead
+inline constexpr size_t kSmallFrameBytes = 64u << 10;  // sent even if the ticket is short of buffers
 
 // The kernel.
 inline constexpr size_t kCancelStreakMax = 16;  // steps of cancel work in a row while other work waits
@@ -132,6 +139,8 @@ inline constexpr size_t kWatchBatchBytes = 256u << 10;       // of events in a f
 inline constexpr size_t kWatchStepEvents = 4096;        // looked at for one watcher before another's turn
 inline constexpr size_t kWatchEventOverheadBytes = 64;  // what an event costs beside its key and values
 inline constexpr size_t kWatchBatchEventsMax = kWatchBatchBytes / kWatchEventOverheadBytes;
+// Pairs of a watcher and an event in one loop iteration; further watchers catch up in steps.
+inline constexpr size_t kWatchFanOutMax = 1u << 20;
 inline constexpr size_t kWatchStreamBytesMax = 4u << 20;  // unacknowledged; then a peer's watches wait
 inline constexpr DurationNs kWatchProgressMin = 100 * kMillisecond;
 

@@ -7,7 +7,7 @@
 namespace aspen {
 
 Result<> check_share(Share share, const ShareUse& use, const char* what, Code refusal) {
-  const size_t reserved = use.capacity / (share % 2 == 1 ? 20 : 10);
+  const size_t reserved = reserved_from(share, use.capacity);
   if (share == kMembersShare || use.held + use.used + reserved < use.capacity) return {};
   return fail(
       refusal,

@@ -5,7 +5,9 @@
 // The state machine applies this rule to leases, so changing it needs a new cluster version.
 #pragma once
 
+#include <algorithm>
 #include <map>
+#include <vector>
 
 #include "core/base/error.h"
 
@@ -21,8 +23,19 @@ struct ShareUse {
   size_t capacity = 0;
 };
 
+// The part of a table that is kept for tickets with more rights.
+inline size_t reserved_from(Share share, size_t capacity) {
+  return capacity / (share % 2 == 1 ? 20 : 10);
+}
+
 // Whether the share may take one more of `what` ("leases"). Errors: `refusal`.
 Result<> check_share(Share share, const ShareUse& use, const char* what, Code refusal = Code::OVERLOADED);
+
+// For crypto::Membership::share_prefixes.
+inline bool under_any(const std::vector<std::string>& prefixes, std::string_view name) {
+  return std::ranges::any_of(prefixes,
+                             [name](const std::string& prefix) { return name.starts_with(prefix); });
+}
 
 class ShareCounts {
  public:

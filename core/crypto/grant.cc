@@ -124,6 +124,7 @@ Issuer next_issuer(Membership before, const Grant& grant) {
   const bool admin = powers.allows(Permission::admin, {});
   const bool same = powers.is_member() == before.is_member() && admin == before.allows(Permission::admin, {});
   powers.share = same ? before.share : share_of(grant.subject, admin);
+  powers.share_holder = same ? std::move(before.share_holder) : std::make_shared<Membership>(powers);
   powers.from_plain_client = before.from_plain_client || (!powers.is_member() && powers.allow.empty());
   powers.links = std::move(before.links);
   powers.links.push_back({grant.subject, grant.revocation_id});
@@ -171,6 +172,11 @@ std::string role_names(Roles roles) {
   if ((roles & kRoleMember) != 0) names += ", member";
   if ((roles & ~kRolesAll) != 0) names += fmt::format(", unknown {:#x}", roles & ~kRolesAll);
   return names.empty() ? "none" : names.substr(2);
+}
+
+std::vector<Bytes> Membership::share_prefixes(Permission permission) const {
+  if (allows(permission, {})) return {};
+  return share_holder ? share_holder->prefixes(permission) : prefixes(permission);
 }
 
 Result<Grant> issue(const NetworkId& network, const GrantChain& chain, const KeyPair& issuer, Grant grant) {

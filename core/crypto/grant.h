@@ -17,6 +17,7 @@
 // A link of version 3 also lists tag rules, is signed over "aspen/grant/3", and can only narrow its issuer's.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -81,12 +82,16 @@ struct Membership {
   // A link is a client's without an allow list. Such tickets predate revocation, so their admin excludes it.
   bool from_plain_client = false;
   TagRules tags = {};
+  std::shared_ptr<const Membership> share_holder = {};  // the powers of the link that `share` is of
 
   // An empty `name` asks for the permission on all names.
   bool allows(Permission permission, BytesView name) const;
   // Sorted, and none begins with another.
   std::vector<Bytes> prefixes(Permission permission) const;
   AllowList permissions() const;
+  // For a table of named things: those under these prefixes count against the share. None for a ticket with
+  // the permission on all names, which could remove what the others hold.
+  std::vector<Bytes> share_prefixes(Permission permission) const;
   // May hold replicas and change the members. Such a ticket has every permission.
   bool is_member() const { return (roles & kRoleMember) != 0 && scope.empty() && allow.empty(); }
 

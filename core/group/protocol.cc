@@ -23,8 +23,7 @@ bool has_freshness(RequestKind kind) {
 }
 
 bool has_body(RequestKind kind) {
-  return kind != RequestKind::status && kind != RequestKind::members && kind != RequestKind::quotas &&
-         kind != RequestKind::indexes;
+  return kind != RequestKind::status && kind != RequestKind::members && kind != RequestKind::indexes;
 }
 
 NodeId decode_node(wire::Reader& reader) {
@@ -96,7 +95,9 @@ Result<IdentifiedRequest> decode_request(BytesView frame) {
   if (out.request.freshness.age_max != 0 && !out.request.freshness.stale())
     reader.refuse("age_max of a read that may not be stale");
   out.request.body = reader.bytes(limits::kFrameBytesMax, "request body");
-  if (!out.request.body.empty() && !has_body(out.request.kind))
+  const bool by_kind = out.request.kind == RequestKind::quotas && out.request.body == kQuotasByKind;
+  if (!out.request.body.empty() && !by_kind &&
+      (!has_body(out.request.kind) || out.request.kind == RequestKind::quotas))
     reader.refuse("a body in a request without one");
   reader.end();
   ASPEN_CHECK(reader.finish("request"));
@@ -276,6 +277,12 @@ Bytes encode(const QuotaList& list) {
     for (uint64_t number : {quota.bytes_max, quota.keys_max, quota.bytes, quota.keys}) writer.u64(number);
     writer.bytes(quota.cursor);
   }
+  if (std::ranges::any_of(list.quotas, [](const kv::Quota& quota) { return quota.other.has_value(); })) {
+    for (const kv::Quota& quota : list.quotas) {
+      writer.boolean(quota.other.has_value());
+      if (quota.other) kv::layout::encode_other_use(writer, *quota.other);
+    }
+  }
   return writer.take();
 }
 
@@ -293,6 +300,13 @@ Result<QuotaList> decode_quota_list(BytesView bytes) {
     quota.cursor = Bytes(reader.bytes(limits::kKeyBytesMax, "cursor"));
     if (i > 0 && quota.prefix <= list.quotas.back().prefix) reader.refuse("prefixes are not in order");
     list.quotas.push_back(std::move(quota));
+  }
+  if (!reader.at_end()) {
+    for (kv::Quota& quota : list.quotas) {
+      if (reader.boolean()) quota.other = kv::layout::decode_other_use(reader);
+    }
+    if (std::ranges::none_of(list.quotas, [](const kv::Quota& quota) { return quota.other.has_value(); }))
+      reader.refuse("no quota covers all kinds of data");
   }
   ASPEN_CHECK(reader.finish("quota list"));
   return list;

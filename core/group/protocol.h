@@ -118,6 +118,9 @@ struct GroupCommand {
 };
 
 // Linearizable.
+// The body of a request for quotas that asks for Quota::other. Otherwise `bytes` includes that.
+inline constexpr BytesView kQuotasByKind = "by kind";
+
 struct QuotaList {
   std::vector<kv::Quota> quotas;  // by prefix
   uint64_t revision = 0;

@@ -57,7 +57,9 @@ void encode_body(wire::Writer& writer, const Command& command) {
       return;
     case Kind::write:
       encode(writer, command.transaction);
-      return encode_forgets(writer, command);
+      if (command.objects_bytes_max == 0) return encode_forgets(writer, command);
+      writer.boolean(false);  // steps never forget
+      return writer.u64(command.objects_bytes_max);
     case Kind::compact:
       return writer.u64(command.revision);
     case Kind::raise_version:
@@ -78,7 +80,9 @@ void encode_body(wire::Writer& writer, const Command& command) {
       writer.bytes(command.prefix);
       writer.u64(command.bytes_max);
       writer.u64(command.keys_max);
-      return encode_rows_max(writer, command);
+      if (!command.covers_all) return encode_rows_max(writer, command);
+      writer.u64(command.rows_max);
+      return writer.boolean(true);
     case Kind::index_create:
       writer.bytes(command.name);
       writer.bytes(command.prefix);
@@ -101,7 +105,9 @@ void decode_body(wire::Reader& reader, Command& command) {
       return;
     case Kind::write:
       command.transaction = decode_transaction(reader);
-      command.forgets = decode_forgets(reader);
+      if (reader.at_end() || (command.forgets = reader.boolean())) return;
+      if (!reader.at_end()) command.objects_bytes_max = reader.u64_max(INT64_MAX, "objects_bytes_max");
+      if (command.objects_bytes_max == 0) reader.refuse("a command that says that it does not forget");
       return;
     case Kind::compact:
       command.revision = reader.u64();
@@ -133,7 +139,10 @@ void decode_body(wire::Reader& reader, Command& command) {
       command.prefix = reader.bytes(limits::kKeyBytesMax, "prefix");
       command.bytes_max = reader.u64();
       command.keys_max = reader.u64();
-      command.rows_max = decode_rows_max(reader);
+      if (reader.at_end()) return;
+      command.rows_max = reader.u64();
+      if (reader.at_end() && command.rows_max == 0) reader.refuse("a step of 0 records");
+      if (!reader.at_end() && !(command.covers_all = reader.boolean())) reader.refuse("covers_all is false");
       return;
     case Kind::index_create:
       command.name = reader.bytes(limits::kIndexNameBytesMax, "index name");
@@ -171,6 +180,7 @@ bool adds_data(const Transaction& transaction) {
 }  // namespace
 
 uint32_t version_needed(const Command& command) {
+  if (command.covers_all || command.objects_bytes_max != 0) return kClusterVersionTeams;
   if (is_step_lease(command.prefix, command.keyspace) || !steps_of(command.transaction).empty()) {
     return kClusterVersionSteps;
   }

@@ -73,6 +73,9 @@ struct Command {
   Share share = kMembersShare;
   // Likewise, for a lease_grant by a ticket with several prefixes: an attached key has one of them.
   std::vector<Bytes> prefixes = {};
+  bool covers_all = false;  // of a quota_set: it counts all kinds of data
+  // Of a write with steps, said by the leader when all objects together are near this limit. 0: none applies.
+  uint64_t objects_bytes_max = 0;
 
   bool operator==(const Command&) const = default;
 };

@@ -19,6 +19,7 @@ struct StepContext {
   // The keys whose change is reported to StateMachine::on_signals. An empty one: a due time changed.
   std::vector<Bytes>& signals;
   std::optional<Error> store_failure = {};  // tells a failed read from a refusal
+  uint64_t objects_bytes_max = 0;           // what all objects may store; 0: as before kClusterVersionTeams
 };
 
 class Extension {
@@ -39,6 +40,11 @@ class Extension {
   virtual Result<Bytes> run(StepContext& context, const Op& step) const = 0;
   // Changes at most one key.
   virtual Result<> lease_ended(StepContext& context, LeaseId lease) const = 0;
+
+  // What a row counts against quotas.
+  virtual std::vector<Charge> charges(BytesView key, BytesView value) const = 0;
+  // Sorted. The key of a row that counts for a name with `prefix` starts with one of them.
+  virtual std::vector<Bytes> charged_prefixes(BytesView prefix) const = 0;
 
   // The leader proposes tick() when the log time reaches next_due(). kNever: nothing is due.
   virtual Result<WallNs> next_due(const store::Reader& rows, layout::Generation generation) const = 0;

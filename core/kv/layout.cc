@@ -295,10 +295,30 @@ Bytes encode(const LeaseRow& lease) {
   return writer.take();
 }
 
+void encode_other_use(wire::Writer& writer, const OtherUse& use) {
+  writer.u64(use.kinds.size());
+  for (const Use& kind : use.kinds) {
+    writer.u64(kind.bytes);
+    writer.u64(kind.objects);
+  }
+  writer.bytes(use.cursor);
+  writer.u64(use.at_start);
+}
+
+OtherUse decode_other_use(wire::Reader& reader) {
+  OtherUse use;
+  if (reader.u64() != use.kinds.size()) reader.refuse("another number of kinds of data");
+  for (Use& kind : use.kinds) kind = {reader.u64(), reader.u64()};
+  use.cursor = reader.bytes(limits::kKeyBytesMax, "cursor");
+  use.at_start = reader.u64();
+  return use;
+}
+
 Bytes encode(const QuotaRow& quota) {
   wire::Writer writer;
   for (uint64_t number : {quota.bytes_max, quota.keys_max, quota.bytes, quota.keys}) writer.u64(number);
-  if (!quota.cursor.empty()) writer.bytes(quota.cursor);
+  if (!quota.cursor.empty() || quota.other) writer.bytes(quota.cursor);
+  if (quota.other) encode_other_use(writer, *quota.other);
   return writer.take();
 }
 
@@ -428,7 +448,8 @@ Result<QuotaRow> decode_quota(BytesView bytes) {
   }
   if (!reader.at_end()) {
     quota.cursor = reader.bytes(limits::kKeyBytesMax, "cursor");
-    if (quota.cursor.empty()) reader.refuse("an empty cursor");
+    if (!reader.at_end()) quota.other = decode_other_use(reader);
+    if (quota.cursor.empty() && !quota.other) reader.refuse("an empty cursor");
   }
   ASPEN_CHECK(finish_row(reader, "quota"));
   return quota;

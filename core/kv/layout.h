@@ -35,6 +35,7 @@
 // rows but the head are those of version 6, so older members can read snapshots.
 //
 // Version 8 has the same rows; its log may hold steps (extension.h), and that of version 9 pins of blobs.
+// In version 9 a quota may cover all kinds of data.
 //
 // A session has several rows. One apply() writes one of them, however many of the session's commands it
 // carried out: the replies it gave, and when the session was last used and what it has acknowledged, of
@@ -48,6 +49,7 @@
 #include "core/base/node_id.h"
 #include "core/base/share.h"
 #include "core/kv/change.h"
+#include "core/kv/charge.h"
 #include "core/kv/types.h"
 #include "core/raft/types.h"
 #include "core/store/row.h"
@@ -123,6 +125,7 @@ struct QuotaRow {
   uint64_t bytes = 0;  // of the keys with the prefix and their values
   uint64_t keys = 0;
   Bytes cursor = {};  // the first key that is not counted yet; empty: all are
+  std::optional<OtherUse> other = {};
 };
 
 struct IndexRow {
@@ -156,6 +159,9 @@ NodeId decode_owner(wire::Reader& reader);
 void encode_share(wire::Writer& writer, Share share, const std::vector<Bytes>& prefixes = {});
 Share decode_share(wire::Reader& reader);
 std::vector<Bytes> decode_prefixes(wire::Reader& reader);
+
+void encode_other_use(wire::Writer& writer, const OtherUse& use);
+OtherUse decode_other_use(wire::Reader& reader);
 
 BytesView head_key();
 Bytes generation_prefix(uint32_t generation);

@@ -4,6 +4,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
+#include "core/kv/extension.h"
 
 namespace aspen::kv {
 
@@ -103,9 +104,26 @@ size_t Revision::count_changes(BytesView start, BytesView end) const {
   return count;
 }
 
+Result<> Revision::charge(const Revision& system, const Extension& extension) {
+  const auto count = [&](BytesView key, BytesView value, int64_t sign) {
+    for (const Charge& one : extension.charges(key, value)) quotas_.count(key, one, sign, charged_);
+  };
+  for (const auto& [key, change] : system.changes_) {
+    if (change.before) {
+      ASPEN_TRY(const RecordView before, layout::decode_record(change.before->value()));
+      count(key, before.value, -1);
+    }
+    if (!change.exists) continue;
+    ASPEN_TRY(const Found now, system.find(key));
+    count(key, now.value(), 1);
+  }
+  for (auto& [prefix, growth] : charged_) growth.refusal = system.refusal_;
+  return {};
+}
+
 Result<ChangeSet> Revision::finish(bool with_records) {
   layout::ChangeRow row;
-  Totals totals;
+  Totals totals{{}, std::move(charged_)};
   for (const auto& [key, change] : changes_) {
     if (change.net()) ASPEN_CHECK(finish(key, change, row, totals));
   }

@@ -27,6 +27,8 @@
 
 namespace aspen::kv {
 
+class Extension;
+
 // A record, and where its row is.
 struct Found {
   Bytes row_key = {};
@@ -85,6 +87,12 @@ class Revision {
   // Requires: finish() has succeeded. Whether it has left out anything for that.
   bool forgot() const { return forgot_; }
 
+  const Quotas& quotas() const { return quotas_; }
+  // Of the system keyspace: at least this applies to whatever the command's rows add to quotas.
+  void refuse_growth(Refusal refusal) { refusal_ = std::max(refusal_, refusal); }
+  // Has finish() count what `system` has changed, which may be this revision.
+  Result<> charge(const Revision& system, const Extension& extension);
+
   // Writes what is to be known of the changes: history, leases, quotas, index entries, the row of the
   // revision. They are returned `with_records`; else there are no events. Refuses what a lease or quota does
   // not allow.
@@ -140,6 +148,8 @@ class Revision {
   std::vector<Bytes> known_prefixes_;
   Bytes known_prefix_;  // its
   std::map<LeaseId, Share> ended_leases_;
+  Quotas::Growths charged_;
+  Refusal refusal_ = Refusal::never;
   bool refused_ = false;
   bool forgets_ = false;
   bool forgot_ = false;

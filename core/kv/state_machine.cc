@@ -63,6 +63,7 @@ struct StateMachine::Span {
   // Of the command that is being applied.
   Revision* revision = nullptr;
   WallNs now = 0;
+  uint64_t objects_bytes_max = 0;
   std::optional<Revision> system;  // what the steps of a user's transaction change
 };
 
@@ -341,11 +342,16 @@ Result<Bytes> StateMachine::apply_command(const Command& command, const raft::En
   if (command.forgets) revision.forget();
   span.revision = &revision;
   span.now = entry.time;
+  const bool unlimited = command.objects_bytes_max == 0 && cluster_version_ >= kClusterVersionTeams;
+  span.objects_bytes_max = unlimited ? INT64_MAX : command.objects_bytes_max;
   span.system.reset();
   auto run = [&]() -> Result<Bytes> {
     ASPEN_TRY(Bytes reply, carry_out(command, entry.time, revision, span));
+    const Revision* system = span.system ? &*span.system : keyspace == Keyspace::system ? &revision : nullptr;
+    if (system != nullptr && extension_ != nullptr && quotas_.cover_all())
+      ASPEN_CHECK(revision.charge(*system, *extension_));
     ASPEN_CHECK(finish(revision, span));
-    // Steps use neither leases' keys nor quotas, so this refuses nothing.
+    // Steps use no leases' keys, and are charged above, so this refuses nothing.
     if (span.system) ASPEN_CHECK(finish(*span.system, span));
     return reply;
   };
@@ -384,7 +390,8 @@ Result<Bytes> StateMachine::run_step(const Op& step, Span& span) {
     span.system.emplace(span.rows, quotas_, indexes_, layout::Generation(generation_, Keyspace::system),
                         span.revision->index());
   }
-  StepContext context{span.system ? *span.system : *span.revision, span.now, span.signals};
+  StepContext context{
+      span.system ? *span.system : *span.revision, span.now, span.signals, {}, span.objects_bytes_max};
   return extension_->run(context, step);
 }
 
@@ -423,11 +430,11 @@ Result<Bytes> StateMachine::carry_out(const Command& command, WallNs now, Revisi
       return encode(done);
     }
     case Command::Kind::quota_set: {
-      ASPEN_TRY(done.result, set_quota(revision, quotas_, command));
+      ASPEN_TRY(done.result, set_quota(revision, quotas_, command, extension_));
       return encode(done);
     }
     case Command::Kind::quota_step: {
-      ASPEN_TRY(done.result, step_quotas(revision, quotas_, command.rows_max));
+      ASPEN_TRY(done.result, step_quotas(revision, quotas_, command.rows_max, extension_));
       return encode(done);
     }
     case Command::Kind::index_create: {

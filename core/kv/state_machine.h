@@ -120,6 +120,7 @@ class StateMachine final : public raft::StateMachine {
   // Whose the session is, all zero: anybody's; nullopt: it is not open.
   std::optional<NodeId> session_owner(SessionId id) const { return sessions_.owner(id); }
   std::vector<Quota> quotas() const { return quotas_.all(); }
+  std::vector<Quota> quotas_over(BytesView name) const { return quotas_.over(name); }
   // Some have keys that are not counted yet.
   bool counting_quotas() const { return !quotas_.counting().empty(); }
 

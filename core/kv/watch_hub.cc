@@ -24,12 +24,6 @@ bool wanted(const WatchRequest& request, const Event& event) {
   return !request.skip_erases || ASPEN_MUTANT("kv-watch-filter-forgotten");
 }
 
-size_t bytes_of(const ChangeSet& set) {
-  size_t bytes = limits::kWatchEventOverheadBytes;
-  for (const Event& event : set.events) bytes += cost(event, true);
-  return bytes;
-}
-
 }  // namespace
 
 bool WatchRequest::matches(const Event& event) const {
@@ -63,6 +57,12 @@ size_t cost(const Event& event, bool previous) {
   size_t bytes = limits::kWatchEventOverheadBytes + event.key.size();
   if (event.record) bytes += event.record->value.size();
   if (previous && event.previous) bytes += event.previous->value.size();
+  return bytes;
+}
+
+size_t cost(const ChangeSet& set) {
+  size_t bytes = limits::kWatchEventOverheadBytes;
+  for (const Event& event : set.events) bytes += cost(event, true);
   return bytes;
 }
 
@@ -238,15 +238,30 @@ void WatchHub::publish(std::span<const ChangeSetPtr> sets, uint64_t applied) {
   head_ = applied;
 }
 
-void WatchHub::deliver(const ChangeSetPtr& set) {
-  std::vector<std::pair<uint64_t, uint32_t>> found;  // watcher, event
-  for (uint32_t i = 0; i < set->events.size(); ++i) {
-    const Bytes& key = set->events[i].key;
+bool WatchHub::match(const ChangeSet& set, Matches& found) {
+  for (uint32_t i = 0; i < set.events.size() && found.size() <= options_.fan_out_max; ++i) {
+    const Bytes& key = set.events[i].key;
     if (auto single = singles_.find(key); single != singles_.end()) {
       for (uint64_t id : single->second) found.emplace_back(id, i);
     }
     ranges_.find(key, [&](uint64_t id) { found.emplace_back(id, i); });
   }
+  if (found.size() <= options_.fan_out_max) return true;
+  found.clear();
+  for (const auto& [id, watcher] : watchers_) {
+    const auto first = std::ranges::lower_bound(set.events, watcher.request.start, {}, &Event::key);
+    if (first != set.events.end() && in_range(watcher.request, first->key)) found.emplace_back(id, 0);
+  }
+  return false;
+}
+
+void WatchHub::deliver(const ChangeSetPtr& set) {
+  // A change with few watchers does not wait for the many of another.
+  constexpr size_t kFewMatches = 64;
+  Matches found;
+  const bool at_once =
+      match(*set, found) && (found.size() <= kFewMatches || fan_out_ + found.size() <= options_.fan_out_max);
+  if (at_once) fan_out_ += found.size();
   std::ranges::sort(found);
   std::vector<uint32_t> events;
   for (size_t from = 0; from < found.size();) {
@@ -255,7 +270,13 @@ void WatchHub::deliver(const ChangeSetPtr& set) {
     for (; from < found.size() && found[from].first == id; ++from) events.push_back(found[from].second);
     Watcher& watcher = watchers_.at(id);
     if (!watcher.front || set->revision < watcher.next) continue;
-    if (!send(watcher, set, events)) fall_behind(watcher);
+    if (!at_once) {
+      watcher.next = set->revision;
+      fall_behind(watcher);
+      wake(watcher);
+    } else if (!send(watcher, set, events)) {
+      fall_behind(watcher);
+    }
   }
 }
 
@@ -263,9 +284,9 @@ void WatchHub::deliver(const ChangeSetPtr& set) {
 
 void WatchHub::remember(const ChangeSetPtr& set) {
   ring_.push_back(set);
-  ring_bytes_ += bytes_of(*set);
+  ring_bytes_ += cost(*set);
   while (ring_bytes_ > options_.ring_bytes_max) {
-    ring_bytes_ -= bytes_of(*ring_.front());
+    ring_bytes_ -= cost(*ring_.front());
     ring_floor_ = ring_.front()->revision;
     ring_.pop_front();
   }
@@ -409,6 +430,7 @@ TimeNs WatchHub::next_tick() const {
 
 std::vector<WatchOutput> WatchHub::take_outputs() {
   ++round_;
+  fan_out_ = 0;
   std::erase_if(outputs_, [](const WatchOutput& output) { return output.watcher == 0; });
   return std::exchange(outputs_, {});
 }

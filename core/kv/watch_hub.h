@@ -62,6 +62,8 @@ Result<> validate(const WatchRequest& request);
 
 // What an event takes of a watcher's credit.
 size_t cost(const Event& event, bool previous);
+// What a change set takes in memory.
+size_t cost(const ChangeSet& set);
 
 // Events of one revision that are for a watcher.
 struct WatchFragment {
@@ -99,6 +101,7 @@ struct WatchHubOptions {
   size_t page_bytes = limits::kWatchPageBytes;    // read from the store in one step
   size_t batch_bytes = limits::kWatchBatchBytes;  // an output is full when it has so many
   size_t step_events = limits::kWatchStepEvents;  // looked at in the ring in one step
+  size_t fan_out_max = limits::kWatchFanOutMax;
 };
 
 class WatchHub {
@@ -171,6 +174,9 @@ class WatchHub {
   // where.
   bool send(Watcher& watcher, const ChangeSetPtr& set, std::span<const uint32_t> events);
   WatchOutput& batch_for(Watcher& watcher);
+  using Matches = std::vector<std::pair<uint64_t, uint32_t>>;  // watcher, event
+  // False if there are over fan_out_max; `found` then has each watcher once, with no event.
+  bool match(const ChangeSet& set, Matches& found);
   void deliver(const ChangeSetPtr& set);
   void fall_behind(Watcher& watcher);
   void reach_front(Watcher& watcher);
@@ -201,6 +207,7 @@ class WatchHub {
   uint64_t compacted_ = 0;
   std::vector<WatchOutput> outputs_;
   uint64_t round_ = 1;
+  size_t fan_out_ = 0;  // of this round
 };
 
 }  // namespace aspen::kv

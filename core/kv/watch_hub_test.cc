@@ -72,6 +72,23 @@ TEST_F(WatchHubTest, TellsWhatChangedInTheRange) {
   EXPECT_EQ(text(outputs, all), "1:+a 2:+b+c+d 4:-b");
 }
 
+class WatchFanOutTest : public WatchHubTest {
+ protected:
+  WatchFanOutTest() : WatchHubTest({.fan_out_max = 3}) {}
+};
+
+TEST_F(WatchFanOutTest, TheWatchersOfALargeChangeCatchUpInSteps) {
+  uint64_t all = watch({});
+  watch({.start = "a", .end = "d"});
+  watch(single("z"));
+  change("+a+b+c");
+  EXPECT_TRUE(hub_.take_outputs().empty());
+  EXPECT_EQ(hub_.behind(), 2u);
+  change("+d");
+  EXPECT_EQ(take(all), "1:+a+b+c 2:+d");
+  EXPECT_EQ(hub_.behind(), 0u);
+}
+
 TEST_F(WatchHubTest, SkipsWhatIsNotWanted) {
   uint64_t puts = watch({.skip_erases = true});
   uint64_t erases = watch({.skip_puts = true});

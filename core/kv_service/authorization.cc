@@ -17,6 +17,7 @@ enum class Need : uint8_t {
   named_keys,    // for each key that is read, compared or changed, the permission to do so
   reader,        // kv-read on some prefix; the handler hides what is outside it
   observer,      // the same with kv-read or admin
+  overseer,      // the same with kv-read, or admin on all names
   lessee,        // the same with lease_permission()
   prefix_admin,  // admin on the command's prefix
   admin,         // admin on all names
@@ -41,8 +42,8 @@ constexpr PermissionRow kPermissions[] = {
     {RequestKind::index_scan, kv::Keyspace::user, Need::reader},
     {RequestKind::indexes, kv::Keyspace::user, Need::observer},
     {RequestKind::lease_keep_alive, kv::Keyspace::user, Need::lessee},
-    {RequestKind::lease_info, kv::Keyspace::user, Need::reader},
-    {RequestKind::lease_list, kv::Keyspace::user, Need::reader},
+    {RequestKind::lease_info, kv::Keyspace::user, Need::overseer},
+    {RequestKind::lease_list, kv::Keyspace::user, Need::overseer},
     {RequestKind::group_command, kv::Keyspace::user, Need::admin},
     {RequestKind::join, kv::Keyspace::user, Need::membership},
     {RequestKind::remove_member, kv::Keyspace::user, Need::membership},
@@ -73,7 +74,7 @@ constexpr PermissionRow kPermissions[] = {
     {kv::Command::Kind::leases_expire, kv::Keyspace::system, Need::leader},
 };
 
-enum class KeyUse : uint8_t { read, write };
+enum class KeyUse : uint8_t { read, write, remove };
 
 using module::KeyRule;
 using module::Schema;
@@ -107,6 +108,14 @@ Result<> check_keys(const Schema& schema, const crypto::Membership& who, KeyUse 
     return fail(Code::PERMISSION_DENIED, "a range of the system keyspace must stay within one area");
   }
   if (rule.who == KeyRule::Who::any_ticket) return {};
+  if (const module::AreaRule* row = keyspace == kv::Keyspace::system ? schema.area_of(start) : nullptr) {
+    const bool admin = who.allows(Permission::admin, {});
+    if (admin && use != KeyUse::write && row->removal != nullptr) return {};
+    // Whoever may read a row may read its author.
+    if (!admin && row->area == module::Area::author && (!end || end->starts_with(area)))
+      return check_keys(schema, who, use, start.substr(1), end ? std::optional(end->substr(1)) : end,
+                        keyspace);
+  }
   if (rule.who != KeyRule::Who::by_name) return who.require(Permission::admin, {});
   if (!end) return who.require(rule.permission, start.substr(area.size()));
   for (const Bytes& prefix : who.prefixes(rule.permission)) {
@@ -117,6 +126,12 @@ Result<> check_keys(const Schema& schema, const crypto::Membership& who, KeyUse 
 
 Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Transaction& transaction,
                     kv::Keyspace keyspace);
+
+bool removes(const Schema& schema, const kv::Op& op, kv::Keyspace keyspace) {
+  if (op.kind != kv::Op::Kind::put || keyspace != kv::Keyspace::system) return op.kind == kv::Op::Kind::erase;
+  const module::AreaRule* area = schema.area_of(op.key);
+  return area != nullptr && area->removal != nullptr && area->removal(op).has_value();
+}
 
 Result<> check_keys(const Schema& schema, const crypto::Membership& who, const kv::Op& op,
                     kv::Keyspace keyspace) {
@@ -136,12 +151,12 @@ Result<> check_keys(const Schema& schema, const crypto::Membership& who, const k
       return range(KeyUse::read);
     case kv::Op::Kind::erase_range:
       if (op.previous) ASPEN_CHECK(range(KeyUse::read));
-      return range(KeyUse::write);
+      return range(KeyUse::remove);
     case kv::Op::Kind::put:
     case kv::Op::Kind::erase:
     case kv::Op::Kind::attach:
       if (op.previous) ASPEN_CHECK(key(KeyUse::read));
-      return key(KeyUse::write);
+      return key(removes(schema, op, keyspace) ? KeyUse::remove : KeyUse::write);
   }
   return fail(Code::PERMISSION_DENIED, "no ticket allows operation {}", static_cast<int>(op.kind));
 }
@@ -197,6 +212,8 @@ Result<> check_permission(const Schema& schema, const Caller& caller, const Aske
     case Need::named_keys:
       if (asked.keyspace == kv::Keyspace::user && who.is_member()) return {};
       return check_keys(schema, who, asked);
+    case Need::overseer:
+      return who.allows(Permission::admin, {}) ? Result<>() : who.require_some(Permission::kv_read);
     case Need::observer:
       if (!who.prefixes(Permission::admin).empty()) return {};
       [[fallthrough]];
@@ -240,6 +257,9 @@ Permission lease_permission(kv::Keyspace keyspace) {
 
 std::vector<Bytes> lease_scope(const Caller& caller, const kv::Command& command) {
   if (kv::is_step_lease(command.prefix, command.keyspace)) return step_lease_scope(caller);
+  if (command.kind == kv::Command::Kind::lease_revoke && command.keyspace == kv::Keyspace::user &&
+      caller.ticket->allows(Permission::admin, {}))
+    return {Bytes()};
   std::vector<Bytes> scope = caller.ticket->prefixes(lease_permission(command.keyspace));
   std::erase_if(scope, [&](const Bytes& prefix) { return kv::is_step_lease(prefix, command.keyspace); });
   return scope;

@@ -4,11 +4,16 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/group/protocol.h"
+#include "core/module/steps/limits.h"
+#include "core/module/steps/step.h"
 
 namespace aspen::node {
 
 Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& region, Home& home,
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options) {
+  if (options.object_capacity_bytes == 0)
+    options.object_capacity_bytes =
+        home.disk_bytes() != 0 ? home.disk_bytes() / 2 : coord::kAllObjectsBytesMax;
   std::unique_ptr<Replica> replica(new Replica(platform, std::move(options)));
   ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
   ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db), &replica->schema().extension()));
@@ -69,6 +74,25 @@ void Replica::keep_history(TimeNs now) {
   driver().propose(
       kv::encode(command), [this](const Result<Bytes>&) { compacting_ = false; },
       raft::Driver::Adds::nothing);
+}
+
+Result<uint64_t> Replica::objects_bytes_max(const kv::Command& command) {
+  constexpr uint64_t kInFlightBytes = uint64_t{256} << 20;  // that earlier proposals may still add
+  if (kv::version_needed(command) < kv::kClusterVersionSteps || kv::steps_of(command.transaction).empty() ||
+      driver().replacing())
+    return 0;
+  if (objects_bytes_at_ != machine_->applied()) {
+    ASPEN_TRY(const kv::GetReply row,
+              machine_->get({.key = coord::stored_bytes_key()}, kv::Keyspace::system));
+    objects_bytes_ = row.record ? coord::from_sortable(row.record->value) : 0;
+    objects_bytes_at_ = row.revision;
+  }
+  const uint64_t capacity = options_.object_capacity_bytes;
+  if (objects_bytes_ + kInFlightBytes < std::min(capacity, coord::kAllObjectsBytesMax)) return 0;
+  const Result<> supported = version_->require(kv::kClusterVersionTeams);
+  if (!supported && supported.error().code == Code::UNSUPPORTED) return 0;
+  ASPEN_CHECK(supported);
+  return capacity;
 }
 
 // The leader has quotas counted, indexes built, and dropped ones erased, a step after the other: as soon as

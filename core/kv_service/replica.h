@@ -23,6 +23,7 @@ struct ReplicaOptions {
   bool member_reads = false;
   kv::CompactionPolicy::Options history = {};
   const module::Schema* schema = nullptr;
+  uint64_t object_capacity_bytes = 0;  // as NodeOptions'
 };
 
 class Replica {
@@ -43,6 +44,13 @@ class Replica {
   void read(ReadOptions options, raft::Driver::ReadReady ready);
   // Whether the command, if it is proposed now, should say that it forgets.
   bool forgets(const kv::Command& command) const;
+
+  // Likewise, its Command::objects_bytes_max. Errors: as ClusterVersion::require.
+  Result<uint64_t> objects_bytes_max(const kv::Command& command);
+  // As kv::Quotas::over. It may be stale.
+  std::vector<kv::Quota> quotas_over(BytesView name) {
+    return driver().replacing() ? std::vector<kv::Quota>() : machine_->quotas_over(name);
+  }
 
   const module::Schema& schema() const { return *options_.schema; }
   Group& group() { return *group_; }
@@ -79,6 +87,8 @@ class Replica {
   bool compacting_ = false;        // one was proposed and is not answered yet
   uint64_t saved_compaction_ = 0;  // while there was little room on the disk
   bool stepping_ = false;          // likewise a step of an index or a quota
+  uint64_t objects_bytes_ = 0;
+  raft::Index objects_bytes_at_ = 0;
   std::unique_ptr<Group> group_;
   kv::PerKeyspace<std::optional<ReplicaLeases>> leases_;
   std::optional<ClusterVersion> version_;

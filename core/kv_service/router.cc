@@ -498,8 +498,12 @@ rt::Task<Result<kv::RangeReply>> Router::range(rt::Cx& cx, kv::RangeRequest rang
 }
 
 rt::Task<Result<QuotaList>> Router::quotas(rt::Cx& cx) {
-  ASPEN_CO_TRY(Bytes reply, co_await call(cx, {.kind = RequestKind::quotas}));
-  co_return decode_quota_list(reply);
+  Result<Bytes> reply = co_await call(
+      cx, {.kind = RequestKind::quotas, .body = Bytes(kQuotasByKind), .version = kv::kClusterVersionTeams});
+  if (!reply && reply.error().code == Code::UNSUPPORTED)
+    reply = co_await call(cx, {.kind = RequestKind::quotas});
+  if (!reply) co_return std::unexpected(reply.error());
+  co_return decode_quota_list(*reply);
 }
 
 rt::Task<Result<kv::IndexScanReply>> Router::scan(rt::Cx& cx, kv::IndexScanRequest scan) {

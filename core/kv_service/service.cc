@@ -7,6 +7,7 @@
 #include "core/base/mutant.h"
 #include "core/kv/quota_limits.h"
 #include "core/kv_service/growth.h"
+#include "core/kv_service/oversight.h"
 #include "core/module/steps/step_kind.h"
 #include "core/module/steps/step_version.h"
 
@@ -23,6 +24,24 @@ kv::LeaseId lease_to_check(const Caller& caller, const kv::Command& command) {
   return command.prefixes.empty() ? 0 : command.leases.at(0);
 }
 
+// The leases under which the command's steps make claims, unless the caller may use all. A claim under
+// another ticket's lease would outlast the caller's revocation.
+std::set<kv::LeaseId> claim_leases(const Caller& caller, const kv::Command& command) {
+  std::set<kv::LeaseId> leases;
+  if (caller.ticket->allows(crypto::Permission::coordinate, {})) return leases;
+  for (const kv::Op* op : kv::steps_of(command.transaction)) {
+    const std::optional<coord::Step> step = coord::step_head(*op);
+    if (step && step->action == coord::Step::Action::apply && step->claim.lease != 0)
+      leases.insert(step->claim.lease);
+  }
+  return leases;
+}
+
+std::vector<Bytes> listed_lease_scope(const Caller& caller) {
+  if (caller.ticket->allows(crypto::Permission::admin, {})) return {Bytes()};
+  return caller.ticket->prefixes(crypto::Permission::kv_read);
+}
+
 // Of a read through Store::cached.
 template <typename T>
 bool missed_cache(const Result<T>& read) {
@@ -32,6 +51,33 @@ bool missed_cache(const Result<T>& read) {
 Result<Bytes> encoded(const Result<kv::GetReply>& reply) {
   if (!reply) return std::unexpected(reply.error());
   return kv::encode(*reply);
+}
+
+void send_response(net::Stream* stream, uint64_t id, const Response& response) {
+  if (stream == nullptr) return;
+  if (auto sent = stream->send(encode_response(id, response)); !sent) {
+    stream->reset(sent.error().code, "the caller does not take its replies");
+  }
+}
+
+struct RequestStream {
+  net::Stream* stream;  // null once it has closed
+  ShareHold writes;
+  bool read_refused = false;  // since the ticket is short of buffers
+};
+
+Response too_many_replies() {
+  return {fail(Code::OVERLOADED, "the ticket has its full share of unread replies; read less at once"),
+          std::nullopt};
+}
+
+// The caller repeats a refused read, which costs it less than a closed connection.
+void send_read(RequestStream& to, uint64_t id, const Response& response) {
+  const bool large = response.body && response.body->size() > limits::kSmallFrameBytes;
+  if (to.stream == nullptr || !large || !to.stream->connection().short_of_buffers())
+    return send_response(to.stream, id, response);
+  to.read_refused = true;
+  send_response(to.stream, id, too_many_replies());
 }
 
 bool may_observe(const Caller& caller, BytesView prefix) {
@@ -96,10 +142,17 @@ Response Service::elsewhere(const Error& stopped) {
   return {fail(Code::NOT_LEADER, "{}", response.body.error().message), LeaderHint{next.node, next.address}};
 }
 
-void Service::handle(const Caller& caller, Request request, Respond respond) {
+void Service::handle(const Caller& caller, Request request, Respond respond, ShareHold hold) {
   if (Result<> serves = check_store(request.kind); !serves) return respond(elsewhere(serves.error()));
-  if (auto allowed = authorize(replica_.schema(), caller, request); !allowed)
-    return respond(failure(allowed.error()));
+  if (auto allowed = authorize(replica_.schema(), caller, request); !allowed) {
+    if (!admin_may_list(replica_.schema(), caller, request)) return respond(failure(allowed.error()));
+    if (request.keyspace == kv::Keyspace::system) {
+      respond = [&schema = replica_.schema(), inner = std::move(respond)](Response response) mutable {
+        if (response.body) response.body = outline_reply(schema, *response.body);
+        inner(std::move(response));
+      };
+    }
+  }
   size_t& in_flight = in_flight_[caller.node];
   if (in_flight >= limits::kRequestsPerPeerMax || ASPEN_BUGGIFY("node-service-overloaded")) {
     return respond(
@@ -108,11 +161,12 @@ void Service::handle(const Caller& caller, Request request, Respond respond) {
   }
   ++in_flight;
   ++requests_;
-  Respond counted = [this, alive = std::weak_ptr<bool>(alive_), node = caller.node,
+  Respond counted = [this, alive = std::weak_ptr<bool>(alive_), node = caller.node, hold = std::move(hold),
                      respond = std::move(respond)](Response response) mutable {
     if (!alive.expired()) {
       if (auto it = in_flight_.find(node); --it->second == 0) in_flight_.erase(it);
     }
+    hold.set(0);
     respond(std::move(response));
   };
   switch (request.kind) {
@@ -172,6 +226,13 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   auto decoded = kv::decode_command(command);
   Result<> valid =
       decoded ? authorize(replica_.schema(), caller, *decoded) : std::unexpected(decoded.error());
+  // Of a lease, authorize() does not say whose it is.
+  const bool beyond_ticket = !valid || (decoded->kind == kv::Command::Kind::lease_revoke &&
+                                        !caller.ticket->allows(crypto::Permission::kv_write, {}));
+  if (decoded && beyond_ticket && admin_may_remove(replica_.schema(), caller, *decoded)) {
+    valid = {};
+    auditor_->observe_removal(caller, *decoded, respond);
+  }
   if (valid && decoded->keyspace != keyspace) {
     valid = fail(Code::PROTOCOL, "the request and its command name different keyspaces");
   }
@@ -185,6 +246,12 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   if (valid) valid = steps_.check(decoded->transaction);
   if (valid && keyspace == kv::Keyspace::system)
     valid = authorize_values(replica_.schema(), *caller.ticket, decoded->transaction);
+  if (valid && decoded->kind == kv::Command::Kind::quota_set) valid = check_quota_share(caller, *decoded);
+  if (valid) {
+    const Result<uint64_t> most = replica_.objects_bytes_max(*decoded);
+    if (!most) return respond(failure(most.error()));
+    if (std::exchange(decoded->objects_bytes_max, *most) != *most) command = kv::encode(*decoded);
+  }
   if (valid) {
     const Result<uint32_t> version = coord::version_with_steps(replica_.schema(), *decoded);
     valid = version ? replica_.version().require(*version) : std::unexpected(version.error());
@@ -194,11 +261,11 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
     command = kv::encode(*decoded);
   }
   if (!valid) return respond(failure(valid.error()));
-  if (keyspace == kv::Keyspace::system) {
+  if (keyspace == kv::Keyspace::system || decoded->kind == kv::Command::Kind::write) {
     const Result<bool> amended = auditor_->amend(caller, *decoded);
     if (!amended) return respond(failure(amended.error()));
     if (*amended) command = kv::encode(*decoded);
-  } else if (decoded->kind != kv::Command::Kind::write) {
+  } else {
     auditor_->observe(caller, *decoded, respond);
   }
   if (decoded->kind == kv::Command::Kind::quota_set) {
@@ -211,7 +278,8 @@ void Service::write(const Caller& caller, kv::Keyspace keyspace, Bytes command, 
   }
   const kv::SessionId session = ASPEN_MUTANT("node-session-of-anybody") ? 0 : decoded->session;
   const kv::LeaseId lease = lease_to_check(caller, *decoded);
-  const uint64_t newest = std::max(session, lease);
+  const std::set<kv::LeaseId> claimed = claim_leases(caller, *decoded);
+  const uint64_t newest = std::max({session, lease, claimed.empty() ? 0 : *claimed.rbegin()});
   if (newest == 0) return propose(*decoded, std::move(command), std::move(respond));
   if (newest <= replica_.machine().applied() && !ASPEN_BUGGIFY("node-service-session-not-applied")) {
     return propose_if_own(caller, *decoded, std::move(command), std::move(respond));
@@ -237,6 +305,11 @@ void Service::propose_if_own(const Caller& caller, const kv::Command& decoded, B
     const LeaseService::Scope scope = lease_scope(caller, decoded);
     own = decoded.kind == kv::Command::Kind::write ? leases.check_attached(scope, decoded.transaction)
                                                    : leases.check_visible(scope, lease);
+  }
+  for (const kv::LeaseId lease : claim_leases(caller, decoded)) {
+    if (!own) break;
+    const kv::Command of_steps{.prefix = Bytes(kv::kStepLeaseMark), .keyspace = kv::Keyspace::system};
+    own = leases_[kv::Keyspace::system].check_visible(lease_scope(caller, of_steps), lease);
   }
   if (!own) return respond(failure(own.error()));
   propose(decoded, std::move(command), std::move(respond));
@@ -347,7 +420,8 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
   } else if (request.kind == RequestKind::get) {
     answer_get(request, std::move(respond));
   } else {
-    respond({request.kind == RequestKind::quotas ? quotas(caller) : indexes(caller), std::nullopt});
+    respond({request.kind == RequestKind::quotas ? quotas(caller, !request.body.empty()) : indexes(caller),
+             std::nullopt});
   }
 }
 
@@ -423,11 +497,9 @@ void Service::about_leases(const Caller& caller, const Request& request, Respond
     leases_[request.keyspace].keep_alive(renewal_scope(caller, request.keyspace), request.body,
                                          std::move(answer));
   } else if (request.kind == RequestKind::lease_info) {
-    leases_[request.keyspace].info(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
-                                   std::move(answer));
+    leases_[request.keyspace].info(listed_lease_scope(caller), request.body, std::move(answer));
   } else {
-    leases_[request.keyspace].list(caller.ticket->prefixes(crypto::Permission::kv_read), request.body,
-                                   std::move(answer));
+    leases_[request.keyspace].list(listed_lease_scope(caller), request.body, std::move(answer));
   }
 }
 
@@ -508,10 +580,29 @@ void Service::group_command(BytesView body, Respond respond) {
   (*group)->driver().propose(std::move(command->command), std::move(done));
 }
 
-Bytes Service::quotas(const Caller& caller) const {
+Bytes Service::quotas(const Caller& caller, bool by_kind) const {
   QuotaList list{.quotas = replica_.machine().quotas(), .revision = replica_.machine().applied()};
   std::erase_if(list.quotas, [&](const kv::Quota& quota) { return !may_observe(caller, quota.prefix); });
+  for (kv::Quota& quota : list.quotas) {
+    if (by_kind) break;
+    quota.bytes = quota.total_bytes();
+    quota.other.reset();
+  }
   return encode(list);
+}
+
+// A ticket that administers only some prefixes has a share of the table.
+Result<> Service::check_quota_share(const Caller& caller, const kv::Command& command) const {
+  const std::vector<Bytes> own = caller.ticket->share_prefixes(crypto::Permission::admin);
+  if (own.empty() || (command.bytes_max == 0 && command.keys_max == 0) || replica_.driver().replacing())
+    return {};
+  ShareUse use{.capacity = limits::kQuotasMax};
+  for (const kv::Quota& quota : replica_.machine().quotas()) {
+    if (quota.prefix == command.prefix) return {};
+    ++use.used;
+    use.held += under_any(own, quota.prefix) ? 1 : 0;
+  }
+  return check_share(caller.ticket->share, use, "quotas", Code::LIMIT_EXCEEDED);
 }
 
 // Only here is it known what the index is over: it may be another one of the same name by now.
@@ -550,22 +641,35 @@ void Service::accept(net::Stream& stream) {
   }
   ++streams;
   // Replies find the stream gone when the peer left meanwhile.
-  auto open = std::make_shared<net::Stream*>(&stream);
+  auto open = std::make_shared<RequestStream>(&stream, writes_.open(connection.membership().share));
   stream.on_close([this, open, alive = std::weak_ptr<bool>(alive_), peer = connection.peer()](const Error&) {
-    *open = nullptr;
+    open->stream = nullptr;
     if (alive.expired()) return;
     if (auto it = streams_.find(peer); --it->second == 0) streams_.erase(it);
   });
   Caller caller = Caller::peer(connection.peer(), connection.membership());
   stream.on_frame([this, open, caller = std::move(caller)](Bytes frame) {
     auto request = decode_request(frame);
-    if (!request) return (*open)->reset(Code::PROTOCOL, request.error().message);
-    handle(caller, std::move(request->request), [open, id = request->id](Response response) {
-      if (*open == nullptr) return;
-      if (auto sent = (*open)->send(encode_response(id, response)); !sent) {
-        (*open)->reset(sent.error().code, "the caller does not take its replies");
-      }
-    });
+    if (!request) return open->stream->reset(Code::PROTOCOL, request.error().message);
+    const RequestKind kind = request->request.kind;
+    Result<ShareHold> hold =
+        kind == RequestKind::write
+            ? open->writes.take(frame.size() + limits::kWriteOverheadBytes, "bytes of writes")
+            : open->stream->connection().requests.take(frame.size() + limits::kRequestOverheadBytes,
+                                                       "request bytes");
+    if (!hold) return send_response(open->stream, request->id, failure(std::move(hold).error()));
+    const bool reads =
+        kind == RequestKind::get || kind == RequestKind::range || kind == RequestKind::index_scan;
+    const uint64_t id = request->id;
+    if (reads && open->read_refused) {  // probably a repetition, whose value would be read in vain
+      open->read_refused = open->stream->connection().short_of_buffers();
+      if (open->read_refused) return send_response(open->stream, id, too_many_replies());
+    }
+    // Two lambdas, because one that also captured `reads` would need an allocation.
+    Respond respond =
+        reads ? Respond([open, id](const Response& response) { send_read(*open, id, response); })
+              : Respond([open, id](const Response& response) { send_response(open->stream, id, response); });
+    handle(caller, std::move(request->request), std::move(respond), *std::move(hold));
   });
 }
 

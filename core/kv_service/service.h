@@ -11,6 +11,7 @@
 // before it is proposed, which is enough, because only members propose.
 //
 // Limits: limits::kRequestsPerPeerMax requests of one caller at a time, more are answered OVERLOADED.
+// So are those beyond its ticket's share of the bytes of writes, or of other requests.
 // Thread safety: none; the engine thread.
 #pragma once
 
@@ -18,6 +19,7 @@
 #include <functional>
 #include <unordered_map>
 
+#include "core/base/share_budget.h"
 #include "core/group/groups.h"
 #include "core/group/protocol.h"
 #include "core/kv_service/authorization.h"
@@ -35,11 +37,13 @@ class Auditor {
   using Respond = std::move_only_function<void(Response)>;
   virtual ~Auditor() = default;
 
-  // May refuse a command of the system keyspace, or add operations to it; true if it did that.
+  // May refuse a write or a command of the system keyspace, or add to it; true if it did that.
   virtual Result<bool> amend(const Caller& caller, kv::Command& command) = 0;
   // These may wrap `respond`, to record a success.
   virtual void observe(const Caller& caller, const kv::Command& command, Respond& respond) = 0;
   virtual void observe(const Caller& caller, const Request& request, Respond& respond) = 0;
+  // For a command that only admin_may_remove (oversight.h) allows.
+  virtual void observe_removal(const Caller& caller, const kv::Command& command, Respond& respond) = 0;
 };
 
 class Service {
@@ -59,7 +63,8 @@ class Service {
 
   ~Service();
 
-  void handle(const Caller& caller, Request request, Respond respond);
+  // `hold` is kept until the request is answered.
+  void handle(const Caller& caller, Request request, Respond respond, ShareHold hold = {});
   bool is_voter() const { return replica_.group().is_voter(); }
   bool has_stopped() const { return replica_.driver().failure().has_value(); }
   StepService& steps() { return steps_; }
@@ -103,7 +108,8 @@ class Service {
   void group_command(BytesView body, Respond respond);
   Result<Group*> find_group(raft::GroupId id);
   Response members() const;
-  Bytes quotas(const Caller& caller) const;
+  Bytes quotas(const Caller& caller, bool by_kind) const;
+  Result<> check_quota_share(const Caller& caller, const kv::Command& command) const;
   Result<kv::IndexScanReply> scan(const Caller& caller, const kv::IndexScanRequest& request, size_t marks_max,
                                   const store::Reader* rows) const;
   Bytes indexes(const Caller& caller) const;
@@ -121,6 +127,7 @@ class Service {
   std::unique_ptr<Auditor> auditor_;
   std::unordered_map<NodeId, size_t> in_flight_;
   std::unordered_map<NodeId, size_t> streams_;
+  ShareBudget writes_{limits::kProposalsQueuedBytesMax};
   uint64_t requests_ = 0;
   size_t sent_on_ = 0;       // callers, since this member has stopped
   TimeNs fresh_as_of_ = -1;  // what was acknowledged before is in the state; -1: nothing is known

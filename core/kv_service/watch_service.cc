@@ -177,7 +177,7 @@ void WatchService::handle(const std::shared_ptr<Peer>& peer, WatchCall call) {
   } else {
     cancel(watcher);
     forget(*peer, id);
-    std::erase_if(peer->waiting, [id](const auto& waiting) { return waiting.first == id; });
+    std::erase_if(peer->waiting, [id](const auto& waiting) { return waiting.id == id; });
   }
 }
 
@@ -196,13 +196,17 @@ Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen
     return fail(Code::OVERLOADED, "this node has {} watches at this member; at most {}", count,
                 limits::kWatchersPerPeerMax);
   }
+  // The hub keeps the bounds twice.
+  const size_t bytes =
+      limits::kRequestOverheadBytes + (2 * (open.request.start.size() + open.request.end.size()));
+  ASPEN_TRY(ShareHold hold, peer->stream->connection().requests.take(bytes, "request bytes"));
   listen();
   const uint64_t watcher = last_watcher_ + 1;
   ASPEN_TRY(uint64_t first, hub_.add(watcher, std::move(open.request), open.credit, executor_.now()));
   last_watcher_ = watcher;
   ++count;
   shares_.add(share);
-  routes_[watcher] = {.peer = peer, .id = open.id, .sink = {}};
+  routes_[watcher] = {.peer = peer, .id = open.id, .sink = {}, .hold = std::move(hold)};
   peer->watchers[open.id] = watcher;
   if (peer->held()) hub_.hold(watcher, true);
   return first;
@@ -258,9 +262,31 @@ void WatchService::send(const std::shared_ptr<Peer>& peer, uint64_t id, kv::Watc
   if (peer->stream == nullptr) return;
   const bool was_held = peer->held();
   peer->waiting.emplace_back(id, std::move(output));
-  if (was_held || pour(*peer)) return;
+  if (!was_held && pour(*peer)) return;
+  count_waiting(*peer);
+  if (was_held) return;
   hold(*peer, true);
   held_.push_back(peer);
+}
+
+// Counts the newest waiting output. Over its share the peer loses the stream, and resumes its watches.
+void WatchService::count_waiting(Peer& peer) {
+  const ShareHold& ticket = peer.stream->connection().requests;
+  if (!ticket) return;
+  Waiting& newest = peer.waiting.back();
+  size_t bytes = sizeof(Waiting);
+  for (const kv::WatchFragment& fragment : newest.output.fragments) {
+    bytes += (2 * sizeof(fragment)) + (fragment.events.capacity() * sizeof(uint32_t));
+    std::weak_ptr<ShareHold>& known = kept_sets_[{peer.caller.ticket->share, fragment.changes.get()}];
+    std::shared_ptr<ShareHold> set = known.lock();
+    if (!set) known = set = std::make_shared<ShareHold>(ticket.another(kv::cost(*fragment.changes)));
+    newest.sets.push_back(std::move(set));
+  }
+  newest.hold = ticket.another(bytes);
+  if (ticket.has_space()) return;
+  const Error why = ticket.refusal("request bytes");
+  peer.waiting.clear();
+  peer.stream->reset(why.code, why.message);
 }
 
 // Gives the stream what it takes. True when nothing waits any more.
@@ -268,9 +294,9 @@ bool WatchService::pour(Peer& peer) {
   while (!peer.waiting.empty() && peer.stream != nullptr) {
     bool full =
         peer.stream->buffered() >= limits::kWatchStreamBytesMax || ASPEN_BUGGIFY("node-watch-stream-full");
-    if (full) return false;
-    auto& [id, output] = peer.waiting.front();
-    if (auto sent = peer.stream->send(encode(id, output)); !sent) {
+    if (full || peer.stream->connection().short_of_buffers()) return false;
+    const Waiting& next = peer.waiting.front();
+    if (auto sent = peer.stream->send(encode(next.id, next.output)); !sent) {
       peer.waiting.clear();
       peer.stream->reset(sent.error().code, "the peer does not take its events");
       return true;
@@ -298,6 +324,7 @@ void WatchService::tick() {
     hold(*peer, false);
     return true;
   });
+  std::erase_if(kept_sets_, [](const auto& entry) { return entry.second.expired(); });
   if (hub_.size() == 0) return stop_listening();
   catch_up_with_state();
   hub_.compacted(replica_.machine().compacted());

@@ -9,7 +9,8 @@
 // came before, is served from the store.
 //
 // Events are encoded when the stream takes them. While more than limits::kWatchStreamBytesMax of a peer's
-// wait to be acknowledged, its watches are held; they go on later from the hub's ring or the store.
+// wait to be acknowledged, its watches are held; they go on later from the hub's ring or the store. The same
+// happens while its ticket is short of buffers.
 //
 // Thread safety: none; the engine thread. A sink is never called inside a call of this class.
 #pragma once
@@ -51,19 +52,25 @@ class WatchService {
 
  private:
   class Source;
+  struct Waiting {
+    uint64_t id = 0;  // the peer's
+    kv::WatchOutput output;
+    ShareHold hold = {};
+    std::vector<std::shared_ptr<ShareHold>> sets = {};
+  };
   // A peer's stream. It outlives the watches on it.
   struct Peer {
     Caller caller;
     net::Stream* stream = nullptr;                    // null: closed
     std::unordered_map<uint64_t, uint64_t> watchers;  // by the peer's id
-    std::deque<std::pair<uint64_t, kv::WatchOutput>>
-        waiting;  // until the stream takes more; by the peer's id
+    std::deque<Waiting> waiting;                      // until the stream takes more
     bool held() const { return !waiting.empty(); }
   };
   struct Route {
     std::shared_ptr<Peer> peer;  // null: this node
     uint64_t id = 0;             // the peer's
     Sink sink;
+    ShareHold hold = {};
   };
 
   Result<> usable() const;
@@ -75,6 +82,7 @@ class WatchService {
   void forget(Peer& peer, uint64_t id);
   void closed(const std::shared_ptr<Peer>& peer);
   void send(const std::shared_ptr<Peer>& peer, uint64_t id, kv::WatchOutput output);
+  void count_waiting(Peer& peer);
   bool pour(Peer& peer);
   void hold(Peer& peer, bool held);
   void work_later() { executor_.at_turn_end(work_); }
@@ -92,6 +100,8 @@ class WatchService {
   std::unordered_map<NodeId, size_t> peer_watchers_;
   ShareCounts shares_;  // of peers' watches
   std::vector<std::shared_ptr<Peer>> held_;
+  // Waiting outputs keep their change sets in memory. Each set counts once for a ticket.
+  std::map<std::pair<Share, const kv::ChangeSet*>, std::weak_ptr<ShareHold>> kept_sets_;
   uint64_t last_watcher_ = 0;
   TimeNs leader_seen_ = 0;
   rt::Deferred work_;

@@ -31,6 +31,7 @@
 #include "core/lab/workloads/mesh_load.h"
 #include "core/lab/workloads/queue_load.h"
 #include "core/lab/workloads/quota_load.h"
+#include "core/lab/workloads/revocation_load.h"
 #include "core/lab/workloads/rpc_load.h"
 #include "core/lab/workloads/scripts.h"
 #include "core/lab/workloads/watch_load.h"
@@ -416,6 +417,13 @@ const std::vector<Scenario>& table() {
        .script = writer,
        .every = 120 * kMillisecond,
        .load = load<JobLoad>},
+      {.info = {"revocation", "a ticket is revoked under faults; its work stops, and another's goes on"},
+       .clients = 1,
+       .duration = 6 * kSecond,
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .every = 80 * kMillisecond,
+       .load = load<RevocationLoad>},
       {.info = {"eventlog", "logs lose power everywhere and rot on a minority; no record is lost or wrong"},
        .clients = 1,
        .duration = 12 * kSecond,

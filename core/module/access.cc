@@ -49,6 +49,12 @@ Result<> check_name(const char* what, std::string_view name) {
               quoted(name, kShownBytes));
 }
 
+Result<std::vector<Bytes>> listed_prefixes(const crypto::Membership& who, crypto::Permission permission) {
+  if (who.allows(crypto::Permission::admin, {})) return std::vector{Bytes()};
+  ASPEN_CHECK(who.require_some(permission));
+  return who.prefixes(permission);
+}
+
 Result<> authorize(const crypto::Membership& who, Action action, std::string_view name) {
   const Rule* rule = std::ranges::find(kRules, action, &Rule::action);
   if (rule == std::end(kRules)) {

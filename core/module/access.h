@@ -11,6 +11,10 @@ inline constexpr size_t kNameBytesMax = 255;
 // error: "service name". Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
 Result<> check_name(const char* what, std::string_view name);
 
+// The prefixes of the names that `who` may list: all with `admin`, else those of `permission`. Errors:
+// PERMISSION_DENIED if there are none.
+Result<std::vector<Bytes>> listed_prefixes(const crypto::Membership& who, crypto::Permission permission);
+
 enum class Action : uint8_t { publish = 1, subscribe = 2, call = 3, serve = 4, daemon = 5 };
 
 // Whether `who` may do that with `name`. Check the node's own membership for a quick error, and a peer's

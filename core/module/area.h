@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/crypto/grant.h"
+#include "core/kv/charge.h"
 #include "core/kv/transaction.h"
 
 namespace aspen::kv {
@@ -57,6 +58,26 @@ struct RowStep {
   Result<Bytes> (*run)(kv::StepContext& context, const kv::Op& step);
 };
 
+// How the rows of an area count against quotas that cover all kinds of data. Members of two releases apply
+// the same log, so this never changes for a row that a release could store.
+struct UseRule {
+  // Adds what the row counts, if anything.
+  void (*charge)(BytesView key, BytesView value, std::vector<kv::Charge>& charges);
+  // Whether a row's key has the name that it counts for behind the area. Else a new quota reads all rows.
+  bool by_name = true;
+};
+// The row counts with its size, for the rest of its key.
+template <kv::UseKind kKind, kv::Refusal kRefusal = kv::Refusal::at_limit>
+void charge_row(BytesView key, BytesView value, std::vector<kv::Charge>& charges) {
+  charges.push_back(
+      {{Bytes(key.substr(1))}, kKind, key.size() + value.size() + kv::kRowOverheadBytes, 0, kRefusal});
+}
+
+// An entry of the audit log.
+struct AuditEvent {
+  std::string action, target, detail = {};
+};
+
 // An area without one is denied to every caller.
 struct AreaRule {
   Area area;
@@ -67,6 +88,21 @@ struct AreaRule {
   Result<> (*authorize_value)(const crypto::Membership& who, BytesView value) = nullptr;
   // Requires: the area's number is below 32, so that no object's name starts with it.
   const RowStep* step = nullptr;
+  UseRule use = {};
+  // The cluster version that a put needs, for a value with a field that older members refuse.
+  uint32_t (*version_of)(const kv::Op& put) = nullptr;
+  // Makes the rows settings: a write is one put or erase, and the leader adds this entry of the audit log to
+  // it. A change without an entry is refused.
+  std::optional<AuditEvent> (*audit)(const kv::Op& change) = nullptr;
+  // The leader also records who put each setting (author.h). A member's put that compares key_present only
+  // records the progress of that work: it has no entry, and keeps the author.
+  bool authored = false;
+  // Lets `admin` list rows that it may not read: returns the value without users' data, or nothing to leave
+  // the row out.
+  std::optional<Bytes> (*outline)(BytesView key, BytesView value) = nullptr;
+  // For objects of many rows, which the caller removes itself: lets `admin` read and erase any row, and put
+  // those for which this has an entry. The leader adds a write's first entry to the audit log.
+  std::optional<AuditEvent> (*removal)(const kv::Op& change) = nullptr;
 };
 
 }  // namespace aspen::module

@@ -17,6 +17,10 @@
 // Field types: bool, integers (never negative) and enums as varints, Bytes, BytesView (borrowed from the
 // input), NodeId, Error, GrantChain, optional, vector, set (strictly ascending), structs with fields()
 // (inline), and variants of structs with a kKind (nested messages).
+//
+// A released message grows by a last field of type Added<T>. While that is absent, the message is encoded as
+// it was. Older nodes refuse it otherwise, so set it only once the cluster version or the peer allows it.
+// A struct that is also an inline field of another cannot have one.
 #pragma once
 
 #include <algorithm>
@@ -33,6 +37,12 @@ struct Bounds {
   uint64_t max = UINT64_MAX;  // of a number, or the size of a string; give it for every enum
   size_t count = 0;           // of a list
   bool text = false;          // a string is UTF-8 without NUL
+};
+
+template <typename T>
+struct Added : std::optional<T> {
+  using std::optional<T>::optional;
+  bool operator==(const Added&) const = default;
 };
 
 template <typename T, template <typename...> class Template>
@@ -73,6 +83,8 @@ struct Encoder {
       wire::encode_error(out, value);
     } else if constexpr (std::is_same_v<T, crypto::GrantChain>) {
       crypto::encode(out, value);
+    } else if constexpr (kIs<T, Added>) {
+      if (value) (*this)(name, *value, bounds);
     } else if constexpr (kIs<T, std::optional>) {
       out.boolean(value.has_value());
       if (value) (*this)(name, *value, bounds);
@@ -127,6 +139,8 @@ struct Decoder {
       if (in.boolean()) value = wire::decode_error(in);
     } else if constexpr (std::is_same_v<T, crypto::GrantChain>) {
       value = crypto::decode_chain(in);
+    } else if constexpr (kIs<T, Added>) {
+      if (in.ok() && !in.at_end()) (*this)(name, value.emplace(), bounds);
     } else if constexpr (kIs<T, std::optional>) {
       if (in.boolean()) (*this)(name, value.emplace(), bounds);
     } else if constexpr (List<T>) {

@@ -47,6 +47,9 @@ struct Descriptor {
   Rows<Metric> metrics = {};
   // If the store refers to objects in the module's part of a backup.
   std::unique_ptr<References> (*references)() = nullptr;
+  // Hides a node's metrics from a ticket that has neither `admin` nor this permission wherever the node has
+  // it.
+  std::optional<crypto::Permission> metrics_need = {};
 };
 
 }  // namespace aspen::module

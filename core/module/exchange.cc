@@ -23,6 +23,7 @@ struct Responder::Request {
   net::Stream* stream = nullptr;
   Caller caller;
   bool received = false;
+  ShareHold hold = {};
 };
 
 void Responder::accept(net::Stream& stream) {
@@ -36,6 +37,11 @@ void Responder::accept(net::Stream& stream) {
   stream.on_frame([this, request](Bytes bytes) {
     if (stopped_) return request->stream->reset(Code::SHUTDOWN);
     if (std::exchange(request->received, true)) return request->stream->reset(Code::PROTOCOL);
+    constexpr size_t kReplyBytes = 64u << 10;  // an estimate of what the handler collects
+    Result<ShareHold> hold =
+        request->stream->connection().requests.take(bytes.size() + kReplyBytes, "request bytes");
+    if (!hold) return request->stream->reset(hold.error().code, hold.error().message);
+    request->hold = *std::move(hold);
     context_.background.spawn(
         "request",
         [this, request, bytes = std::move(bytes)](rt::Cx& cx) mutable {

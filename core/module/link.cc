@@ -30,6 +30,7 @@ Result<> Link::send(Bytes frame) {
   queue_.push_back(std::move(frame));
   if (bytes_ > bytes_max_) reset(Code::OVERLOADED, "the peer reads too slowly");
   if (queue_.size() == 1) flush();
+  if (queue_.size() > 1) stream_->set_queued(bytes_);
   return {};
 }
 
@@ -41,6 +42,7 @@ void Link::reset(Code code, std::string_view reason) {
 void Link::flush() {
   for (; !queue_.empty() && stream_->send(queue_.front()); queue_.pop_front())
     bytes_ -= queue_.front().size();
+  if (stream_ != nullptr) stream_->set_queued(bytes_);
 }
 
 }  // namespace aspen::module

@@ -126,7 +126,10 @@ class RunningCalls : public std::enable_shared_from_this<RunningCalls<Reply>> {
   };
 
   RunningCalls(rt::Region& region, const net::Connection& from, Limits limits)
-      : region_(region), caller_{from.peer(), from.membership()}, limits_(limits) {}
+      : region_(region),
+        caller_{from.peer(), from.membership()},
+        limits_(limits),
+        hold_(from.requests.another()) {}
 
   // Spawns `handler(cx, caller)` and passes its Result<Reply> to `done`; over a limit, OVERLOADED at once.
   // Errors: PROTOCOL.
@@ -136,12 +139,18 @@ class RunningCalls : public std::enable_shared_from_this<RunningCalls<Reply>> {
       done(fail(Code::OVERLOADED, "{}", limits_.refusal));
       return {};
     }
+    if (!hold_.has_space()) {
+      done(std::unexpected(hold_.refusal("request bytes")));
+      return {};
+    }
+    hold_.set(hold_.bytes() + size + kTaskBytes);
     bytes_ += size;
     rt::Join<Reply> task = region_.spawn(
         name, [this, handler = std::move(handler)](rt::Cx& cx) { return handler(cx, caller_); });
     task.then(
         [self = this->shared_from_this(), number, size, done = std::move(done)](rt::Outcome<Reply> end) {
           self->bytes_ -= size;
+          self->hold_.set(self->hold_.bytes() - size - kTaskBytes);
           self->tasks_.erase(number);
           done(std::move(end).result());
         });
@@ -157,9 +166,12 @@ class RunningCalls : public std::enable_shared_from_this<RunningCalls<Reply>> {
   }
 
  private:
+  static constexpr size_t kTaskBytes = 4 * limits::kRequestOverheadBytes;
+
   rt::Region& region_;
   const Caller caller_;
   const Limits limits_;
+  ShareHold hold_;
   std::map<uint64_t, rt::Join<Reply>> tasks_;
   size_t bytes_ = 0;
 };

@@ -43,6 +43,9 @@ struct NodeOptions {
   std::vector<std::string> capabilities = {};  // as in mesh::Options
   std::string hardware = {};                   // detected capabilities, which those override
   module::NetworkOptions network = {};
+  // What all queues, collections, jobs and coordination objects may store while this member leads. 0: half
+  // of its disk.
+  uint64_t object_capacity_bytes = 0;
 };
 
 }  // namespace aspen::node

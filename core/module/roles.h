@@ -4,6 +4,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/area.h"
 #include "core/module/backup.h"
 
 namespace aspen::kv {
@@ -34,9 +35,7 @@ class Gate {
 class Audit {
  public:
   virtual ~Audit() = default;
-  struct Event {
-    std::string action, target, detail = {};
-  };
+  using Event = AuditEvent;
   // Calls `done` when the entry is written, or has been waited for long enough.
   virtual void note(const Caller& caller, Event event, std::move_only_function<void()> done) = 0;
   // Adds the entry to `transaction.then`.

@@ -66,7 +66,7 @@ struct Wiring {
   template <typename M>
   M& get() const {
     M& other = node.modules().get<M>();
-    ASPEN_ASSERT(needs(descriptor, other.name()));
+    ASPEN_ASSERT(needs(descriptor, dynamic_cast<Module&>(other).name()));
     return other;
   }
 };

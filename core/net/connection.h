@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "core/base/share_budget.h"
 #include "core/base/time.h"
 #include "core/crypto/grant.h"
 #include "core/net/stream.h"
@@ -56,6 +57,10 @@ class Connection {
   virtual Result<> send_datagram(uint64_t subprotocol, BytesView datagram) = 0;
   virtual size_t datagram_bytes_max(uint64_t subprotocol) const = 0;
 
+  // True while the connections of the peer's ticket buffer half of its share. Bulk data should then wait:
+  // at the full share, the connection that holds most is closed.
+  virtual bool short_of_buffers() const { return false; }
+
   // Tells the peer why and ends the connection. Frames not yet acknowledged may be lost.
   virtual void close(Code code, std::string_view reason) = 0;
 
@@ -63,6 +68,9 @@ class Connection {
   void* user_data = nullptr;
   // Until then relayed traffic depends on this connection, so it is not idle even without streams.
   TimeNs needed_until = 0;
+  // The ticket's share of limits::kRequestsBytesMax, from which to take() what is kept for the peer's
+  // requests.
+  ShareHold requests;
 
  protected:
   Connection() = default;

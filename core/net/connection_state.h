@@ -53,6 +53,7 @@ struct ConnectionState final : Connection {
   bool has_streams() const override { return connected() && link->has_streams(); }
   Result<> send_datagram(uint64_t subprotocol, BytesView datagram) override;
   size_t datagram_bytes_max(uint64_t subprotocol) const override;
+  bool short_of_buffers() const override { return connected() && link->short_of_buffers(); }
   void close(Code code, std::string_view reason) override;
 
   EndpointImpl& owner;

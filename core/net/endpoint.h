@@ -78,6 +78,7 @@ struct EndpointOptions {
   DurationNs handshake_timeout = limits::kHandshakeTimeout;
   size_t connections_max = limits::kConnectionsMax;
   size_t handshakes_max = limits::kHandshakesMax;
+  size_t connections_bytes_max = limits::kConnectionsBytesMax;
 };
 
 // What every implementation refuses in options. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.

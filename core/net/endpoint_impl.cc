@@ -202,6 +202,7 @@ void EndpointImpl::flush_links() {
 
 void EndpointImpl::deliver() {
   if (stopped_) return;
+  if (!over_share_.empty()) evict();
   rt::List<Link, LinkReadyTag> batch;
   while (Link* link = ready_.pop_front()) batch.push_back(*link);
   while (Link* link = batch.pop_front()) {

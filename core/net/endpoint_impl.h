@@ -89,6 +89,7 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   void link_closed(Link& link, Bytes packet) override;
   void link_secured(Link& link) override;
   void link_silent(Link& link) override;
+  void link_over_share(Link& link) override;
   void send_routed(const Route& route, BytesView packet) override;
   void link_hello(Link& link, Bytes frame) override;
   void link_confirmed(Link& link) override;
@@ -134,6 +135,8 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   // Ends a state that has no open link. Its end is told from deliver().
   void end_state(ConnectionState& state, Error why);
   void tell_ends();
+  // Closes the largest connections of each ticket that is over its share of memory.
+  void evict();
   const Subprotocol* subprotocol(uint64_t id) const;
   Link& link_to(const NodeId& peer) const { return *peers_.at(peer)->link; }
 
@@ -158,6 +161,10 @@ class EndpointImpl final : public LinkOwner, public Paths, public std::enable_sh
   FailedAttempts failed_;  // by socket address and by key
   std::map<NodeId, std::unique_ptr<ConnectionState>> peers_;
   std::vector<std::unique_ptr<ConnectionState>> ended_;
+  ShareBudget buffers_{options_.connections_bytes_max};
+  ShareBudget memory_{options_.connections_bytes_max};
+  ShareBudget requests_{limits::kRequestsBytesMax};
+  std::vector<ShareHold> over_share_;  // one for each ticket that evict() has to look at
   std::unique_ptr<Resolver> resolver_;
   PathOwner* path_owner_ = nullptr;
   const Route* arriving_ = nullptr;  // of the relayed packet that is being received

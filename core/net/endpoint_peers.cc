@@ -119,6 +119,9 @@ void EndpointImpl::link_hello(Link& link, Bytes frame) {
   ConnectionState* state = link.dialed() ? link.connection : claim(link);
   if (state == nullptr) return;
   state->acceptance = *std::move(acceptance);
+  const Share share = state->membership().share;
+  state->requests = requests_.open(share);
+  link.count_against(buffers_.open(share), memory_.open(share));
   link.set_peer_reset_token(hello->reset_token);
   link.admit();
   if (link.dialed()) {
@@ -177,6 +180,31 @@ void EndpointImpl::link_datagram(Link& link, uint64_t id, BytesView datagram) {
   if (link.connection == nullptr || target == nullptr || !target->on_datagram) return;
   if ((target->required_roles & ~link.connection->acceptance.membership.roles) != 0) return;
   executor_.contained([&] { target->on_datagram(*link.connection, datagram); });
+}
+
+// Shares of memory.
+
+void EndpointImpl::link_over_share(Link& link) {
+  const auto same = [&link](const ShareHold& ticket) { return ticket.same_ticket(link.memory()); };
+  if (std::ranges::none_of(over_share_, same)) over_share_.push_back(link.memory().another());
+  if (!stopped_) executor_.schedule(deliver_);
+}
+
+// Withholding credit instead could deadlock: half-received frames would wait for each other's memory.
+void EndpointImpl::evict() {
+  for (const ShareHold& ticket : std::exchange(over_share_, {})) {
+    const auto bytes = [&ticket](const auto& entry) {
+      const ShareHold& memory = entry.second->memory();
+      return memory.same_ticket(ticket) ? memory.bytes() : 0;
+    };
+    while (!ticket.has_space() && !links_.empty()) {
+      const auto largest = std::ranges::max_element(links_, {}, bytes);
+      if (bytes(*largest) == 0) break;
+      const Error why = ticket.refusal("connection memory");
+      largest->second->discard_received();
+      largest->second->close(why, to_wire(why.code), why.message);
+    }
+  }
 }
 
 // Ends.

@@ -89,6 +89,16 @@ TEST(Frame, ALengthAloneReservesLittle) {
   EXPECT_EQ(reader.pending_bytes(), 3u);
 }
 
+TEST(SendBuffer, HoldsALargeFrameUntilItsLastByteIsAcknowledged) {
+  SendBuffer buffer;
+  buffer.append_frame(Bytes(100'000, 'x'));
+  buffer.take(buffer.untaken());
+  buffer.acknowledge(buffer.buffered() - 1);
+  EXPECT_EQ(buffer.held(), 100'000u);
+  buffer.acknowledge(1);
+  EXPECT_EQ(buffer.held(), 0u);
+}
+
 TEST(SendBuffer, KeepsBytesInPlaceUntilAcknowledged) {
   std::mt19937 random(3);
   SendBuffer buffer;

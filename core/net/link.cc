@@ -130,6 +130,8 @@ void Link::end(Error why, Bytes packet) {
   timer_.disarm();
   phase_ = LinkPhase::closed;
   why_ = why;
+  buffers_ = ShareHold();
+  memory_ = ShareHold();
   for (auto& [serial, stream] : streams_) {
     stream->id = -1;
     if (!stream->control) stream->end(why);
@@ -179,6 +181,22 @@ void Link::establish() {
   check_silence(heard_at_);
   mark_ready();
   mark_dirty();
+}
+
+// The share of the peer's ticket.
+
+void Link::count_against(ShareHold buffers, ShareHold memory) {
+  buffers_ = std::move(buffers);
+  memory_ = std::move(memory);
+}
+
+void Link::update_holds() {
+  constexpr size_t kStreamOverheadBytes = 10u << 10;  // its state, and the chunk that its send buffer keeps
+  const size_t bytes = buffered_bytes_ + quic_memory_.bytes() + (streams_.size() * kStreamOverheadBytes) +
+                       (datagrams_queued() * kPacketBytesMax);
+  buffers_.set(buffered_bytes_);
+  memory_.set(bytes - std::min(bytes, limits::kConnectionFreeBytes));
+  if (memory_.bytes() > 0 && !memory_.has_space()) context_.owner.link_over_share(*this);
 }
 
 // Streams.
@@ -237,7 +255,15 @@ Result<> Link::send(StreamState& stream, Bytes frame) {
     return aspen::fail(Code::OVERLOADED, "the stream has {} bytes waiting; at most {}", stream.out.buffered(),
                        limits::kStreamSendBufferBytesMax);
   }
+  // Connections are closed only between callbacks, and one callback can send to many.
+  if (!memory_.has_space() && buffered_bytes_ + frame.size() > limits::kSmallFrameBytes) {
+    context_.owner.link_over_share(*this);
+    stream.send_refused = true;
+    stream_ready(stream);
+    return std::unexpected(memory_.refusal("connection memory"));
+  }
   stream.out.append_frame(std::move(frame));
+  recount(stream);
   want_to_send(stream);
   return {};
 }
@@ -286,10 +312,14 @@ void Link::remove_done_streams() {
     if (favoured_ == stream) favoured_ = nullptr;
     std::erase(unopened_, stream);
     // A stream that was reset goes before QUIC has forgotten it, which may still repeat what was lost of it.
-    if (stream->id >= 0 && stream->out.buffered() > 0)
+    if (stream->id >= 0 && stream->out.buffered() > 0) {
+      buffered_bytes_ += stream->out.held();
       unforgotten_.emplace(stream->id, std::move(stream->out));
+    }
+    buffered_bytes_ -= stream->counted_bytes;
     streams_.erase(stream->serial);
   }
+  if (memory_ && !done_.empty()) update_holds();
   done_.clear();
   release_budget();
 }

@@ -27,11 +27,13 @@
 #include <span>
 #include <vector>
 
+#include "core/base/share_budget.h"
 #include "core/net/close_code.h"
 #include "core/net/datagram_socket.h"
 #include "core/net/mtu_guard.h"
 #include "core/net/paths.h"
 #include "core/net/quic_compat.h"
+#include "core/net/quic_memory.h"
 #include "core/net/stateless.h"
 #include "core/net/stream_state.h"
 #include "core/net/tls.h"
@@ -56,7 +58,8 @@ class LinkOwner {
   // It has just closed; `packet` tells the peer (empty: nothing to tell).
   virtual void link_closed(Link& link, Bytes packet) = 0;
   virtual void link_secured(Link& link) = 0;
-  virtual void link_silent(Link& link) = 0;  // as PathOwner::silent
+  virtual void link_silent(Link& link) = 0;      // as PathOwner::silent
+  virtual void link_over_share(Link& link) = 0;  // its ticket holds too much memory
   virtual void send_routed(const Route& route, BytesView packet) = 0;
 
   // The rest is called from deliver() only.
@@ -137,6 +140,11 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void admit();
   void establish();
 
+  // Counts the link against its peer's ticket until it closes: frames in `buffers`, everything in `memory`.
+  void count_against(ShareHold buffers, ShareHold memory);
+  const ShareHold& memory() const { return memory_; }
+  bool short_of_buffers() const { return !buffers_.has_space(2); }
+
   // I/O, driven by the endpoint.
   void receive(const Address& from, BytesView packet, TimeNs now);
   void reset_by_peer();
@@ -161,6 +169,12 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   void reset_stream(StreamState& stream, const Error& why);
   void credit(StreamState& stream, size_t bytes);
   void stream_ready(StreamState& stream);
+  void recount(StreamState& stream) {
+    if (!memory_) return;
+    const size_t held = stream.held_bytes();
+    buffered_bytes_ += held - std::exchange(stream.counted_bytes, held);
+    update_holds();
+  }
   bool stopped() const { return context_.owner.stopped(); }
   template <typename F>
   void contained(F&& f) {
@@ -183,6 +197,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   // What of `credit` may be given now.
   size_t within_budget(StreamState& stream, size_t credit);
   void release_budget();
+  void update_holds();
   void open_pending_streams();
   void want_to_send(StreamState& stream);
   // In link_send.cc.
@@ -238,6 +253,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   bool ended_told_ = false;
   bool reset_received_ = false;
   std::unique_ptr<TlsSession> tls_;
+  QuicMemory quic_memory_;
   ngtcp2_conn* quic_ = nullptr;
   Bytes first_cid_;  // a client's first, random id for us, which routes until it knows ours
   ResetToken own_reset_token_{};
@@ -260,6 +276,10 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   size_t assembling_bytes_ = 0;
   StreamState* favoured_ = nullptr;
   bool starved_ = false;  // some stream waits for the budget
+
+  size_t buffered_bytes_ = 0;  // of streams_ and unforgotten_; kept only while memory_ counts
+  ShareHold buffers_;
+  ShareHold memory_;
 
   std::vector<Bytes> datagrams_out_;  // live from datagrams_begin_ on
   size_t datagrams_begin_ = 0;

@@ -94,6 +94,7 @@ struct LinkCallbacks {
       credit = to->receive(as_bytes(data, size), (flags & NGTCP2_STREAM_DATA_FLAG_FIN) != 0);
       self.assembling_bytes_ += to->reader.pending_bytes();
       credit = self.within_budget(*to, credit);
+      self.recount(*to);
       self.stream_ready(*to);
     }
     ngtcp2_conn_extend_max_stream_offset(quic, id, credit);
@@ -105,6 +106,7 @@ struct LinkCallbacks {
     StreamState* to = stream(stream_user);
     if (to == nullptr) return 0;
     to->out.acknowledge(size);
+    link(user).recount(*to);
     if (to->send_refused) link(user).stream_ready(*to);
     return 0;
   }
@@ -128,7 +130,7 @@ struct LinkCallbacks {
   static int stream_close(ngtcp2_conn* quic, uint32_t flags, int64_t id, uint64_t code, void* user,
                           void* stream_user) {
     Link& self = link(user);
-    self.unforgotten_.erase(id);
+    if (const auto kept = self.unforgotten_.extract(id)) self.buffered_bytes_ -= kept.mapped().held();
     if (StreamState* to = stream(stream_user); to != nullptr) {
       if ((flags & NGTCP2_STREAM_CLOSE_FLAG_APP_ERROR_CODE_SET) != 0) {
         to->end(from_wire(code, {}, "the peer reset the stream"));
@@ -228,7 +230,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
   if (dialed_) {
     ngtcp2_cid dcid = random_cid(env, NGTCP2_MAX_CIDLEN);
     status = ngtcp2_conn_client_new(&quic_, &dcid, &scid, &path, NGTCP2_PROTO_VER_V1, &callbacks, &settings,
-                                    &params, nullptr, this);
+                                    &params, quic_memory_.allocator(), this);
   } else {
     quic::set_original_cid(params, original ? *original : initial->dcid);
     if (original) {
@@ -239,7 +241,7 @@ Result<> Link::start(const NodeId* peer, const ngtcp2_pkt_hd* initial,
     params.stateless_reset_token_present = 1;
     std::memcpy(params.stateless_reset_token, own_reset_token_.data(), own_reset_token_.size());
     status = ngtcp2_conn_server_new(&quic_, &initial->scid, &scid, &path, initial->version, &callbacks,
-                                    &settings, &params, nullptr, this);
+                                    &settings, &params, quic_memory_.allocator(), this);
   }
   if (status != 0) {
     return aspen::fail(Code::INTERNAL, "cannot set up a QUIC connection: {}", ngtcp2_strerror(status));
@@ -292,6 +294,7 @@ void Link::after_call(int status) {
     quic::shutdown_stream(quic_, id, to_wire(Code::CANCELLED));
   }
   reset_by_peer_.clear();
+  if (memory_) update_holds();
   if (phase_ == LinkPhase::secured && !secured_told_) {
     secured_told_ = true;
     context_.owner.link_secured(*this);

@@ -186,6 +186,42 @@ TEST_F(RefusalTest, APeerOverItsTicketsShare) {
   EXPECT_TRUE(run_until(loop, [&] { return b.sees(a); }));
 }
 
+TEST_F(RefusalTest, ATicketOverItsShareOfMemoryLosesItsLargestConnection) {
+  const auto ticket = crypto::invite(root_key().id(), {}, root_key(), {.roles = crypto::kRoleClient});
+  const auto another = crypto::invite(root_key().id(), {}, root_key(), {.roles = crypto::kRoleClient});
+  b.options.connections_bytes_max = 16u << 20;
+  b.open(loop);
+  TestNode greedy(3), modest(4), other(5);
+  for (TestNode* one : {&greedy, &modest, &other}) {
+    one->options.membership =
+        *crypto::admit(one == &other ? *another : *ticket, one->id(), crypto::kRoleClient);
+    one->open(loop);
+    one->connect(b);
+    ASSERT_TRUE(run_until(loop, [&] { return b.sees(*one) && one->sees(b); }));
+  }
+  // What is consumed does not add up.
+  EchoClient steady(*modest.endpoint->find(b.id()));
+  for (size_t i = 1; i <= 20; ++i) {
+    ASSERT_TRUE(steady.stream->send(Bytes(1u << 20, 'x')));
+    ASSERT_TRUE(run_until(loop, [&] { return steady.frames.size() == i; }));
+  }
+  Connection* served = b.endpoint->find(modest.id());
+  Stream* stream = *served->open_stream(kSink);
+  stream->set_queued(5u << 20);
+  EXPECT_TRUE(served->short_of_buffers());
+  EXPECT_FALSE(b.endpoint->find(other.id())->short_of_buffers());
+  stream->reset(Code::CANCELLED);
+  ASSERT_TRUE(run_until(loop, [&] { return !served->short_of_buffers(); }));
+
+  EchoClient large(*greedy.endpoint->find(b.id()));
+  ASSERT_TRUE(large.stream->send(Bytes(limits::kFrameBytesMax, 'x')));
+  ASSERT_TRUE(run_until(loop, [&] { return !greedy.disconnected.empty(); }));
+  EXPECT_EQ(greedy.disconnected[0].second.code, Code::OVERLOADED);
+  EXPECT_TRUE(greedy.disconnected[0].second.message.contains("share of connection memory"));
+  EXPECT_TRUE(b.sees(modest) && b.sees(other));
+  EXPECT_FALSE(served->short_of_buffers());
+}
+
 // A plain socket of a stranger.
 struct Stranger {
   explicit Stranger(const std::string& to) : target(*Address::parse(to)) {

@@ -70,7 +70,7 @@ void SendBuffer::take(size_t size) {
 }
 
 void SendBuffer::drop_front() {
-  segments_[front_].bytes = Bytes();
+  Bytes().swap(segments_[front_].bytes);  // an assignment would keep the capacity
   ++front_;
 }
 

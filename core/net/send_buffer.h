@@ -25,6 +25,10 @@ class SendBuffer {
   // Bytes not yet acknowledged, and of these the ones not yet handed out by take().
   size_t buffered() const { return static_cast<size_t>(appended_ - acknowledged_); }
   size_t untaken() const { return static_cast<size_t>(appended_ - taken_); }
+  // In memory: a large frame stays whole until its last byte is acknowledged.
+  size_t held() const {
+    return front_ < segments_.size() ? static_cast<size_t>(appended_ - segments_[front_].start) : 0;
+  }
 
   // Stream offsets: the end of what was handed out, and of what was acknowledged without a gap.
   uint64_t taken() const { return taken_; }

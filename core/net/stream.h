@@ -38,11 +38,14 @@ class Stream {
   virtual uint32_t version() const = 0;  // of the subprotocol, as negotiated in the hello
   virtual bool incoming() const = 0;     // the peer opened it
 
-  // Errors: LIMIT_EXCEEDED (frame too long), OVERLOADED (see buffered()), CONNECTION_LOST (the stream has
-  // ended or finish() was called). The frame leaves at the end of the loop's turn, with whatever else waits.
+  // Errors: LIMIT_EXCEEDED (frame too long), OVERLOADED (buffer or share full), CONNECTION_LOST (the stream
+  // has ended or finish() was called). The frame leaves at the end of the loop's turn, with whatever else
+  // waits.
   virtual Result<> send(Bytes frame) = 0;
   // Bytes accepted by send and not yet acknowledged by the peer.
   virtual size_t buffered() const = 0;
+  // Counts the owner's own queue of unsent frames against the peer's ticket, until the stream closes.
+  virtual void set_queued(size_t /*bytes*/) {}
   // No more frames from here; the peer sees on_end after the last one. Idempotent.
   virtual void finish() = 0;
   // Ends both directions at once; what was not delivered is lost. The peer's on_close gets `code`.

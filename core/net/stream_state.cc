@@ -30,6 +30,11 @@ Result<> StreamState::send(Bytes frame) {
   return link.send(*this, std::move(frame));
 }
 
+void StreamState::set_queued(size_t bytes) {
+  queued_bytes = bytes;
+  link.recount(*this);
+}
+
 void StreamState::finish() {
   link.finish(*this);
 }
@@ -51,6 +56,7 @@ void StreamState::cut_frames(BytesView& input, size_t& credit) {
     if (!frame) {
       fault = std::move(frame).error();
     } else if (*frame) {
+      frames_bytes += (*frame)->size();
       frames.push_back({**std::move(frame), consumed + std::exchange(withheld, 0)});
     } else {
       (frames_begin == frames.size() ? credit : withheld) += consumed;
@@ -84,6 +90,7 @@ std::optional<Bytes> StreamState::next_frame(size_t& credit) {
     BytesView input = backlog;
     cut_frames(input, credit);
     backlog.erase(0, backlog.size() - input.size());
+    if (backlog.empty()) backlog.shrink_to_fit();
     if (finished && backlog.empty() && !reader.at_boundary() && !fault) {
       fault = Error(Code::PROTOCOL, "a stream ended inside a frame");
     }
@@ -92,6 +99,7 @@ std::optional<Bytes> StreamState::next_frame(size_t& credit) {
   Incoming& next = frames[frames_begin++];
   credit += next.credit;
   Bytes frame = std::move(next.frame);
+  frames_bytes -= frame.size();
   if (frames_begin == frames.size()) {
     frames.clear();
     frames_begin = 0;
@@ -103,6 +111,7 @@ std::optional<Bytes> StreamState::next_frame(size_t& credit) {
 void StreamState::discard_received() {
   frames.clear();
   frames_begin = 0;
+  frames_bytes = 0;
   backlog.clear();
 }
 
@@ -130,6 +139,7 @@ void StreamState::deliver_frames() {
       break;
     }
   }
+  link.recount(*this);
   if (credit > 0) link.credit(*this, credit);
 }
 

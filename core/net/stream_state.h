@@ -37,6 +37,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   bool incoming() const override { return from_peer; }
   Result<> send(Bytes frame) override;
   size_t buffered() const override { return out.buffered(); }
+  void set_queued(size_t bytes) override;
   void finish() override;
   void reset(Code code, std::string_view reason) override;
   void pause() override { paused = true; }
@@ -57,6 +58,9 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   void discard_received();
   bool has_frames() const { return frames_begin < frames.size() || !backlog.empty(); }
 
+  size_t held_bytes() const {
+    return out.held() + queued_bytes + reader.pending_bytes() + frames_bytes + backlog.size();
+  }
   // Runs the callbacks that are due. Requires: an established connection.
   void deliver();
   // Nothing more is sent or received; on_close is due with `reason`.
@@ -79,6 +83,9 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   uint64_t subprotocol_id = 0;
   uint32_t subprotocol_version = 0;
 
+  size_t counted_bytes = 0;  // held_bytes() at the link's last recount
+  size_t queued_bytes = 0;   // by the owner
+
   SendBuffer out;
   uint64_t mtu_check_offset = 0;  // what must be acknowledged for the link's MTU check to pass
   bool finish_wanted = false;
@@ -94,6 +101,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   FrameReader reader;
   std::vector<Incoming> frames;  // live from frames_begin on
   size_t frames_begin = 0;
+  size_t frames_bytes = 0;
   size_t withheld = 0;  // of the incomplete frame's bytes, not credited yet
   Bytes backlog;        // received and not yet cut into frames
   bool finished = false;

@@ -308,6 +308,7 @@ Result<> Engine::open_replica() {
   };
   ReplicaOptions options{std::move(group), options_.cache_bytes, options_.member_reads, options_.history,
                          &module::schema()};
+  options.object_capacity_bytes = options_.object_capacity_bytes;
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
   service_ = std::make_unique<Service>(

@@ -1,4 +1,5 @@
 // Every operation with only its permissions, with all but one of them, and after revocation.
+// indirect_routes_test.cc and daemon_routes_test.cc have the work that is done on a ticket's behalf.
 #include "core/module/system_store.h"
 #include "core/modules/daemon/protocol.h"
 #include "core/modules/daemon/test_node.h"
@@ -37,6 +38,7 @@ class PermissionsTest : public ClusterTest {
     const char* name;
     Entries needs;
     Attempt run;
+    bool admin_may = false;  // too, because it only lists or removes
   };
 
   std::string ticket_with(const Entries& entries) {
@@ -81,21 +83,25 @@ class PermissionsTest : public ClusterTest {
     return {
         {"get", read, [](Holder& h) { return outcome(h.get("app/k")); }},
         {"range", read, [range](Holder& h) { return outcome(h.range(range)); }},
+        {"list keys", read,
+         [](Holder& h) { return outcome(h.range({.start = "app/", .end = "app0", .keys_only = true})); },
+         true},
         {"watch", read,
          [](Holder& h) {
            return attempt<OpenWatches::Opened>(h, &Node::open_watch, kv::WatchRequest{"app/", "app0"},
                                                limits::kWatchWindowBytes);
          }},
         {"put", write, operation({.key = "app/k"})},
-        {"erase", write, operation({.kind = OpKind::erase, .key = "app/k"})},
+        {"erase", write, operation({.kind = OpKind::erase, .key = "app/k"}), true},
         {"attach", write, operation({.kind = OpKind::attach, .key = "app/k"})},
-        {"erase range", write, operation({.kind = OpKind::erase_range, .range = range})},
+        {"erase range", write, operation({.kind = OpKind::erase_range, .range = range}), true},
         {"erase range in steps", write,
          [this](Holder& h) {
            EXPECT_TRUE(admin_.put("app/k", "v"));
            return outcome(wait_for<RangeErased>(
                [&](auto done) { h.node->erase_range({"app/", "app0"}, kCallTimeout, std::move(done)); }));
-         }},
+         },
+         true},
         {"put, previous", both, operation({.key = "app/k", .previous = true})},
         {"erase, previous", both, operation({.kind = OpKind::erase, .key = "app/k", .previous = true})},
         {"erase range, previous", both,
@@ -168,12 +174,17 @@ class PermissionsTest : public ClusterTest {
          }},
         {"spawn", use, [](Holder& h) { return h.spawn(); }},
         {"daemon info", use,
-         [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::info, kCallTimeout, "d")); }},
+         [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::info, kCallTimeout, "d")); }, true},
         {"daemon call", use, [](Holder& h) { return outcome(h.begin_call("x").get()); }},
         {"daemon send", use, [](Holder& h) { return h.send("x"); }},
         {"daemon subscribe", {use[0], "subscribe:app/"}, [](Holder& h) { return h.subscribe("app/c"); }},
         {"migrate", use, [this](Holder& h) { return h.migrate(admin_); }},
-        {"stop", use, [](Holder& h) { return h.stop(); }},
+        {"stop", use,
+         [this](Holder& h) {
+           admin_.spawn();
+           return h.stop();
+         },
+         true},
     };
   }
 
@@ -181,13 +192,17 @@ class PermissionsTest : public ClusterTest {
   std::vector<Row> unnamed_rows() {
     const kv::LeaseId lease = admin_.grant(600 * kSecond, "app/");
     return {
-        {"lease info", {"kv-read:app/"}, [lease](Holder& h) { return outcome(h.lease({lease})); }},
-        {"list leases", {"kv-read:app/"}, [](Holder& h) { return outcome(h.leases({})); }},
+        {"lease info", {"kv-read:app/"}, [lease](Holder& h) { return outcome(h.lease({lease})); }, true},
+        {"list leases", {"kv-read:app/"}, [](Holder& h) { return outcome(h.leases({})); }, true},
         {"renew", {"kv-write:app/"}, [lease](Holder& h) { return outcome(h.keep_alive(lease)); }},
-        {"revoke a lease", {"kv-write:app/"}, [lease](Holder& h) { return outcome(h.revoke(lease)); }},
+        {"revoke a lease",
+         {"kv-write:app/"},
+         [this](Holder& h) { return outcome(h.revoke(admin_.grant(600 * kSecond, "app/"))); },
+         true},
         {"list daemons",
          {"daemon:d"},
-         [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::list, kCallTimeout, "")); }},
+         [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::list, kCallTimeout, "")); },
+         true},
         {"host daemons",
          {"daemon:d"},
          [](Holder& h) { return outcome(h.invoke(&daemon::Daemons::register_kind, kCallTimeout, "k")); }},
@@ -199,12 +214,14 @@ class PermissionsTest : public ClusterTest {
       SCOPED_TRACE(row.name);
       for (const std::string& need : row.needs) {
         Entries others = all_but(need);
+        if (row.admin_may) std::erase(others, "admin");
         EXPECT_PRED1(denied, row.run(holder(others))) << "without " << need;
         if (!named) continue;
         others.push_back(need.substr(0, need.find(':')) + ":other/");
         EXPECT_PRED1(denied, row.run(holder(others))) << "with " << others.back();
       }
       EXPECT_EQ(row.run(holder(row.needs)), "ok");
+      if (row.admin_may) EXPECT_EQ(row.run(holder({"admin"})), "ok");
     }
   }
 

@@ -33,8 +33,8 @@ struct Grammar {
   template <typename T>
   void operator()(const char* name, const T& value, codec::Bounds bounds = {}) {
     if (text.size() - text.rfind('\n') > 72) text += "\n  ";
-    if constexpr (codec::List<T> || codec::kIs<T, std::optional>) {
-      text += codec::List<T> ? fmt::format(" [{}]", bounds.count) : " ?";
+    if constexpr (codec::List<T> || codec::kIs<T, std::optional> || codec::kIs<T, codec::Added>) {
+      text += codec::List<T> ? fmt::format(" [{}]", bounds.count) : codec::kIs<T, codec::Added> ? " +" : " ?";
       (*this)(name, typename T::value_type{}, bounds);
     } else if constexpr (codec::kIs<T, std::variant>) {
       message(value);
@@ -59,7 +59,7 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
                                RateRequest, collections::Write, collections::Listing, queue::Request,
                                board::Request, blob::PinStep, blob::Entry>());
   EXPECT_EQ(grammar.text, R"(
-3: kind>=1<=16 action>=1<=3 claim( lease number ) body
+3: kind>=1<=16 action>=1<=4 claim( lease number ) body
 5: permits>=1 count>=1 waits value<=4096
 8: parties>=1<=1024 generation
 10: action>=1<=3 number
@@ -98,9 +98,9 @@ TEST(StepVersion, TheGrammarIsThatOfTheClusterVersion) {
    [8] tags<=255 attempts_max>=1 backoff<=315360000000000000 timeout<=315360000000000000
    retention<=315360000000000000 )
 9: name<=255
-. atomic
+. atomic + author( [4] tickets<=52 )
 11: node [256] tags<=255 workflow
-32: pin<=255 ttl remove [32] readable
+32: pin<=255 ttl remove [32] readable pinner( share [32] prefixes )
 1: digest<=64 size<=68719476736 chunk_bytes>=1<=1048576 replicas<=7 [16]
    holders [1024] pins( name<=255 expires ) released location<=4096)");
 }

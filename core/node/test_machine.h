@@ -25,7 +25,9 @@ class TestMachine {
     return machine->apply(entries).value().front();
   }
   Result<kv::WriteReply> write(std::vector<kv::Op> ops, kv::Keyspace keyspace = kv::Keyspace::system) {
-    return kv::decode_write_reply(apply({.transaction = {.then = std::move(ops)}, .keyspace = keyspace}));
+    return kv::decode_write_reply(apply({.transaction = {.then = std::move(ops)},
+                                         .keyspace = keyspace,
+                                         .objects_bytes_max = objects_bytes_max}));
   }
   Result<StepReply> run(const Step& step) {
     ASPEN_TRY(const kv::WriteReply reply, write({to_op(step)}));
@@ -56,6 +58,7 @@ class TestMachine {
   std::vector<kv::KeyRecord> rows() const { return machine->range({}, kv::Keyspace::system).value().entries; }
 
   WallNs now = kSecond;
+  uint64_t objects_bytes_max = 0;  // as a leader would say it
   std::unique_ptr<kv::StateMachine> machine =
       kv::StateMachine::open(store::open_memory(), &module::schema().extension()).value();
 };

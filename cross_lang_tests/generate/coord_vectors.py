@@ -26,7 +26,7 @@ def coord() -> Row:
         "valid": [valid("message", name, value) for name, value in messages.items()],
         "invalid": [
             invalid("message", "object kind 0", step | {"kind": 0}, "out of range"),
-            invalid("message", "action 4", step | {"action": 4}, "out of range"),
+            invalid("message", "action 5", step | {"action": 5}, "out of range"),
             invalid("message", "2^32 permits", lock | {"permits": 2**32}, "out of range"),
         ],
     }

@@ -104,6 +104,14 @@ NOTES: Row = {
 }
 OUTCOME: Row = {"outcome_kind": 0, "reply": 2**32 - 1, "effects": 5, "outputs": [6, 2**64 - 1], "sequence": 9}
 OUTCOMES: Row = {"message": 10, "first": 301, "outcomes": [OUTCOME]}
+CALLER: Row = {
+    "author": {"tickets": ["t-one", "t-two"]},
+    "share": 6,
+    "scope": b"",
+    "allow": [{"permission": 7, "prefix": b"a/"}],
+    "tags": Some(["gpu"]),
+}
+HOST: Row = {"author": {"tickets": []}, "share": 0, "scope": b"", "allow": [], "tags": None}
 
 
 def request(command: Row, name: str = "visits") -> Row:
@@ -139,6 +147,7 @@ def daemon() -> Row:
         "checkpoint": CHECKPOINT,
         "notes": NOTES,
         "outcomes": OUTCOMES,
+        "authority": {"message": 11, "principals": [CALLER, HOST]},
     }
     return {
         "valid": [valid("frame", *one) for one in frames.items()] + [valid("row", *one) for one in rows.items()],

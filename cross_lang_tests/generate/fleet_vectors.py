@@ -30,6 +30,7 @@ def fleet() -> Row:
             valid("row", "draining", {"message": 20, "state": 2}),
             valid("row", "freeze", {"message": 21, "until": 10**18}),
             valid("row", "kind offer", {"message": 23, "version": 2, "failing": True}),
+            valid("row", "kind offer with names", {"message": 23, "version": 0, "failing": False, "names": ["a/"]}),
             valid("row", "supervisor", GROUP),
         ],
         "invalid": [

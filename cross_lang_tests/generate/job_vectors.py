@@ -49,6 +49,7 @@ def jobs() -> Row:
         "finish": batch(finish),
         "withdraw and cancel": batch({"message": 3, "worker": worker, "waiter": 9}, {"message": 7, "id": 2}),
         "schedule": batch(schedule, {"message": 9, "name": "old"}),
+        "schedule with an author": batch(schedule) | {"author": {"tickets": ["ticket-" + "a" * 32]}},
         "open": {"message": 11, "node": Fixed(bytes(range(32))), "tags": ["gpu"], "workflow": True},
     }
     delivery: Row = {"receipt": receipt, "payload": value, "attempt": 1, "has_steps": False, "compensating": False}

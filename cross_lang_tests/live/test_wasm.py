@@ -289,6 +289,37 @@ def test_a_narrow_ticket_runs_guests_but_cannot_deploy(node, guest, run):
             tenant.wasm.deploy("mine", guest, "job")
 
 
+def test_a_grant_serves_only_its_pools_users_and_ends_with_its_ticket(node, guest, start_host):
+    start_host("--pool", "lent", "--names", "team/")
+    ticket = node.ticket(allow=["admin", "blob-write:lent"])
+    with aspen.connect(ticket) as deployer:
+        deployer.wasm.deploy("lender", guest, "daemon", pool="lent", allow=["publish:app/"], timeout=60)
+    with aspen.connect(node.ticket(allow=["daemon"])) as outsider, pytest.raises(aspen.PermissionDenied, match="pool"):
+        outsider.daemons.spawn("lender", "team/a", timeout=60)
+    with aspen.connect(node.ticket(allow=["daemon", "job:lent"])) as user, node.subscribe("app/due") as reminders:
+        with pytest.raises(aspen.PermissionDenied, match="start with team/"):
+            user.daemons.spawn("lender", "other/a", timeout=60)
+        user.daemons.spawn("lender", "team/a", timeout=60).call(b"remind")
+        assert reminders.next(timeout=60).data == b"tea"
+
+    node.revoke(ticket)
+    until(lambda: not node.daemons.get("team/a").info().host)
+    assert any("deployed it was revoked" in finding.detail for finding in node.diagnose(timeout=60))
+    with aspen.connect(node.ticket(allow=["admin"])) as admin:
+        admin.daemons.get("team/a").stop()
+        assert admin.wasm.remove("lender", timeout=60)
+    assert [entry.action for entry in node.admin.audit() if entry.target == "lender"] == ["wasm-deploy", "wasm-remove"]
+
+
+def test_a_guest_needs_the_permission_that_a_channels_policy_asks_for(node, run):
+    node.set_channel_policy("app/due", publish_permission="kv-read:app/hr/")
+    try:
+        assert "the policy for" in failure(run, "on_timer", allow=["publish:app/"])
+        run("on_timer", allow=["publish:app/", "kv-read:app/"])
+    finally:
+        node.remove_channel_policy("app/due")
+
+
 def test_a_missing_wasmtime_fails_the_guest_and_not_the_host(node, guest, start_host):
     host = start_host("--pool", "bare", "--library", "/nowhere/libwasmtime.so")
     node.wasm.deploy("stuck", guest, "daemon", pool="bare", timeout=60)

@@ -214,7 +214,7 @@ Result<int> blob_serve(const Common& common, const BlobArguments& arguments) {
   const auto files = owned(aspen_op_take_blob_files(op.get()), aspen_blob_files_free);
   common.format == Format::JSON ? print_json({{"store", arguments.store}})
                                 : print_reply("serving " + arguments.store, true);
-  client.wait_for_signal();
+  TOOLS_CHECK(client.wait_for_signal());
   return kExitOk;
 }
 

@@ -15,7 +15,7 @@ constexpr std::pair<const char*, const char*> kHelpTopics[] = {
     {"Jobs and coordination", "queue job worker schedule hook lock elect"},
     {"Daemons and guests", "daemon hosts cordon uncordon drain wasm"},
     {"The mesh", "peers find subnet ping nat"},
-    {"Access and administration", "ticket force operator audit"},
+    {"Access and administration", "ticket object force operator audit"},
     {"Testing", "bench sim"}};
 
 }  // namespace

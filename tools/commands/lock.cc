@@ -105,6 +105,9 @@ Result<int> keep_held(const Common& common, const HoldArguments& arguments, aspe
     TOOLS_TRY(code, run_while_held(arguments, token, queue.get(), signals));
   }
   signals.second_interrupt_ends_process();
+  // Only the end of the node's access fails that wait.
+  if (aspen_op_done(loss.get()) != 0 && aspen_op_status(loss.get()) != ASPEN_OK)
+    return std::unexpected(failure_of(loss.get(), Kind::READ));
   if (aspen_op_done(loss.get()) == 0) {
     const Result<Op> released =
         call(Kind::WRITE, [&](aspen_op_t** op) { return aspen_held_release(held, nullptr, nullptr, 0, op); });

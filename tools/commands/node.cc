@@ -27,7 +27,7 @@ The ticket lets nodes join and clients connect; it is null if this node may not 
 current members, and --ticket-file is rewritten when they change.
 If --dir already contains a node, that node restarts with its identity and data, so the same command
 line starts and restarts it. SIGTERM or Ctrl-C stops it. It exits with 1 if its disk fails, its data
-is corrupt or it is removed from the cluster.
+is corrupt, or it is removed from the cluster or revoked.
 Every option is also a variable and a key of the --config file: --cache-bytes, ASPEN_CACHE_BYTES,
 cache_bytes. A flag overrides a variable, and a variable overrides the file.
 
@@ -172,10 +172,12 @@ Result<> serve(const Node& node, const NodeArguments& arguments, std::string mem
                Signals& signals) {
   constexpr int64_t kLookPeriod = 1'000'000'000;
   bool told = false;
+  TOOLS_TRY(const AccessWatch access, AccessWatch::start(node.get()));
   while (!signals.wait(nullptr, kLookPeriod)) {
     const Result<Json> status = status_of(node);
     if (!status) continue;
     TOOLS_CHECK(check_serves(*status));
+    TOOLS_CHECK(access.check());
     if (arguments.ticket_file.empty() || members == members_of(*status)) continue;
     const Result<std::string> ticket = node_ticket(node, queue, signals);
     const Result<> written =
@@ -341,6 +343,11 @@ void add_node(Program& program) {
   command
       ->add_option("--blob-capacity", options.blob_capacity_bytes,
                    "disk space for blobs (default: what is free, less the store's reserve)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
+  command
+      ->add_option("--object-capacity", options.object_capacity_bytes,
+                   "space for all queues, collections and jobs (default: half of the disk)")
       ->option_text("SIZE")
       ->transform(Program::byte_size());
   Program::add_time(command, "--blob-repair-after", options.blob_repair_after_ns,

@@ -1,8 +1,13 @@
 #include "tools/commands/plugin_command.h"
 
+#include <unistd.h>
+
+#include <condition_variable>
 #include <ranges>
+#include <thread>
 
 #include "capi/include/aspen_plugin.h"
+#include "core/base/blocked_signals.h"
 #include "tools/support/json_input.h"
 #include "tools/support/mesh_client.h"
 #include "tools/support/streams.h"
@@ -72,12 +77,56 @@ struct PluginArguments {
   }
 };
 
+// Ends a plug-in's command, which may wait for anything, once its node has lost its access: by SIGTERM, and
+// after kUnloadTimeNs by ending the process.
+class RevocationGuard {
+ public:
+  RevocationGuard(AccessWatch access, Format format) : access_(std::move(access)) {
+    const BlockedSignals blocked;
+    thread_ = std::jthread([this, format](const std::stop_token& stop) { guard(stop, format); });
+  }
+  // Ends the guarding. Errors: as AccessWatch::check.
+  Result<> finish() {
+    thread_ = {};
+    return access_.check();
+  }
+
+ private:
+  void guard(const std::stop_token& stop, Format format) const {
+    constexpr std::chrono::milliseconds kPeriod(100);
+    std::mutex mutex;
+    std::unique_lock lock(mutex);
+    std::condition_variable_any stopped;
+    const auto runs_after = [&](std::chrono::nanoseconds time) {
+      return !stopped.wait_for(lock, stop, time, [&stop] { return stop.stop_requested(); });
+    };
+    while (access_.check()) {
+      if (!runs_after(kPeriod)) return;
+    }
+    struct sigaction action = {};
+    sigaction(SIGTERM, nullptr, &action);
+    if (action.sa_handler == SIG_DFL) std::signal(SIGTERM, [](int) {});  // it would end without a word
+    kill(getpid(), SIGTERM);
+    if (!runs_after(std::chrono::nanoseconds(kUnloadTimeNs))) return;
+    print_failure(access_.check().error(), format);
+    std::_Exit(kExitFailed);
+  }
+
+  AccessWatch access_;
+  std::jthread thread_;
+};
+
 // The program's side of an aspen_plugin_command_t.
 struct OwnCommand : aspen_plugin_command_t {
   static aspen_node_t* open(aspen_plugin_command_t* command) {
     auto& self = *static_cast<OwnCommand*>(command);
     if (!self.node || !*self.node) self.node = open_client(self.common, Deadline(self.common.timeout_ns));
-    return *self.node ? (*self.node)->get() : nullptr;
+    if (!*self.node) return nullptr;
+    if (!self.guard) {
+      if (Result<AccessWatch> access = AccessWatch::start((*self.node)->get()))
+        self.guard = std::make_unique<RevocationGuard>(*std::move(access), self.common.format);
+    }
+    return (*self.node)->get();
   }
   static void set_failure(aspen_plugin_command_t* command, int32_t code, int32_t applied,
                           const char* message) {
@@ -89,6 +138,7 @@ struct OwnCommand : aspen_plugin_command_t {
   const Common& common;
   std::optional<Result<Node>> node = {};
   std::optional<Failure> failure = {};
+  std::unique_ptr<RevocationGuard> guard = {};
 };
 
 Result<int> run_own_command(const Common& common, PluginArguments& arguments, size_t item, bool timed) {
@@ -101,6 +151,7 @@ Result<int> run_own_command(const Common& common, PluginArguments& arguments, si
        timed ? common.timeout_ns : 0, OwnCommand::open, OwnCommand::set_failure},
       common};
   const int status = with_plain_streams([&] { return arguments.manifest->run(&command); });
+  if (command.guard) TOOLS_CHECK(command.guard->finish());
   if (command.node && !*command.node && status != kExitOk) return std::unexpected(command.node->error());
   if (command.failure) {
     const std::string name = fmt::format("plug-in {}", arguments.manifest->name);

@@ -117,6 +117,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_supervision(*this);
   add_hosts(*this);
   add_force(*this);
+  add_object(*this);
   add_kv(*this);
   add_index(*this);
   add_blob(*this);

@@ -13,8 +13,10 @@ enforced once the existing keys are counted; until then `aspen quota list` shows
 
 constexpr const char* kSetExamples =
     R"(--bytes counts keys and values. An omitted limit is unlimited; omit both to remove the quota.
+With --covers all it also counts the prefix's queues, collections, jobs, daemons, logs and blobs.
 
 Examples:
+  aspen quota set team/ --bytes 10GiB --covers all
   aspen quota set user/ --keys 100000
   aspen quota set "" --bytes 1GiB
   aspen quota set user/                   remove the quota)";
@@ -32,6 +34,7 @@ struct QuotaArguments {
   Encoding encoding = Encoding::TEXT;
   uint64_t bytes_max = 0;
   uint64_t keys_max = 0;
+  std::string covers = "keys";
 };
 
 // A bound of 0 would be no bound.
@@ -49,8 +52,9 @@ Result<int> set(const Common& common, const QuotaArguments& arguments) {
   TOOLS_TRY(Node node, open_client(common, deadline, Kind::WRITE));
   const aspen_call_options_t options = call_options(deadline);
   TOOLS_TRY(Op op, call(Kind::WRITE, [&](aspen_op_t** out) {
-              return aspen_quota_set(node.get(), prefix.data(), prefix.size(), arguments.bytes_max,
-                                     arguments.keys_max, &options, nullptr, 0, out);
+              return aspen_quota_set_covering(node.get(), prefix.data(), prefix.size(), arguments.bytes_max,
+                                              arguments.keys_max, arguments.covers == "all" ? 1 : 0, &options,
+                                              nullptr, 0, out);
             }));
   const bool bounded = arguments.bytes_max != 0 || arguments.keys_max != 0;
   if (common.format == Format::JSON) {
@@ -77,7 +81,7 @@ Result<int> list(const Common& common) {
               return aspen_quota_list(node.get(), &options, nullptr, 0, out);
             }));
   Json document = Json::array();
-  Table table({"PREFIX", "BYTES", "OF", "KEYS", "OF", "STATE"});
+  Table table({"PREFIX", "BYTES", "OF", "KEYS", "OF", "STATE", "COVERS"});
   aspen_quota_t quota;
   for (size_t i = 0; aspen_op_quota(op.get(), i, &quota) == ASPEN_OK; ++i) {
     const std::string_view prefix = bytes_of(quota.prefix, quota.prefix_size);
@@ -89,9 +93,19 @@ Result<int> list(const Common& common) {
                     {"keys", quota.keys},
                     {"keys_max", quota.keys_max},
                     {"counting", counting}});
+    row["use"] = Json::object();
+    std::string kinds;
+    uint64_t bytes = 0;
+    while (const char* kind = aspen_op_quota_use(op.get(), i, row["use"].size(), &bytes)) {
+      row["use"][kind] = bytes;
+      if (bytes > 0) kinds += fmt::format("{} {} {}", kinds.empty() ? ":" : ",", kind, bytes);
+    }
+    const std::string covers = row["use"].empty() ? "keys" : "all";
+    row["covers"] = covers;
     document.push_back(std::move(row));
     table.add({display(prefix, 40), std::to_string(quota.bytes), limit_text(quota.bytes_max),
-               std::to_string(quota.keys), limit_text(quota.keys_max), counting ? "counting" : "in force"});
+               std::to_string(quota.keys), limit_text(quota.keys_max), counting ? "counting" : "in force",
+               covers + kinds});
   }
   if (common.format == Format::JSON) {
     print_json(document);
@@ -149,6 +163,9 @@ void add_quota(Program& program) {
       ->option_text("N")
       ->transform(Program::whole_number())
       ->check(not_none());
+  set_command->add_option("--covers", arguments->covers, "keys (default), or all kinds of data")
+      ->option_text("WHAT")
+      ->check(CLI::IsMember({"keys", "all"}));
   add_key_encoding(set_command, arguments->encoding);
   program.add_network(set_command);
 

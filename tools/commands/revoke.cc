@@ -13,6 +13,8 @@ members or the ticket that the command itself uses.
 
 A revoked node's ticket still admits new nodes: to keep a machine out, revoke its ticket.
 
+It lists what the ticket leaves behind, as `aspen ticket belongings` does beforehand.
+
 Examples:
   aspen ticket revoke @contractor.ticket
   aspen ticket revoke ticket-mfrggzdf...     the id from `aspen ticket inspect`
@@ -22,24 +24,69 @@ constexpr const char* kRevokedHelp = R"(Examples:
   aspen ticket revoked
   aspen ticket revoked -o json | jq -r '.revocations[].id')";
 
+constexpr const char* kBelongingsHelp =
+    R"(Lists the work that a ticket, or one made from it, has left in the cluster, and what a revocation does
+to it: at most 1,000 entries for jobs, and as many for daemons. Work from before cluster version 4 has no
+author, so it is neither listed nor stopped.
+
+Examples:
+  aspen ticket belongings @contractor.ticket)";
+
+constexpr size_t kBelongingsListedMax = 1000;
+
+Result<std::string> target_of(MeshClient& client, const std::string& given) {
+  TOOLS_TRY(std::string target, given.starts_with('@') ? read_ticket(given) : Result<std::string>(given));
+  if (target.find_first_of("-1") != std::string::npos) return target;  // ticket-... or aspen1...
+  return peer_id(client, target);
+}
+
+Result<Json> belongings_of(MeshClient& client, const std::string& target) {
+  client.restart_deadline();
+  TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_belongings,
+                                    client.options(aspen_revocation_options_init), target.c_str()));
+  Json rows = Json::array();
+  for (const aspen_belonging_t* one : records(aspen_op_belonging_list, op))
+    rows.push_back({{"kind", one->kind}, {"name", one->name}, {"fate", one->fate}});
+  if (rows.size() >= kBelongingsListedMax)
+    fmt::print(stderr,
+               "aspen: warning: the list may be incomplete: it has at most 1,000 entries for jobs, and as "
+               "many for daemons\n");
+  return rows;
+}
+
 Json revocation_row(const aspen_revocation_t& entry) {
   return {{"id", entry.id}, {"time", utc_time(entry.time_unix_ms)}, {"by", entry.by}};
 }
 
 Result<int> revoke_target(const Common& common, const std::string& given) {
-  TOOLS_TRY(std::string target, given.starts_with('@') ? read_ticket(given) : Result<std::string>(given));
   MeshClient client(common);
-  if (target.find_first_of("-1") == std::string::npos) {  // neither ticket-... nor aspen1...
-    TOOLS_TRY(target, peer_id(client, target));
-  }
+  TOOLS_TRY(const std::string target, target_of(client, given));
   TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_revoke, client.options(aspen_revocation_options_init),
                                     target.c_str()));
   const aspen_revocation_t& entry = *aspen_op_revocation(op.get());
+  const Result<Json> left = belongings_of(client, entry.id);
   if (common.format == Format::JSON) {
-    print_json(revocation_row(entry));
+    Json document = revocation_row(entry);
+    document["belongings"] = left.value_or(nullptr);
+    print_json(document);
   } else {
     fmt::print("{} is revoked\n", entry.id);
+    if (left && !left->empty()) print_rows(common.format, "belongings", *left, {"kind", "name", "fate"});
   }
+  if (!left) {
+    fmt::print(
+        stderr,
+        "aspen: warning: cannot list what it leaves behind, as with members of an earlier release: {}\n",
+        safe_message(left.error().message));
+  }
+  return kExitOk;
+}
+
+Result<int> list_belongings(const Common& common, const std::string& given) {
+  MeshClient client(common);
+  TOOLS_TRY(const std::string target, target_of(client, given));
+  TOOLS_TRY(const Json rows, belongings_of(client, target));
+  print_rows(common.format, "belongings", rows, {"kind", "name", "fate"});
   return kExitOk;
 }
 
@@ -83,6 +130,13 @@ void add_revoke(Program& program, CLI::App* ticket_group) {
       program.command(ticket_group, "revoke", "revoke a ticket or a node", kRevokeHelp,
                       [&program, target] { return revoke_target(program.common(), *target); });
   command->add_option("TICKET_OR_ID", *target, "a ticket, @FILE, a ticket id or a node id")
+      ->option_text(" ")
+      ->required();
+  program.add_network(command);
+  command = program.command(ticket_group, "belongings", "list the work that a ticket has left in the cluster",
+                            kBelongingsHelp,
+                            [&program, target] { return list_belongings(program.common(), *target); });
+  command->add_option("TICKET_OR_ID", *target, "a ticket, @FILE or a ticket id")
       ->option_text(" ")
       ->required();
   program.add_network(command);

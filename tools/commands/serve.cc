@@ -62,6 +62,7 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.heartbeat_ns = one.heartbeat_ns;
     options.election_ns = one.election_ns;
     options.cache_bytes = one.cache_bytes;
+    options.object_capacity_bytes = one.object_capacity_bytes;
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
     aspen_op_t* op = nullptr;

@@ -10,7 +10,7 @@ namespace {
 
 struct WasmArguments {
   std::string name, module, input, entry, pool, library, role;
-  std::vector<std::string> allow;
+  std::vector<std::string> allow, names;
   uint64_t memory_bytes = 0, fuel = 0;
   uint32_t children = 0, concurrency = 0, instances = 0, version = 0;
   int64_t time_limit_ns = 0;
@@ -62,12 +62,15 @@ Result<int> wasm_host(const Common& common, WasmArguments& arguments) {
   options.concurrency = arguments.concurrency;
   options.instances = arguments.instances;
   options.library = arguments.library.c_str();
+  const std::vector<const char*> names = c_strings(arguments.names);
+  options.names = names.data();
+  options.names_count = names.size();
   TOOLS_TRY(const Op started, client.run(Kind::READ, aspen_wasm_start_host, options));
   const auto host = owned(aspen_op_take_wasm_host(started.get()), aspen_wasm_host_free);
   const std::string pool = arguments.pool.empty() ? "wasm" : arguments.pool;
   common.format == Format::JSON ? print_json({{"pool", pool}, {"node", client.id()}})
                                 : print_reply(fmt::format("{} hosts the pool {}", client.id(), pool), true);
-  client.wait_for_signal();
+  TOOLS_CHECK(client.wait_for_signal());
   return kExitOk;
 }
 
@@ -184,6 +187,10 @@ void add_wasm(Program& program) {
     count->option_text("N")->transform(Program::whole_number());
   host->add_option("--library", arguments->library, "Wasmtime's; default: $ASPEN_WASMTIME, or libwasmtime.so")
       ->option_text("FILE");
+  host->add_option("--names", arguments->names,
+                   "host only daemons whose names start with it; may be repeated")
+      ->option_text("PREFIX")
+      ->allow_extra_args(false);
   program.add_log(host);
 
   CLI::App* run =

@@ -18,6 +18,7 @@ Result<> MeshClient::connect(Kind kind) {
   if (!node_) {
     TOOLS_TRY(node_, open_client(common_, deadline_, kind));
   }
+  TOOLS_TRY(access_, AccessWatch::start(node_.get()));
   // Only now, so that Ctrl-C ends a slow connect at once. The engine's threads block all signals.
   signals_.emplace();
   return {};
@@ -41,15 +42,18 @@ Result<Op> MeshClient::wait(Kind kind, int32_t status, Op op) {
   return std::unexpected(std::move(failure));
 }
 
-void MeshClient::wait_for_signal() {
-  while (!interrupted_) interrupted_ = signals_->wait(nullptr, -1);
+Result<> MeshClient::wait_for_signal() {
+  while (!interrupted_ && access_->check()) interrupted_ = signals_->wait(access_->queue(), -1);
   signals_->second_interrupt_ends_process();
+  return access_->check();
 }
 
 Result<std::string> MeshClient::read_input(int descriptor, const std::string& path, size_t bytes_max) {
   TOOLS_CHECK(connect(Kind::READ));
-  pollfd ready[] = {{signals_->fd(), POLLIN, 0}, {descriptor, POLLIN, 0}};
-  while (!interrupted_ && poll(ready, 2, -1) < 0 && errno == EINTR) continue;
+  pollfd ready[] = {
+      {signals_->fd(), POLLIN, 0}, {descriptor, POLLIN, 0}, {aspen_cq_fd(access_->queue()), POLLIN, 0}};
+  while (!interrupted_ && poll(ready, std::size(ready), -1) < 0 && errno == EINTR) continue;
+  TOOLS_CHECK(access_->check());
   interrupted_ = interrupted_ || signals_->wait(nullptr, 0);
   if (interrupted_) return "";
   std::string bytes;

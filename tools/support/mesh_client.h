@@ -5,6 +5,7 @@
 //   TOOLS_TRY(Op op, client.run(Kind::READ, aspen_mesh_peers, client.options(aspen_mesh_options_init)));
 #pragma once
 
+#include "tools/support/access_watch.h"
 #include "tools/support/entry.h"
 #include "tools/support/signals.h"
 
@@ -48,10 +49,10 @@ class MeshClient {
   Result<std::string> read_input() { return read_input(0, "", 64u << 10); }
   // The same for the file `path` (empty: standard input), which is open as `descriptor`.
   Result<std::string> read_input(int descriptor, const std::string& path, size_t bytes_max);
-  // Requires: an operation has run.
-  void wait_for_signal();
-  // False if a signal came first. Requires: an operation has run.
-  bool pause(int64_t time_ns) { return !signals_->wait(nullptr, time_ns); }
+  // Errors: as AccessWatch::check, like read_input(). Requires: an operation has run.
+  Result<> wait_for_signal();
+  // False if a signal came first. A revocation ends it early. Requires: an operation has run.
+  bool pause(int64_t time_ns) { return !signals_->wait(access_->queue(), time_ns); }
   // Requires: an operation has run.
   std::string_view id() const { return aspen_node_id(node_.get()); }
   bool interrupted() const { return interrupted_; }
@@ -65,6 +66,7 @@ class MeshClient {
   std::optional<Signals> signals_;
   Queue queue_;
   Node node_;
+  std::optional<AccessWatch> access_;  // once connected
   bool interrupted_ = false;
 };
 

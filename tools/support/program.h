@@ -83,6 +83,7 @@ void add_daemon(Program& program);
 void add_supervision(Program& program);
 void add_hosts(Program& program);
 void add_force(Program& program);
+void add_object(Program& program);
 void add_kv(Program& program);
 void add_lock(Program& program);
 void add_lease(Program& program);

@@ -1,14 +1,17 @@
 """Revocation and expiry with real `aspen node` processes."""
 
 import json
+import os
+import re
 import shutil
 import signal
+import subprocess
 import tempfile
 import time
 import unittest
 from pathlib import Path
 
-from cli_case import SECONDS_MAX, Case, Server, aspen
+from cli_case import ASPEN, SECONDS_MAX, Case, Server, aspen
 
 
 class Revoke(Case):
@@ -29,6 +32,10 @@ class Revoke(Case):
 
     def create(self, *arguments):
         return self.admin("ticket", "create", *arguments)["ticket"]
+
+    def most_connections(self) -> int:
+        metrics = aspen("metrics", ticket=self.ticket).stdout
+        return max(int(count) for count in re.findall(rb"^aspen_net_connections\S* (\d+)", metrics, re.MULTILINE))
 
     def assert_revoked(self, ticket):
         self.assert_fails(aspen("status", ticket=ticket), 1, "PERMISSION_DENIED", "was revoked")
@@ -56,6 +63,51 @@ class Revoke(Case):
         self.assertEqual(self.admin("member", "remove", "--revoke", c)["revoked"], [c, shared_id])
         self.assert_revoked(shared)
         self.assertEqual([row["id"] for row in self.admin("ticket", "revoked")["revocations"]], [b, c, shared_id])
+
+    def test_it_lists_what_the_ticket_leaves_behind(self) -> None:
+        lost = self.create("--prefix", "a/")
+        self.assertEqual(aspen("schedule", "set", "a/k", "--every", "1h", ticket=lost).returncode, 0)
+        left = [{"kind": "schedule", "name": "a/k default", "fate": "stopped"}]
+        self.assertEqual(self.admin("ticket", "belongings", lost)["belongings"], left)
+        self.assertEqual(self.admin("ticket", "revoke", lost)["belongings"], left)
+        said = aspen("ticket", "revoke", lost, ticket=self.ticket).stdout
+        self.assertRegex(said, rb"is revoked\n.*\nschedule +a/k default +stopped")
+        self.assertEqual([row["kind"] for row in self.admin("object", "list", "a/")["objects"]], ["job-kind"])
+        self.admin("object", "remove", "job-kind", "a/k")
+        self.assertEqual(self.admin("ticket", "belongings", lost)["belongings"], [])
+
+    def test_every_long_running_command_exits_with_the_reason(self) -> None:
+        lost = self.create("--role", "member")
+        self.start("b", "--join", self.ticket)
+        lease = self.admin("lease", "grant", "1h")["lease"]
+        job = self.admin("job", "submit", "unserved")["id"]
+        for setup in (["log", "create", "log"], ["bus", "emit", "bus", "{}"]):
+            self.assertEqual(aspen(*setup, ticket=self.ticket).returncode, 0)
+        commands = [
+            *("watch", "sub news", "pub news", "log read log --follow", "log append log", "bus read bus --follow"),
+            *("collection list map m --watch", "registry watch s", "registry register s host:1", "queue put in"),
+            *("queue take out --timeout 1h", "lock a", "lock b -- sleep 600", "elect e --observe", "worker k -- cat"),
+            *(f"job result {job} --timeout 1h", f"job logs {job} --follow", f"lease keep-alive {lease} --run"),
+            *(f"blob serve store {self.dir}", "wasm host", "probe_args --idle"),
+            f"ping {self.founder.facts['node_id']} --count 9 --interval 1h",
+            f"node --dir {self.dir}/c --listen 127.0.0.1:0 --join {lost}",
+        ]
+        environment = {**os.environ, "ASPEN_TICKET": lost, "ASPEN_PLUGIN_PATH": str(Path(ASPEN).parents[1] / "plugins")}
+        running = {}
+        for command in commands:
+            pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.DEVNULL, "stderr": subprocess.PIPE}
+            running[command] = self.enterContext(subprocess.Popen([ASPEN, *command.split()], env=environment, **pipes))
+            self.addCleanup(running[command].kill)
+        deadline = time.monotonic() + SECONDS_MAX
+        while self.most_connections() < len(commands) + 2:
+            ended = {command: one.stderr.read() for command, one in running.items() if one.poll() is not None}
+            self.assertEqual(ended, {})
+            self.assertLess(time.monotonic(), deadline)
+        self.admin("ticket", "revoke", lost)
+        for command, process in running.items():
+            with self.subTest(command[:30]):
+                self.assertEqual(process.wait(SECONDS_MAX), 1)
+                self.assertIn(b"was revoked", process.stderr.read())
 
     def test_a_member_reports_its_expiry(self):
         member = self.start("b", "--join", self.create("--role", "member", "--valid", "4s"))

@@ -4,6 +4,7 @@
 const api = require('./api_gen.js');
 const { nanoseconds, text } = require('./call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
+const { allPages } = require('./jobs.js');
 const { invoke, knownOptions } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
@@ -75,6 +76,21 @@ class Admin {
   /** @type {aspen.Admin['audit']} */
   async audit(options) {
     return invoke(api.auditList, this.#owner.handle, options);
+  }
+
+  /** @type {aspen.Admin['objects']} */
+  async objects(prefix, options) {
+    const start = text(prefix ?? '', 'prefix');
+    /** @type {api.ObjectInfo[]} */
+    const all = await allPages(
+      (last) => invoke(api.objectList, this.#owner.handle, options, start, last?.kind ?? '', last?.name ?? ''));
+    return all.map((one) => ({ ...one, storedBytes: Number(one.storedBytes), claims: Number(one.claims) }));
+  }
+
+  /** @type {aspen.Admin['removeObject']} */
+  async removeObject(kind, name, options) {
+    refuseInDaemon();
+    return invoke(api.objectRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
   }
 }
 

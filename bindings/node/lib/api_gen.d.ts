@@ -65,6 +65,17 @@ export interface AuditEntry {
   signers: string[];
 }
 
+/** A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object. */
+export interface ObjectInfo {
+  /** such as lock, queue, map, service or job-kind */
+  kind: string;
+  name: string;
+  /** of its items and claims */
+  storedBytes: bigint;
+  /** its holders, waiters, workers or endpoints */
+  claims: bigint;
+}
+
 /** Forces `evict`, `restart`, `cutover`, `abort` or `accept` on the daemon `target`; or, with an empty
  * target, `freeze`, `thaw` or `operators`. If signatures are required, make a dry run, have its request
  * signed, and submit that. */
@@ -101,6 +112,18 @@ export function operatorList(
 export function auditList(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<AuditEntry[]>;
+
+/** Lists the objects whose names start with `prefix`, after the given one: first job kinds, then the
+ * others, each by name. An empty page is the end. */
+export function objectList(
+  node: NodeHandle, tag: number, timeoutNs: number, prefix: string, afterKind: string, afterName: string,
+): Promise<ObjectInfo[]>;
+
+/** Deletes an object with all that it stores, and ends its claims. A large one takes several writes;
+ * repeat it after a timeout. */
+export function objectRemove(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string,
+): Promise<void>;
 
 /** A blob that is being written. Closing it before it is finished stores nothing. */
 export interface BlobWriterHandle { readonly opaque: 'blob_writer' }
@@ -906,7 +929,7 @@ export interface CausalLink {
 
 /** Makes this node a host of the daemon kind `kind`. */
 export function daemonRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number,
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, streamRestore: boolean, version: number, names: readonly string[],
 ): Promise<DaemonHostHandle>;
 
 /** Waits for work. Run the items of one instance one at a time, in order; instances are independent. An
@@ -1272,7 +1295,7 @@ export function daemonGroupResize(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, size: number,
 ): Promise<DaemonGroup>;
 
-/** Makes a supervisor that gave up start its children again. */
+/** Makes a supervisor that gave up start its children again. The caller replaces a revoked author. */
 export function daemonGroupResume(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<void>;
@@ -1307,7 +1330,7 @@ export function daemonKill(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, message: string,
 ): Promise<void>;
 
-/** Starts a daemon that has exited, with its state. */
+/** Starts a daemon that has exited, with its state. The caller replaces a revoked author. */
 export function daemonResume(
   node: NodeHandle, tag: number, timeoutNs: number, name: string,
 ): Promise<void>;
@@ -1676,7 +1699,7 @@ export interface JobsScheduleInfo {
   missed: string;
   nextMs: bigint;
   lastJob: string;
-  /** ticks without a job, because the kind was full */
+  /** ticks without a job, because the kind or its quota was full */
   refused: bigint;
 }
 
@@ -2481,6 +2504,16 @@ export interface RevokedMember {
   warning: string;
 }
 
+/** Something that a ticket has left in the cluster, and that acts without its node. */
+export interface Belonging {
+  /** such as schedule, hook or job */
+  kind: string;
+  /** of a schedule or a hook: the job kind, a space and its own name */
+  name: string;
+  /** what a revocation does to it: stopped, cancelled or kept */
+  fate: string;
+}
+
 /** Revokes a ticket, with all tickets and nodes made from it, or one node. `target` is a ticket, a ticket
  * id or a node id. It may be repeated. Fails with INVALID_ARGUMENT if it would cut off a quorum or the
  * caller. */
@@ -2498,6 +2531,17 @@ export function revokeMember(
 export function revocations(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<Revocation[]>;
+
+/** Lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and
+ * as many for daemons. `target` is a ticket or its id, revoked or not. */
+export function belongings(
+  node: NodeHandle, tag: number, timeoutNs: number, target: string,
+): Promise<Belonging[]>;
+
+/** Waits until this node is revoked or a client's ticket expires, and then fails with the reason. */
+export function waitRevoked(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<void>;
 
 /** uninterpreted bytes */
 export const ENCODING_RAW: 0;
@@ -2723,7 +2767,7 @@ export interface WasmRemoved {
 
 /** Lets this node run a pool's guests. Without Wasmtime it logs a warning, and each guest fails. */
 export function wasmStartHost(
-  node: NodeHandle, tag: number, timeoutNs: number, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number, concurrency: number, instances: number, library: string,
+  node: NodeHandle, tag: number, timeoutNs: number, pool: string, allow: readonly string[], memoryBytes: bigint, fuel: bigint, children: number, timeLimitNs: number, concurrency: number, instances: number, library: string, names: readonly string[],
 ): Promise<WasmHostHandle>;
 
 /** Runs a module once, as a job of the pool. A guest that fails is REMOTE_ERROR, with the cause. */

@@ -79,6 +79,20 @@ function readAuditEntryList(flat) {
   return records;
 }
 
+/** @param {unknown[]} flat */
+function readObjectInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      kind: flat[at + 0],
+      name: flat[at + 1],
+      storedBytes: flat[at + 2],
+      claims: flat[at + 3],
+    });
+  }
+  return records;
+}
+
 /** @param {unknown[]} args */
 exports.force = (...args) => native.force(...args).then(readForcedAction);
 /** @param {unknown[]} args */
@@ -93,6 +107,9 @@ exports.operatorKeygen = (...args) => native.operatorKeygen(...args).then(readOp
 exports.operatorList = (...args) => native.operatorList(...args).then(readOperators);
 /** @param {unknown[]} args */
 exports.auditList = (...args) => native.auditList(...args).then(readAuditEntryList);
+/** @param {unknown[]} args */
+exports.objectList = (...args) => native.objectList(...args).then(readObjectInfoList);
+exports.objectRemove = native.objectRemove;
 
 /** @param {unknown[]} flat */
 function readBlobInfo(flat) {
@@ -1832,12 +1849,28 @@ function readRevocationList(flat) {
   return records;
 }
 
+/** @param {unknown[]} flat */
+function readBelongingList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      kind: flat[at + 0],
+      name: flat[at + 1],
+      fate: flat[at + 2],
+    });
+  }
+  return records;
+}
+
 /** @param {unknown[]} args */
 exports.revoke = (...args) => native.revoke(...args).then(readRevocation);
 /** @param {unknown[]} args */
 exports.revokeMember = (...args) => native.revokeMember(...args).then(readRevokedMember);
 /** @param {unknown[]} args */
 exports.revocations = (...args) => native.revocations(...args).then(readRevocationList);
+/** @param {unknown[]} args */
+exports.belongings = (...args) => native.belongings(...args).then(readBelongingList);
+exports.waitRevoked = native.waitRevoked;
 
 /** @param {unknown[]} flat */
 function readRpcBody(flat) {

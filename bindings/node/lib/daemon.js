@@ -6,7 +6,7 @@ const { bytes, count, nanoseconds, text, uint64 } = require('./call.js');
 const { EVENT_KINDS, replayer } = require('./daemon_event.js');
 const { DaemonHost } = require('./daemon_host.js');
 const { AspenError } = require('./error.js');
-const { invoke, kindVersion, knownOptions, tagList } = require('./operation.js');
+const { invoke, kindVersion, knownOptions, prefixList, tagList } = require('./operation.js');
 const { Supervised, Supervising } = require('./supervision.js');
 
 /** @import * as aspen from './index.js' */
@@ -181,9 +181,9 @@ class Daemons extends Supervising {
     if (missing.length > 0) {
       throw new TypeError(`the daemon class ${Class.name || kind} needs these methods: ${missing.join(', ')}`);
     }
-    const { version, ...call } = knownOptions(options, 'version');
+    const { version, names, ...call } = knownOptions(options, 'version', 'names');
     const handle = await invoke(
-      api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version),
+      api.daemonRegister, this.#owner.handle, call, text(kind, 'kind'), true, kindVersion(version), prefixList(names),
     );
     this.#owner.hostsDaemons = true;
     return new DaemonHost(this.#owner, handle, kind, Class);

@@ -501,6 +501,8 @@ export interface NodeOptions extends CallOptions {
   journalSegmentBytes?: number | undefined;
   /** Of memory, for what is read from the store's files. Default: 512 MiB. */
   cacheBytes?: number | undefined;
+  /** What all queues, collections, jobs and coordination objects may store. Default: half of the disk. */
+  objectCapacityBytes?: number | undefined;
   /** Labels that `mesh.find` selects by. */
   tags?: readonly string[] | undefined;
 }

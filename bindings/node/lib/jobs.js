@@ -221,4 +221,4 @@ class Jobs {
   }
 }
 
-module.exports = { Jobs };
+module.exports = { Jobs, allPages };

@@ -13,6 +13,10 @@ export interface Quota {
   readonly keys: number;
   /** Keys that were there before are still being counted; until then it refuses nothing. */
   readonly counting: boolean;
+  /** Absent if it covers only keys. */
+  readonly covers?: 'all';
+  /** `bytes` by kind of data (keys, queues, ...), if it covers all. */
+  readonly use?: Readonly<Record<string, number>>;
 }
 
 export interface QuotaLimits {
@@ -20,6 +24,8 @@ export interface QuotaLimits {
   bytesMax?: number | null | undefined;
   /** Default, and null: any. */
   keysMax?: number | null | undefined;
+  /** With 'all', `bytesMax` also limits the prefix's queues, collections, jobs, daemons, logs and blobs. */
+  covers?: 'keys' | 'all' | undefined;
 }
 
 /** A backup's manifest. */

@@ -9,7 +9,7 @@ const { refuseInDaemon } = require('./daemon_event.js');
 const { invoke } = require('./operation.js');
 const { warnUnknown } = require('./options.js');
 
-const QUOTA_SIZE = 6;
+const QUOTA_SIZE = 7;
 
 function compact(handle, revision, options) {
   if (revision === undefined) throw new TypeError('revision must be a bigint');
@@ -18,7 +18,8 @@ function compact(handle, revision, options) {
 }
 
 function setQuota(handle, prefix, quota, options) {
-  const { bytesMax, keysMax } = checkOptions(quota);
+  const { bytesMax, keysMax, covers = 'keys' } = checkOptions(quota);
+  if (covers !== 'keys' && covers !== 'all') throw new TypeError("covers must be 'keys' or 'all'");
   // A name with a mistake in it, or a variable without a value, must not remove the quota.
   if (bytesMax === undefined && keysMax === undefined) {
     throw new TypeError('a quota has bytesMax or keysMax; null is no limit, and both null remove it');
@@ -26,14 +27,15 @@ function setQuota(handle, prefix, quota, options) {
   const limit = (value, what) => (value === null ? 0 : count(value, what) ?? 0);
   const limits = [limit(bytesMax, 'bytesMax'), limit(keysMax, 'keysMax')];
   const p = bytes(prefix, 'prefix');
-  return runOn(handle, options, (...call) => native.quotaSet(...call, p, ...limits));
+  return runOn(handle, options, (...call) => native.quotaSet(...call, p, ...limits, covers === 'all' ? 1 : 0));
 }
 
 async function quotas(handle, options) {
   const flat = await runOn(handle, options, (...call) => native.quotaList(...call));
   return Array.from({ length: flat.length / QUOTA_SIZE }, (_, i) => {
-    const [prefix, bytesMax, keysMax, used, keys, counting] = flat.slice(QUOTA_SIZE * i, QUOTA_SIZE * (i + 1));
-    return { prefix, bytesMax: bytesMax || null, keysMax: keysMax || null, bytes: used, keys, counting };
+    const [prefix, bytesMax, keysMax, used, keys, counting, use] = flat.slice(QUOTA_SIZE * i, QUOTA_SIZE * (i + 1));
+    const quota = { prefix, bytesMax: bytesMax || null, keysMax: keysMax || null, bytes: used, keys, counting };
+    return 'keys' in use ? { ...quota, covers: 'all', use } : quota;
   });
 }
 

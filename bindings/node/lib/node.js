@@ -193,6 +193,14 @@ class Node {
     return revocation.list(this.#owner, options);
   }
 
+  async belongings(target, options) {
+    return revocation.belongings(this.#owner, target, options);
+  }
+
+  async waitRevoked(options) {
+    return revocation.wait(this.#owner, options);
+  }
+
   lock(name, options) {
     return locks.lock(this.#owner, name, options);
   }
@@ -387,6 +395,7 @@ async function openNode(mode, names, options) {
     deadVoterNs: nanoseconds(options.deadVoterMs, 'deadVoterMs'),
     journalSegmentBytes: count(options.journalSegmentBytes, 'journalSegmentBytes'),
     cacheBytes: count(options.cacheBytes, 'cacheBytes'),
+    objectCapacityBytes: count(options.objectCapacityBytes, 'objectCapacityBytes'),
     clockDriftPpmMax: count(options.clockDriftPpm, 'clockDriftPpm'),
     leaseReads: options.leaseReads === true,
     memberReads: options.memberReads === true,

@@ -60,6 +60,12 @@ function tagList(tags = []) {
   return Array.from(tags, (tag) => text(tag, 'a tag'));
 }
 
+/** @param {readonly string[]} [names] */
+function prefixList(names = []) {
+  if (!Array.isArray(names)) throw new TypeError('names must be an array of strings');
+  return Array.from(names, (prefix) => text(prefix, 'a prefix in names'));
+}
+
 /**
  * @param {Readonly<Record<string, string>>} [headers]
  * @returns {string[]} names and values, alternating
@@ -72,4 +78,4 @@ function headerList(headers) {
   return Object.entries(headers).flatMap(([name, value]) => [text(name, 'a header name'), text(value, `header ${name}`)]);
 }
 
-module.exports = { headerList, invoke, kindVersion, knownOptions, tagList };
+module.exports = { headerList, invoke, kindVersion, knownOptions, prefixList, tagList };

@@ -20,7 +20,7 @@ const KNOWN = {
   range: [...READ, ...KEYS, ...PAGE, 'pageEntries'],
   transact: [...CALL, 'attempts', 'fence'],
   watch: [...CALL, ...KEYS, 'key', 'revision', 'previous', 'puts', 'deletes', 'progressMs', 'bufferBytes'],
-  quota: ['bytesMax', 'keysMax'],
+  quota: ['bytesMax', 'keysMax', 'covers'],
   scanIndex: [...CALL, ...PAGE, 'value', 'start', 'end'],
   directory: [...CALL, 'create', 'existOk', 'layer'],
   batchPut: ['lease', 'previous'],
@@ -35,6 +35,7 @@ const KNOWN = {
   node: [
     ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',
+    'objectCapacityBytes',
     'leaseReads', 'memberReads', 'capabilities', 'relay', 'relayBytesPerSecond', 'nat', 'portMapping', 'mdns',
     'dhtBootstrap', 'peersFile',
   ],

@@ -24,4 +24,10 @@ const revokeMember = (owner, nodeId, options) => {
 /** @type {(owner: Owner, options?: aspen.CallOptions) => Promise<aspen.Revocation[]>} */
 const list = (owner, options) => invoke(api.revocations, owner.handle, options);
 
-module.exports = { list, revoke, revokeMember };
+/** @type {(owner: Owner, target: string, options?: aspen.CallOptions) => Promise<aspen.Belonging[]>} */
+const belongings = (owner, target, options) => invoke(api.belongings, owner.handle, options, text(target, 'target'));
+
+/** @type {(owner: Owner, options?: aspen.CallOptions) => Promise<void>} */
+const wait = (owner, options) => invoke(api.waitRevoked, owner.handle, options);
+
+module.exports = { belongings, list, revoke, revokeMember, wait };

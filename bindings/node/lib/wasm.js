@@ -4,7 +4,7 @@
 const api = require('./api_gen.js');
 const { bytes, count, nanoseconds, text } = require('./call.js');
 const { decodeValue, encodeValue } = require('./job_worker.js');
-const { invoke, kindVersion, knownOptions } = require('./operation.js');
+const { invoke, kindVersion, knownOptions, prefixList } = require('./operation.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -47,10 +47,11 @@ class Wasm {
 
   /** @type {aspen.Wasm['host']} */
   async host(options) {
-    const given = knownOptions(options, ...GRANT, 'concurrency', 'instances', 'library');
+    const given = knownOptions(options, ...GRANT, 'concurrency', 'instances', 'library', 'names');
     const { concurrency, instances, library = '' } = given;
     const handle = await invoke(api.wasmStartHost, this.#owner.handle, callOptions(given), ...grant(given),
-      count32(concurrency, 'concurrency'), count32(instances, 'instances'), text(library, 'library'));
+      count32(concurrency, 'concurrency'), count32(instances, 'instances'), text(library, 'library'),
+      prefixList(given.names));
     this.#owner.hostsDaemons = true;
     // The engine does the work, so nothing else would keep the process and the handle alive.
     const alive = setInterval(() => this.#owner.closed && close(), 100);

@@ -69,6 +69,7 @@ Napi::Value open(Info info) {
   options.dead_voter_ns = get_integer(object.Get("deadVoterNs"));
   options.journal_segment_bytes = static_cast<uint64_t>(get_integer(object.Get("journalSegmentBytes")));
   options.cache_bytes = static_cast<uint64_t>(get_integer(object.Get("cacheBytes")));
+  options.object_capacity_bytes = static_cast<uint64_t>(get_integer(object.Get("objectCapacityBytes")));
   options.clock_drift_ppm_max = static_cast<uint32_t>(get_integer(object.Get("clockDriftPpmMax")));
   options.lease_reads = get_flag(object.Get("leaseReads")) ? 1 : 0;
   options.member_reads = get_flag(object.Get("memberReads")) ? 1 : 0;

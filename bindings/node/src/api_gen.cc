@@ -44,6 +44,13 @@ void flatten_audit_entry(FlatArray& to, const aspen_audit_entry_t& from) {
   to.add(from.signers, from.signers_count);
 }
 
+void flatten_object_info(FlatArray& to, const aspen_object_info_t& from) {
+  to.add(from.kind);
+  to.add(from.name);
+  to.add(from.stored_bytes);
+  to.add(from.claims);
+}
+
 Napi::Value force(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -178,6 +185,42 @@ Napi::Value audit_list(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_audit_entry_list, flatten_audit_entry>, start);
+}
+
+Napi::Value object_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_prefix = in.text("prefix");
+  const auto c_after_kind = in.text("afterKind");
+  const auto c_after_name = in.text("afterName");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_object_list(node, c_prefix, c_after_kind, c_after_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_object_info_list, flatten_object_info>, start);
+}
+
+Napi::Value object_remove(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_object_remove(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 void flatten_blob_info(FlatArray& to, const aspen_blob_info_t& from) {
@@ -1397,12 +1440,15 @@ Napi::Value daemon_register(Info info) {
   const auto c_kind = in.text("kind");
   const auto c_stream_restore = in.flag("streamRestore");
   const auto c_version = in.number<uint32_t>("version");
+  const auto c_names = in.text_list("names");
   if (!in.valid()) return in.throw_error();
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.stream_restore = c_stream_restore;
   options.version = c_version;
+  options.names = c_names.data();
+  options.names_count = c_names.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_daemon_register(node, c_kind, &options, queue, tag, op);
   };
@@ -4973,6 +5019,12 @@ void flatten_revoked_member(FlatArray& to, const aspen_revoked_member_t& from) {
   to.add(from.warning);
 }
 
+void flatten_belonging(FlatArray& to, const aspen_belonging_t& from) {
+  to.add(from.kind);
+  to.add(from.name);
+  to.add(from.fate);
+}
+
 Napi::Value revoke(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -5021,6 +5073,38 @@ Napi::Value revocations(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_revocation_list, flatten_revocation>, start);
+}
+
+Napi::Value belongings(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_target = in.text("target");
+  if (!in.valid()) return in.throw_error();
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_belongings(node, c_target, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_belonging_list, flatten_belonging>, start);
+}
+
+Napi::Value wait_revoked(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_wait_revoked(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
 void flatten_rpc_body(FlatArray& to, const aspen_rpc_body_t& from) {
@@ -5475,6 +5559,7 @@ Napi::Value wasm_start_host(Info info) {
   const auto c_concurrency = in.number<uint32_t>("concurrency");
   const auto c_instances = in.number<uint32_t>("instances");
   const auto c_library = in.text("library");
+  const auto c_names = in.text_list("names");
   if (!in.valid()) return in.throw_error();
   aspen_wasm_start_host_options_t options;
   aspen_wasm_start_host_options_init(&options, sizeof options);
@@ -5489,6 +5574,8 @@ Napi::Value wasm_start_host(Info info) {
   options.concurrency = c_concurrency;
   options.instances = c_instances;
   options.library = c_library;
+  options.names = c_names.data();
+  options.names_count = c_names.size();
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_wasm_start_host(node, &options, queue, tag, op);
   };
@@ -5610,6 +5697,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "operatorKeygen", operator_keygen);
   add_function(exports, "operatorList", operator_list);
   add_function(exports, "auditList", audit_list);
+  add_function(exports, "objectList", object_list);
+  add_function(exports, "objectRemove", object_remove);
   add_function(exports, "blobPut", blob_put);
   add_function(exports, "blobGet", blob_get);
   add_function(exports, "blobCreate", blob_create);
@@ -5852,6 +5941,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "revoke", revoke);
   add_function(exports, "revokeMember", revoke_member);
   add_function(exports, "revocations", revocations);
+  add_function(exports, "belongings", belongings);
+  add_function(exports, "waitRevoked", wait_revoked);
   add_function(exports, "rpcCall", rpc_call);
   add_function(exports, "rpcCallStream", rpc_call_stream);
   add_function(exports, "rpcOpen", rpc_open);

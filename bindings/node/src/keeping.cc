@@ -35,8 +35,9 @@ Napi::Value verify(Info info) {
 
 void add_keeping_functions(Napi::Object exports) {
   add_call<aspen_kv_compact, convert_revision, get_uint64>(exports, "compact");  // revision
-  // (prefix, bytesMax, keysMax)
-  add_call<aspen_quota_set, convert_nothing, get_bytes, get_integer, get_integer>(exports, "quotaSet");
+  // (prefix, bytesMax, keysMax, coversAll)
+  add_call<aspen_quota_set_covering, convert_nothing, get_bytes, get_integer, get_integer, get_integer>(
+      exports, "quotaSet");
   add_call<aspen_quota_list, convert_quotas>(exports, "quotaList");
   // (nodeId or undefined)
   add_call<aspen_leader_transfer, convert_text, get_text_or_null>(exports, "leaderTransfer");

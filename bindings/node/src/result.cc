@@ -202,14 +202,18 @@ Napi::Value convert_jobs(Napi::Env env, aspen_op_t* op) {
 
 Napi::Value convert_quotas(Napi::Env env, aspen_op_t* op) {
   size_t count = aspen_op_quota_count(op);
-  Napi::Array flat = Napi::Array::New(env, 6 * count);
+  Napi::Array flat = Napi::Array::New(env, 7 * count);
   aspen_quota_t quota;
   for (size_t i = 0; i < count && aspen_op_quota(op, i, &quota) == ASPEN_OK; ++i) {
     Napi::HandleScope scope(env);
-    set_values(flat, 6 * i,
+    Napi::Object use = Napi::Object::New(env);
+    uint64_t used = 0;
+    for (size_t kind = 0; const char* name = aspen_op_quota_use(op, i, kind, &used); ++kind)
+      use.Set(name, number(env, used));
+    set_values(flat, 7 * i,
                {bytes(env, quota.prefix, quota.prefix_size), number(env, quota.bytes_max),
                 number(env, quota.keys_max), number(env, quota.bytes), number(env, quota.keys),
-                flag(env, aspen_op_quota_counting(op, i) != 0)});
+                flag(env, aspen_op_quota_counting(op, i) != 0), use});
   }
   return flat;
 }

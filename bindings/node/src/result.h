@@ -42,7 +42,7 @@ Napi::Value convert_events(Napi::Env env, aspen_op_t* op);
 Napi::Value convert_leases(Napi::Env env, aspen_op_t* op);
 // Four elements for each job of a state machine: kind, index, time in ns since 1970, data.
 Napi::Value convert_jobs(Napi::Env env, aspen_op_t* op);
-// Six elements for each quota: prefix, bytesMax, keysMax, bytes, keys, counting.
+// Seven elements for each quota: prefix, bytesMax, keysMax, bytes, keys, counting, bytes by kind.
 Napi::Value convert_quotas(Napi::Env env, aspen_op_t* op);
 // [values, packed tuples, of the entries; a page as below]
 Napi::Value convert_scan(Napi::Env env, aspen_op_t* op);

@@ -8,8 +8,15 @@ import { client } from './peers.mjs';
 test('a ticket and a member are revoked', async (t) => {
   const { nodes: [admin, member] } = await network(t, 2);
   const ticket = await admin.ticket();
-  const subscription = await (await client(t, ticket)).subscribe('news');
+  const lost = await client(t, ticket);
+  const subscription = await lost.subscribe('news');
+  await lost.jobs.schedule('k', null, { everyMs: 60_000 });
   const entry = await admin.revoke(ticket);
+  await assert.rejects(lost.waitRevoked(), { code: 'PERMISSION_DENIED' });
+  assert.deepEqual(await admin.belongings(ticket), [{ kind: 'schedule', name: 'k default', fate: 'stopped' }]);
+  assert.deepEqual((await admin.admin.objects()).map(({ kind, name }) => [kind, name]), [['job-kind', 'k']]);
+  await admin.admin.removeObject('job-kind', 'k');
+  assert.deepEqual(await admin.admin.objects('k'), []);
   assert.equal(entry.id, aspen.inspectTicket(ticket).id);
   await assert.rejects(subscription.next(), { code: 'PERMISSION_DENIED', message: /was revoked/ });
   assert.deepEqual(await admin.revocations(), [entry]);

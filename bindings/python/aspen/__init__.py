@@ -25,7 +25,7 @@ from typing import Literal
 from . import _native, aio
 from . import tuple as tuple
 from ._admin._admin import Admin
-from ._admin._admin_calls import AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
+from ._admin._admin_calls import AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 from ._kv._batch import NestedBatch
 from ._blobs._blob_calls import BlobInfo, BlobsCollected
 from ._blobs._blob_io import BlobReader
@@ -85,7 +85,7 @@ from ._plugins._plugin_calls import PluginInfo
 from ._plugins._plugins import Plugins, PluginStream
 from ._queue._queue import Queue, QueueItem, Worker
 from ._queue._queue_calls import DeadLetter, QueueInfo
-from ._mesh._revocation import Revocation, RevokedMember
+from ._mesh._revocation import Belonging, Revocation, RevokedMember
 from ._rpc._rpc import ServiceInfo
 from ._rpc._rpc_context import CallContext, StatusError, current_call
 from ._rpc._rpc_node import Duplex, Service, Stream
@@ -210,6 +210,7 @@ __all__ = [
     "Barrier",
     "BarrierBroken",
     "Batch",
+    "Belonging",
     "BatchResult",
     "BlobFiles",
     "BlobInfo",
@@ -344,6 +345,7 @@ __all__ = [
     "NotFound",
     "NotLeader",
     "OnceCell",
+    "ObjectInfo",
     "OperatorKey",
     "Operators",
     "OperationResult",

@@ -74,8 +74,8 @@ class Op:
         """(kind, revision, entry, previous entry) of each."""
     def leases(self) -> list[tuple[int, int, int, int]]:
         """(lease, ttl_ns, remaining_ns, keys) of each."""
-    def quotas(self) -> list[tuple[bytes, int, int, int, int, bool]]:
-        """(prefix, bytes_max, keys_max, bytes, keys, counting) of each."""
+    def quotas(self) -> list[tuple[bytes, int, int, int, int, bool, dict[str, int]]]:
+        """(prefix, bytes_max, keys_max, bytes, keys, counting, bytes by kind) of each."""
     def index_values(self) -> list[bytes]:
         """Of a scan: the value, a packed tuple, of each entry."""
     def jobs(self) -> list[tuple[int, int, int, bytes]]:
@@ -243,6 +243,7 @@ class Node:
         prefix: bytes,
         bytes_max: int,
         keys_max: int,
+        covers_all: int,
         timeout_ns: int,
         queue: Queue | None,
         tag: int,
@@ -378,6 +379,7 @@ class NodeOptions:
     dead_voter_ns: int
     journal_segment_bytes: int
     cache_bytes: int
+    object_capacity_bytes: int
     clock_drift_ppm_max: int
     lease_reads: bool
     member_reads: bool
@@ -419,6 +421,9 @@ def read_operators(op: Op, /) -> tuple[int, list[str]]:
 def read_audit_entry_list(op: Op, /) -> list[tuple[int, int, str, str, str, str, str, list[str]]]:
     """(revision, time_unix_ms, by, ticket, action, target, detail, signers)"""
 
+def read_object_info_list(op: Op, /) -> list[tuple[str, str, int, int]]:
+    """(kind, name, stored_bytes, claims)"""
+
 def force(
     node: Node, action: str, target: str, to: str, duration_ns: int, required: int, keys: list[str], lifetime_ns: int, dry_run: bool, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -458,6 +463,18 @@ def audit_list(
 ) -> Op:
     """Lists the administrative actions, oldest first: the latest 1,000 of each kind. Result:
     read_audit_entry_list."""
+
+def object_list(
+    node: Node, prefix: str, after_kind: str, after_name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the objects whose names start with `prefix`, after the given one: first job kinds, then the
+    others, each by name. An empty page is the end. Result: read_object_info_list."""
+
+def object_remove(
+    node: Node, kind: str, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes an object with all that it stores, and ends its claims. A large one takes several writes;
+    repeat it after a timeout."""
 
 class BlobWriter:
     """A blob that is being written. Closing it before it is finished stores nothing."""
@@ -935,7 +952,7 @@ def read_causal_link_list(op: Op, /) -> list[tuple[str, int, int, str, str, str,
     """(daemon, position, index, target, hash, previous, parent)"""
 
 def daemon_register(
-    node: Node, kind: str, stream_restore: bool, version: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, kind: str, stream_restore: bool, version: int, names: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Makes this node a host of the daemon kind `kind`. Result: take_daemon_host."""
 
@@ -1237,7 +1254,7 @@ def daemon_group_resize(
 def daemon_group_resume(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Makes a supervisor that gave up start its children again."""
+    """Makes a supervisor that gave up start its children again. The caller replaces a revoked author."""
 
 def daemon_group_stop(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -1272,7 +1289,7 @@ def daemon_kill(
 def daemon_resume(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Starts a daemon that has exited, with its state."""
+    """Starts a daemon that has exited, with its state. The caller replaces a revoked author."""
 
 def daemon_exits_open(
     node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2173,6 +2190,9 @@ def read_revoked_member(op: Op, /) -> tuple[list[str], str]:
 def read_revocation_list(op: Op, /) -> list[tuple[str, str, int]]:
     """(id, by, time_unix_ms)"""
 
+def read_belonging_list(op: Op, /) -> list[tuple[str, str, str]]:
+    """(kind, name, fate)"""
+
 def revoke(
     node: Node, target: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
@@ -2190,6 +2210,18 @@ def revocations(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lists the revoked tickets and nodes, oldest first. Result: read_revocation_list."""
+
+def belongings(
+    node: Node, target: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs,
+    and as many for daemons. `target` is a ticket or its id, revoked or not. Result:
+    read_belonging_list."""
+
+def wait_revoked(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Waits until this node is revoked or a client's ticket expires, and then fails with the reason."""
 
 ENCODING_RAW: int
 ENCODING_JSON: int
@@ -2365,7 +2397,7 @@ def read_wasm_deployment_list(op: Op, /) -> list[tuple[str, str, str, str, list[
     version)"""
 
 def wasm_start_host(
-    node: Node, pool: str, allow: list[str], memory_bytes: int, fuel: int, children: int, time_limit_ns: int, concurrency: int, instances: int, library: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, pool: str, allow: list[str], memory_bytes: int, fuel: int, children: int, time_limit_ns: int, concurrency: int, instances: int, library: str, names: list[str], timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lets this node run a pool's guests. Without Wasmtime it logs a warning, and each guest fails.
     Result: take_wasm_host."""

@@ -30,6 +30,11 @@ py::tuple audit_entry_tuple(const aspen_audit_entry_t& from) {
                         to_python(from.detail), to_python(from.signers, from.signers_count));
 }
 
+py::tuple object_info_tuple(const aspen_object_info_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.stored_bytes),
+                        to_python(from.claims));
+}
+
 Op force(Node& node, const py::str& action, const py::str& target, const py::str& to, int64_t duration_ns,
          uint32_t required, const std::vector<py::str>& keys, int64_t lifetime_ns, bool dry_run,
          int64_t timeout_ns, Queue* queue, uint64_t tag) {
@@ -128,6 +133,35 @@ Op audit_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_audit_list(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_audit_list");
+}
+
+Op object_list(Node& node, const py::str& prefix, const py::str& after_kind, const py::str& after_name,
+               int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_prefix = c_text("prefix", prefix);
+  const auto c_after_kind = c_text("after_kind", after_kind);
+  const auto c_after_name = c_text("after_name", after_name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_object_list(node.handle(), c_prefix, c_after_kind, c_after_name, &options,
+                                           queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_object_list");
+}
+
+Op object_remove(Node& node, const py::str& kind, const py::str& name, int64_t timeout_ns, Queue* queue,
+                 uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_object_remove(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_object_remove");
 }
 
 using BlobWriter = Handle<aspen_blob_writer_t, aspen_blob_writer_free>;
@@ -1060,17 +1094,20 @@ py::tuple causal_link_tuple(const aspen_causal_link_t& from) {
                         to_python(from.parent));
 }
 
-Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version, int64_t timeout_ns,
-                   Queue* queue, uint64_t tag) {
+Op daemon_register(Node& node, const py::str& kind, bool stream_restore, uint32_t version,
+                   const std::vector<py::str>& names, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_kind = c_text("kind", kind);
   const auto c_stream_restore = static_cast<uint8_t>(stream_restore);
   const auto c_version = version;
+  const auto c_names = c_text_list("names", names);
   const auto c_timeout_ns = timeout_ns;
   aspen_daemon_register_options_t options;
   aspen_daemon_register_options_init(&options, sizeof options);
   options.timeout_ns = c_timeout_ns;
   options.stream_restore = c_stream_restore;
   options.version = c_version;
+  options.names = c_names.data();
+  options.names_count = c_names.size();
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_daemon_register(node.handle(), c_kind, &options, queue_of({queue, tag}), tag, &op);
@@ -3850,6 +3887,10 @@ py::tuple revoked_member_tuple(const aspen_revoked_member_t& from) {
   return py::make_tuple(to_python(from.revoked, from.revoked_count), to_python(from.warning));
 }
 
+py::tuple belonging_tuple(const aspen_belonging_t& from) {
+  return py::make_tuple(to_python(from.kind), to_python(from.name), to_python(from.fate));
+}
+
 Op revoke(Node& node, const py::str& target, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_target = c_text("target", target);
   const auto c_timeout_ns = timeout_ns;
@@ -3881,6 +3922,28 @@ Op revocations(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_revocations(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_revocations");
+}
+
+Op belongings(Node& node, const py::str& target, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_target = c_text("target", target);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_belongings(node.handle(), c_target, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_belongings");
+}
+
+Op wait_revoked(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_revocation_options_t options;
+  aspen_revocation_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_wait_revoked(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_wait_revoked");
 }
 
 using RpcStream = Handle<aspen_rpc_stream_t, aspen_rpc_stream_free>;
@@ -4243,8 +4306,8 @@ py::tuple wasm_removed_tuple(const aspen_wasm_removed_t& from) {
 
 Op wasm_start_host(Node& node, const py::str& pool, const std::vector<py::str>& allow, uint64_t memory_bytes,
                    uint64_t fuel, uint32_t children, int64_t time_limit_ns, uint32_t concurrency,
-                   uint32_t instances, const py::str& library, int64_t timeout_ns, Queue* queue,
-                   uint64_t tag) {
+                   uint32_t instances, const py::str& library, const std::vector<py::str>& names,
+                   int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_pool = c_text("pool", pool);
   const auto c_allow = c_text_list("allow", allow);
   const auto c_memory_bytes = memory_bytes;
@@ -4254,6 +4317,7 @@ Op wasm_start_host(Node& node, const py::str& pool, const std::vector<py::str>& 
   const auto c_concurrency = concurrency;
   const auto c_instances = instances;
   const auto c_library = c_text("library", library);
+  const auto c_names = c_text_list("names", names);
   const auto c_timeout_ns = timeout_ns;
   aspen_wasm_start_host_options_t options;
   aspen_wasm_start_host_options_init(&options, sizeof options);
@@ -4268,6 +4332,8 @@ Op wasm_start_host(Node& node, const py::str& pool, const std::vector<py::str>& 
   options.concurrency = c_concurrency;
   options.instances = c_instances;
   options.library = c_library;
+  options.names = c_names.data();
+  options.names_count = c_names.size();
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_wasm_start_host(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_wasm_start_host");
@@ -4367,6 +4433,7 @@ void bind_api(py::module_& module) {
   module.def("read_operator_key", &read_record<aspen_op_operator_key, operator_key_tuple>);
   module.def("read_operators", &read_record<aspen_op_operators, operators_tuple>);
   module.def("read_audit_entry_list", &read_records<aspen_op_audit_entry_list, audit_entry_tuple>);
+  module.def("read_object_info_list", &read_records<aspen_op_object_info_list, object_info_tuple>);
   module.def("force", &force);
   module.def("force_submit", &force_submit);
   module.def("force_inspect", &force_inspect);
@@ -4374,6 +4441,8 @@ void bind_api(py::module_& module) {
   module.def("operator_keygen", &operator_keygen);
   module.def("operator_list", &operator_list);
   module.def("audit_list", &audit_list);
+  module.def("object_list", &object_list);
+  module.def("object_remove", &object_remove);
   bind_handle<BlobWriter, aspen_op_take_blob_writer, aspen_blob_writer_close>(module, "BlobWriter",
                                                                               "take_blob_writer");
   bind_handle<BlobReader, aspen_op_take_blob_reader, aspen_blob_reader_close>(module, "BlobReader",
@@ -4816,9 +4885,12 @@ void bind_api(py::module_& module) {
   module.def("read_revocation", &read_record<aspen_op_revocation, revocation_tuple>);
   module.def("read_revoked_member", &read_record<aspen_op_revoked_member, revoked_member_tuple>);
   module.def("read_revocation_list", &read_records<aspen_op_revocation_list, revocation_tuple>);
+  module.def("read_belonging_list", &read_records<aspen_op_belonging_list, belonging_tuple>);
   module.def("revoke", &revoke);
   module.def("revoke_member", &revoke_member);
   module.def("revocations", &revocations);
+  module.def("belongings", &belongings);
+  module.def("wait_revoked", &wait_revoked);
   module.attr("ENCODING_RAW") = 0;
   module.attr("ENCODING_JSON") = 1;
   module.attr("REQUEST_KIND_UNARY") = 1;

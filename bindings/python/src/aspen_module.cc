@@ -296,6 +296,7 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("dead_voter_ns", &NodeOptions::dead_voter_ns)
       .def_readwrite("journal_segment_bytes", &NodeOptions::journal_segment_bytes)
       .def_readwrite("cache_bytes", &NodeOptions::cache_bytes)
+      .def_readwrite("object_capacity_bytes", &NodeOptions::object_capacity_bytes)
       .def_readwrite("clock_drift_ppm_max", &NodeOptions::clock_drift_ppm_max)
       .def_readwrite("lease_reads", &NodeOptions::lease_reads)
       .def_readwrite("member_reads", &NodeOptions::member_reads);

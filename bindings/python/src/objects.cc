@@ -206,6 +206,7 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.dead_voter_ns = options.dead_voter_ns;
   out.journal_segment_bytes = options.journal_segment_bytes;
   out.cache_bytes = options.cache_bytes;
+  out.object_capacity_bytes = options.object_capacity_bytes;
   out.clock_drift_ppm_max = options.clock_drift_ppm_max;
   out.lease_reads = options.lease_reads ? 1 : 0;
   out.member_reads = options.member_reads ? 1 : 0;

@@ -71,7 +71,7 @@ struct NodeOptions {
   int64_t open_timeout_ns = 0, heartbeat_ns = 0, election_ns = 0;
   uint64_t history_revisions = 0;
   int64_t history_ns = 0, dead_voter_ns = 0;
-  uint64_t journal_segment_bytes = 0, cache_bytes = 0;
+  uint64_t journal_segment_bytes = 0, cache_bytes = 0, object_capacity_bytes = 0;
   uint32_t clock_drift_ppm_max = 0;
   bool lease_reads = false, member_reads = false;
 };

@@ -35,6 +35,29 @@ def test_everything_open_ends(admin, caplog):
             daemon.call(b"1", timeout=0.2)
 
 
+def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, tmp_path):
+    ticket = admin.ticket(allow=["admin", "job"])
+    with aspen.connect(ticket) as lost:
+        lost.jobs.schedule("lost", every=0.1)
+        lost.jobs.hook("lost", prefix="k")
+        delayed = lost.jobs.submit("later", delay=600)
+        admin.jobs.hook("kept", prefix="k")
+        admin.revoke(ticket)
+        with pytest.raises(aspen.PermissionDenied, match="was revoked"):
+            lost.wait_revoked()
+    assert admin.belongings(ticket) == [
+        aspen.Belonging("schedule", "lost default", "stopped"),
+        aspen.Belonging("hook", "lost default", "stopped"),
+        aspen.Belonging("job", delayed.id, "cancelled"),
+    ]
+    before = len(list(admin.jobs.list("lost")))
+    admin.backup(tmp_path / "backup")
+    with aspen.found(tmp_path / "b", "127.0.0.1:0", restore_from=tmp_path / "backup") as restored:
+        wait_until(lambda: restored.kv.put("k", "v") and len(list(restored.jobs.list("kept"))) >= 3)
+        wait_until(lambda: restored.jobs.schedules()[0].next is None)
+        assert len(list(restored.jobs.list("lost"))) == before
+
+
 def test_revoking_a_member_with_asyncio(admin, tmp_path):
     async def revoke(member):
         async with await aio.connect(admin.ticket()) as node:

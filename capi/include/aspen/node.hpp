@@ -31,6 +31,7 @@ struct NodeOptions {
   bool member_reads{};
   std::string restore_from{};
   uint64_t cache_bytes{};
+  uint64_t object_capacity_bytes{};
   Strings tags{};
   std::string key_file{};
   Strings capabilities{};
@@ -209,6 +210,7 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.member_reads = options.member_reads;
     c.restore_from = in.optional_text(options.restore_from);
     c.cache_bytes = options.cache_bytes;
+    c.object_capacity_bytes = options.object_capacity_bytes;
     c.tags = in.text_list(options.tags), c.tags_count = options.tags.size();
     c.key_file = in.optional_text(options.key_file);
     c.capabilities = in.text_list(options.capabilities), c.capabilities_count = options.capabilities.size();

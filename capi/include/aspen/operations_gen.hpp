@@ -125,6 +125,22 @@ struct detail::From<AuditEntry> {
   static constexpr auto list = aspen_op_audit_entry_list;
 };
 
+// A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object.
+struct ObjectInfo {
+  std::string kind{};  // such as lock, queue, map, service or job-kind
+  std::string name{};
+  uint64_t stored_bytes{};  // of its items and claims
+  uint64_t claims{};        // its holders, waiters, workers or endpoints
+};
+
+template <>
+struct detail::From<ObjectInfo> {
+  static ObjectInfo convert(const aspen_object_info_t& c) {
+    return {c.kind, c.name, c.stored_bytes, c.claims};
+  }
+  static constexpr auto list = aspen_op_object_info_list;
+};
+
 namespace detail {
 inline aspen_admin_options_t admin_options(Arguments&, const Options& options) {
   aspen_admin_options_t c;
@@ -1165,16 +1181,19 @@ struct DaemonRegisterOptions {
   Duration timeout{};     // 0: the default
   bool stream_restore{};  // a restore item has only the first part; read the others
   uint32_t version{};     // of the kind's code; with 0, a replay is checked only for raising
+  Strings names{};        // hosts only daemons whose names have one of these prefixes; empty: any
 };
 
 namespace detail {
-inline aspen_daemon_register_options_t daemon_register_options(Arguments&,
+inline aspen_daemon_register_options_t daemon_register_options(Arguments& in,
                                                                const DaemonRegisterOptions& options) {
   aspen_daemon_register_options_t c;
   aspen_daemon_register_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
   c.stream_restore = options.stream_restore;
   c.version = options.version;
+  c.names = in.text_list(options.names);
+  c.names_count = options.names.size();
   return c;
 }
 }  // namespace detail
@@ -2042,7 +2061,7 @@ struct JobsScheduleInfo {
   std::string missed{};
   int64_t next_ms{};
   std::string last_job{};
-  uint64_t refused{};  // ticks without a job, because the kind was full
+  uint64_t refused{};  // ticks without a job, because the kind or its quota was full
 };
 
 template <>
@@ -2997,6 +3016,19 @@ struct detail::From<RevokedMember> {
   static RevokedMember read(aspen_op_t* op) { return convert(*aspen_op_revoked_member(op)); }
 };
 
+// Something that a ticket has left in the cluster, and that acts without its node.
+struct Belonging {
+  std::string kind{};  // such as schedule, hook or job
+  std::string name{};  // of a schedule or a hook: the job kind, a space and its own name
+  std::string fate{};  // what a revocation does to it: stopped, cancelled or kept
+};
+
+template <>
+struct detail::From<Belonging> {
+  static Belonging convert(const aspen_belonging_t& c) { return {c.kind, c.name, c.fate}; }
+  static constexpr auto list = aspen_op_belonging_list;
+};
+
 namespace detail {
 inline aspen_revocation_options_t revocation_options(Arguments&, const Options& options) {
   aspen_revocation_options_t c;
@@ -3254,6 +3286,7 @@ struct WasmStartHostOptions {
   uint32_t concurrency{};   // runs at a time, of each job kind and service; 0: 32
   uint32_t instances{};     // in all, with daemons and children; 0: 1,024
   std::string library{};    // the path of Wasmtime's C library; empty: ASPEN_WASMTIME, or libwasmtime.so
+  Strings names{};          // hosts only daemons whose names have one of these prefixes; empty: any
 };
 
 namespace detail {
@@ -3272,6 +3305,8 @@ inline aspen_wasm_start_host_options_t wasm_start_host_options(Arguments& in,
   c.concurrency = options.concurrency;
   c.instances = options.instances;
   c.library = in.optional_text(options.library);
+  c.names = in.text_list(options.names);
+  c.names_count = options.names.size();
   return c;
 }
 }  // namespace detail
@@ -4393,6 +4428,27 @@ class ModuleOperations {
     });
   }
 
+  // Lists the objects whose names start with `prefix`, after the given one: first job kinds, then the
+  // others, each by name. An empty page is the end. Errors: PERMISSION_DENIED.
+  Op<std::vector<ObjectInfo>> object_list(std::string_view prefix, std::string_view after_kind = {},
+                                          std::string_view after_name = {},
+                                          const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::admin_options(in, options);
+      return aspen_object_list(handle(), in.text(prefix), in.text(after_kind), in.text(after_name), &c,
+                               nullptr, 0, op);
+    });
+  }
+
+  // Deletes an object with all that it stores, and ends its claims. A large one takes several writes;
+  // repeat it after a timeout. Errors: PERMISSION_DENIED, NOT_FOUND, WRONG_KIND, UNSUPPORTED.
+  Op<> object_remove(std::string_view kind, std::string_view name, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::admin_options(in, options);
+      return aspen_object_remove(handle(), in.text(kind), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
   // Stores a blob. Completes when a majority of its replicas is synced. Errors: LIMIT_EXCEEDED,
   // QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED.
   Op<BlobInfo> blob_put(std::string_view data, const BlobPutOptions& options = {}) const {
@@ -5039,7 +5095,8 @@ class ModuleOperations {
     });
   }
 
-  // Makes a supervisor that gave up start its children again. Errors: NOT_FOUND, PERMISSION_DENIED.
+  // Makes a supervisor that gave up start its children again. The caller replaces a revoked author. Errors:
+  // NOT_FOUND, PERMISSION_DENIED.
   Op<> daemon_group_resume(std::string_view name, const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
@@ -5099,7 +5156,8 @@ class ModuleOperations {
     });
   }
 
-  // Starts a daemon that has exited, with its state. Errors: NOT_FOUND, PERMISSION_DENIED.
+  // Starts a daemon that has exited, with its state. The caller replaces a revoked author. Errors:
+  // NOT_FOUND, PERMISSION_DENIED.
   Op<> daemon_resume(std::string_view name, const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::fleet_options(in, options);
@@ -5822,6 +5880,25 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::revocation_options(in, options);
       return aspen_revocations(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists what a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and
+  // as many for daemons. `target` is a ticket or its id, revoked or not. Errors: PERMISSION_DENIED,
+  // TICKET_INVALID.
+  Op<std::vector<Belonging>> belongings(std::string_view target, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::revocation_options(in, options);
+      return aspen_belongings(handle(), in.text(target), &c, nullptr, 0, op);
+    });
+  }
+
+  // Waits until this node is revoked or a client's ticket expires, and then fails with the reason. Errors:
+  // PERMISSION_DENIED, GRANT_EXPIRED.
+  Op<> wait_revoked(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::revocation_options(in, options);
+      return aspen_wait_revoked(handle(), &c, nullptr, 0, op);
     });
   }
 

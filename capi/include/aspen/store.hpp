@@ -167,6 +167,14 @@ class StoreOperations : public ModuleOperations {
                              0, op);
     });
   }
+  // `bytes_max` also limits the prefix's queues, collections, jobs, daemons, logs and blobs.
+  Op<> quota_set_all(std::string_view prefix, uint64_t bytes_max, uint64_t keys_max = 0,
+                     const KvOptions& options = {}) const {
+    return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
+      return aspen_quota_set_covering(handle(), detail::data(prefix), prefix.size(), bytes_max, keys_max, 1,
+                                      c, nullptr, 0, op);
+    });
+  }
   Op<std::vector<Quota>> quota_list(const KvOptions& options = {}) const {
     return detail::start(options, [&](Arguments&, CallOptions c, aspen_op_t** op) {
       return aspen_quota_list(handle(), c, nullptr, 0, op);

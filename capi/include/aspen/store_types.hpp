@@ -98,6 +98,7 @@ struct Quota {
   uint64_t bytes{};
   uint64_t keys{};
   bool counting{};
+  std::vector<std::pair<std::string, uint64_t>> use{};  // bytes by kind of data, if it covers all
 };
 
 struct Lease {
@@ -248,6 +249,9 @@ struct From<std::vector<Quota>> {
     for (size_t i = 0; aspen_op_quota(op, i, &c) == ASPEN_OK; ++i) {
       quotas.push_back({to_bytes(c.prefix, c.prefix_size), c.bytes_max, c.keys_max, c.bytes, c.keys,
                         aspen_op_quota_counting(op, i) != 0});
+      auto& use = quotas.back().use;
+      uint64_t bytes = 0;
+      while (const char* kind = aspen_op_quota_use(op, i, use.size(), &bytes)) use.emplace_back(kind, bytes);
     }
     return quotas;
   }

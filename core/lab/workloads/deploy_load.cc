@@ -79,7 +79,7 @@ rt::Task<Result<>> DeployLoad::run_program(rt::Cx& cx, Visit at, std::string kin
     auto& daemons = at.engine->modules().get<Daemons>();
     const uint32_t release = release_;
     const uint32_t version = kind == kShop || kind == kLedgerKind ? 0 : release;
-    ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_host(cx, kind, false, version));
+    ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_host(cx, kind, {.version = version}));
     if (at.dead()) break;
     if (kind != kLedgerKind) programs_[at.machine->index()].registrations[kind] = registration;
     for (std::map<uint64_t, Bytes> states;;) {

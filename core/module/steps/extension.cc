@@ -2,6 +2,7 @@
 
 #include "core/kv/range_read.h"
 #include "core/kv/state_machine.h"
+#include "core/module/object_name.h"
 #include "core/module/steps/limits.h"
 #include "core/module/steps/object.h"
 #include "core/module/steps/step_kind.h"
@@ -42,6 +43,11 @@ Result<StepReply> evaluate_step(const Schema& schema, Object& object, const Step
     ASPEN_TRY(const bool lives, object.alive(step.claim.lease));
     if (claim) ASPEN_CHECK(abandon_claim(schema, object, *claim));
     if (claim && lives) reply.data = "\1";
+  } else if (step.action == Step::Action::erase) {
+    ASPEN_CHECK(check_kind(step.name, object.kind(), step.kind));
+    ASPEN_TRY(const Rules* rules, require_rules(schema, step.kind));
+    ASPEN_TRY(const bool done, rules->erase != nullptr ? rules->erase(object) : Result<bool>(true));
+    if (done) reply.data = "\1";
   } else {
     ASPEN_CHECK(check_kind(step.name, object.kind(), step.kind));
     ASPEN_TRY(const Rules* rules, require_rules(schema, step.kind));
@@ -59,17 +65,20 @@ bool step_adds_data(const Schema& schema, const Step& step) {
   return kind == nullptr || kind->rules.adds_data == nullptr || kind->rules.adds_data(step);
 }
 
-Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step) {
+Result<> check_stored_bytes(const Schema& schema, Object::Stored stored, const Step& step, uint64_t all_max) {
   if (stored.own > kObjectBytesMax && step_adds_data(schema, step)) {
     return fail(Code::LIMIT_EXCEEDED, "{} is full: one object stores at most {} GiB; remove items from it",
                 describe(step.kind, step.name), kObjectBytesMax >> 30U);
   }
-  if (stored.all <= kAllObjectsBytesMax || step.action != Step::Action::apply) return {};
-  if (stored.all <= kAllObjectsBytesMax + kReserveBytes && !step_adds_data(schema, step)) return {};
+  const uint64_t most = all_max != 0 ? all_max : kAllObjectsBytesMax;
+  if (stored.all <= most || step.action != Step::Action::apply) return {};
+  if (stored.all <= most + (most / kReserveDivisor) && !step_adds_data(schema, step)) return {};
+  // Members of two releases must remember the same reply.
   return fail(Code::LIMIT_EXCEEDED,
               "{} cannot grow: all queues, collections and other coordination objects together store at most "
-              "{} GiB; drain, clear or delete some",
-              describe(step.kind, step.name), kAllObjectsBytesMax >> 30U);
+              "{}; drain, clear or delete some{}",
+              describe(step.kind, step.name), all_max != 0 ? fmt::format("{} bytes", most) : "16 GiB",
+              all_max != 0 ? ", or raise the members' --object-capacity" : "");
 }
 
 Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, const kv::Op& op) {
@@ -79,7 +88,11 @@ Result<Bytes> run_client_step(const Schema& schema, kv::StepContext& context, co
   ASPEN_CHECK(object.load(step.kind));
   ASPEN_TRY(const StepReply reply, evaluate_step(schema, object, step));
   ASPEN_CHECK(object.save());
-  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step));
+  ASPEN_CHECK(check_stored_bytes(schema, object.grown_to(), step, context.objects_bytes_max));
+  if (step.action == Step::Action::apply && context.revision.quotas().cover_all()) {
+    context.revision.refuse_growth(step_adds_data(schema, step) ? kv::Refusal::at_limit
+                                                                : kv::Refusal::beyond_reserve);
+  }
   return codec::encode(reply);
 }
 
@@ -189,6 +202,25 @@ class ObjectExtension final : public kv::Extension {
     if (rows.empty()) return {};
     context.signals.emplace_back();
     return Object(context, {}).put(timer_key(0, sortable(lease)), {});
+  }
+
+  std::vector<kv::Charge> charges(BytesView key, BytesView value) const override {
+    std::vector<kv::Charge> all;
+    const module::AreaRule* area = schema_.area_of(key);
+    if (area != nullptr && area->use.charge != nullptr) area->use.charge(key, value, all);
+    return all;
+  }
+
+  std::vector<Bytes> charged_prefixes(BytesView prefix) const override {
+    std::vector<Bytes> starts{header_key(module::kJobKindMark).append(prefix)};
+    for (const module::Descriptor* one : schema_.modules()) {
+      for (const module::AreaRule& area : one->areas) {
+        if (area.use.charge != nullptr)
+          starts.push_back(module::system_key(area.area, area.use.by_name ? prefix : ""));
+      }
+    }
+    std::ranges::sort(starts);
+    return starts;
   }
 
   Result<WallNs> next_due(const store::Reader& rows, kv::layout::Generation generation) const override {

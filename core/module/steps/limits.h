@@ -9,11 +9,11 @@ namespace aspen::coord {
 // Holders and waiters of one object; beyond it, LIMIT_EXCEEDED.
 inline constexpr size_t kClaimsMax = 100'000;
 // Stored bytes; a step that would exceed them gets LIMIT_EXCEEDED. A row counts as its key, its value and
-// kRowOverheadBytes.
+// kv::kRowOverheadBytes.
 inline constexpr uint64_t kObjectBytesMax = uint64_t{4} << 30;
+// Of all objects, before kv::kClusterVersionTeams and on a disk of unknown size.
 inline constexpr uint64_t kAllObjectsBytesMax = uint64_t{16} << 30;
-inline constexpr uint64_t kReserveBytes = uint64_t{1} << 30;  // beyond that, for locks and consumers
-inline constexpr uint64_t kRowOverheadBytes = 64;
+inline constexpr uint64_t kReserveDivisor = 16;  // that part of it may be added, by locks and consumers
 // What one call of Rules::abandoned or Rules::due may change.
 inline constexpr size_t kHookRowsMax = 8000;
 

@@ -2,6 +2,7 @@
 
 #include "core/kv/extension.h"
 #include "core/kv/range_read.h"
+#include "core/module/object_name.h"
 #include "core/module/steps/limits.h"
 #include "core/module/system_store.h"
 
@@ -16,10 +17,24 @@ Result<T> from_store(kv::StepContext& context, Result<T> result) {
 }
 
 uint64_t row_bytes(BytesView key, size_t value_size) {
-  return key.size() + value_size + kRowOverheadBytes;
+  return key.size() + value_size + kv::kRowOverheadBytes;
 }
 
 }  // namespace
+
+void charge_object(BytesView key, BytesView value, std::vector<kv::Charge>& charges) {
+  const Header header = codec::decode<Header>(value, "object").value_or(Header{});
+  kv::UseKind kind = kv::UseKind::coordination;
+  if (header.kind >= Kind::map && header.kind <= Kind::priority_queue) kind = kv::UseKind::collections;
+  if (header.kind == Kind::queue) kind = kv::UseKind::queues;
+  if (header.kind == Kind::job_board) kind = kv::UseKind::jobs;
+  // What is refused depends on the step.
+  charges.push_back({{Bytes(module::ObjectName(key.substr(1)).name)},
+                     kind,
+                     header.bytes + row_bytes(key, header.state.size()),
+                     1,
+                     kv::Refusal::never});
+}
 
 WallNs Object::now() const {
   return context_.now;
@@ -71,6 +86,11 @@ Result<std::vector<kv::KeyRecord>> Object::scan(Bytes start, Bytes end, uint32_t
     rows.push_back(*std::move(row));
   }
   return rows;
+}
+
+bool Object::over_quota() const {
+  return std::ranges::any_of(context_.revision.quotas().over(module::ObjectName(name_).name),
+                             [](const kv::Quota& quota) { return !quota.check_bytes(1); });
 }
 
 void Object::signal(Bytes key) {

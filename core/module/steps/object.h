@@ -9,6 +9,7 @@
 // Thread safety: none.
 #pragma once
 
+#include "core/kv/charge.h"
 #include "core/module/steps/step.h"
 
 namespace aspen::kv {
@@ -39,6 +40,9 @@ class Object {
   size_t changed_rows() const;
   // The first `limit` rows of [start, end), or the last ones in reverse; fewer if they exceed a page.
   Result<std::vector<kv::KeyRecord>> scan(Bytes start, Bytes end, uint32_t limit, bool reverse = false);
+
+  // Whether a quota that covers the object is used up. Rules::due, which cannot be refused, should ask.
+  bool over_quota() const;
 
   // Answers the clients that wait for this key (SystemStore::wait).
   void signal(Bytes key);
@@ -90,6 +94,9 @@ class Object {
   Stored grown_to_;
 };
 
+// module::UseRule::charge for Area::coord: an object's header counts for all its rows.
+void charge_object(BytesView key, BytesView value, std::vector<kv::Charge>& charges);
+
 // Named by a StepKind. The hooks may be null, must not refuse, and change at most kHookRowsMax rows; for more
 // work, call set_due(now()).
 struct Rules {
@@ -101,6 +108,11 @@ struct Rules {
   Result<> (*due)(Object& object) = nullptr;
   // Whether the step is refused on a full disk, or at the limits of stored bytes. Null: every step is.
   bool (*adds_data)(const Step& step) = nullptr;
+  // Whether the step only removes things and returns none of users' data. Then `admin` may send it too.
+  bool (*only_removes)(const Step& step) = nullptr;
+  // Deletes some of what the object stores besides claims, and returns whether that was all. Null: there is
+  // nothing else.
+  Result<bool> (*erase)(Object& object) = nullptr;
 };
 
 }  // namespace aspen::coord

@@ -26,6 +26,20 @@ Result<Step> to_step(const kv::Op& op) {
   return step;
 }
 
+std::optional<Step> step_head(const kv::Op& op) {
+  struct {
+    Kind kind = Kind::lock;
+    Step::Action action = Step::Action::apply;
+    ClaimId claim;
+    BytesView body;
+  } head;
+  codec::Decoder decoder{wire::Reader(op.value)};
+  if (op.kind != kv::Op::Kind::step || decoder.in.begin() != Step::kKind) return std::nullopt;
+  Step::fields(head, decoder);
+  if (!decoder.in.ok()) return std::nullopt;
+  return Step{.kind = head.kind, .claim = head.claim, .action = head.action};
+}
+
 Step fence_step(std::string name, uint64_t token) {
   return {.name = std::move(name), .claim = {.number = token}, .action = Step::Action::fence};
 }

@@ -94,6 +94,7 @@ struct Step {
     apply = 1,  // Rules::apply
     drop = 2,   // removes the claim, then Rules::abandoned; the reply is empty if it was lost before
     fence = 3,  // FENCED unless the token in `claim.number` holds the object, whatever its kind
+    erase = 4,  // Rules::erase, for `admin` only; the reply is empty while more remains
   };
   static constexpr uint64_t kKind = 3;
   Kind kind = Kind::lock;
@@ -104,7 +105,7 @@ struct Step {
 
   static void fields(auto& self, auto& field) {
     field("kind", self.kind, kKindBounds);
-    field("action", self.action, {.min = 1, .max = 3});
+    field("action", self.action, {.min = 1, .max = 4});
     field("claim", self.claim);
     field("body", self.body);
   }
@@ -125,6 +126,8 @@ struct StepReply {
 kv::Op to_op(const Step& step);
 // Errors: PROTOCOL, and those of module::check_name.
 Result<Step> to_step(const kv::Op& op);
+// The same without a name or a body, which it does not copy. Empty for any other operation.
+std::optional<Step> step_head(const kv::Op& op);
 Step fence_step(std::string name, uint64_t token);
 
 // Eight big-endian bytes, which sort as the numbers do.

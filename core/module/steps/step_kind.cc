@@ -22,10 +22,14 @@ Result<> authorize_step(const module::Schema& schema, const crypto::Membership& 
   if (schema.row_step(op) != nullptr) return {};
   const module::ObjectName object(op.key);
   ASPEN_CHECK(object.authorize(who));
+  if (const std::optional<Step> head = step_head(op); head && head->action == Step::Action::erase)
+    return fail(Code::PERMISSION_DENIED,
+                "removing an object needs the permission admin, and a write of its own");
   if (who.is_member()) return {};
   // A step that cannot be decoded is refused later.
   const Result<Step> step = to_step(op);
   const StepKind* kind = step ? find_kind(schema, step->kind) : nullptr;
+  if (kind != nullptr && kind->authorize != nullptr) ASPEN_CHECK(kind->authorize(who, *step));
   return kind != nullptr && kind->permission ? who.require(*kind->permission, object.name) : Result<>();
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/kv/command.h"
+#include "core/module/author.h"
 #include "core/module/schema.h"
 #include "core/module/steps/object.h"
 
@@ -26,6 +27,9 @@ uint32_t request_version(const T& request) {
     constexpr uint32_t kDeclared = std::max({Lists::template kOf<T>...});
     static_assert(kDeclared > 0, "list this request or operation in a Since of its descriptor");
     uint32_t version = kDeclared;
+    if constexpr (requires { request.author; }) {
+      if (request.author) version = std::max(version, kv::kClusterVersionTeams);
+    }
     if constexpr (requires { request.operations; }) {
       for (const auto& operation : request.operations)
         version = std::max(version, request_version<Lists...>(operation));
@@ -57,6 +61,12 @@ struct StepKind {
   bool (*can_linger)(const Step& step, const Header& header) = nullptr;
   // For Step::Action::fence. Errors: FENCED unless `token` holds the object.
   Result<> (*fence)(Object& object, uint64_t token) = nullptr;
+  // What the sender needs for other objects that the step names. Errors: PERMISSION_DENIED.
+  Result<> (*authorize)(const crypto::Membership& who, const Step& step) = nullptr;
+  // If the step leaves work that starts by itself: its body with `author()`, whichever it had. The leader
+  // asks.
+  std::optional<Bytes> (*with_author)(const Step& step,
+                                      const std::function<module::Author()>& author) = nullptr;
 };
 
 // Null if no module declares it.

@@ -4,6 +4,7 @@
 #include "core/module/wiring.h"
 #include "core/modules/admin/auditor.h"
 #include "core/modules/admin/enforcer.h"
+#include "core/modules/admin/objects.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/revocation/revocation_host.h"
 
@@ -140,7 +141,8 @@ Result<> Admin::attach_entry(const module::Caller& caller, Event event, kv::Tran
 }
 
 std::unique_ptr<node::Auditor> Admin::make_auditor() {
-  return node::make_auditor(parts_->log, *node_.replica());
+  return node::make_auditor(parts_->log, *node_.replica(), parts_->context.identity,
+                            node_.modules().get<module::Attributor>());
 }
 
 rt::Task<Result<ForcedAction>> Admin::force(rt::Cx& cx, std::string action, std::string target,
@@ -185,6 +187,15 @@ rt::Task<Result<std::vector<Entry>>> Admin::audit(rt::Cx& cx) {
   }
   std::ranges::sort(entries, {}, &Entry::revision);
   co_return entries;
+}
+
+rt::Task<Result<std::vector<ObjectInfo>>> Admin::objects(rt::Cx& cx, std::string prefix,
+                                                         std::string after_kind, std::string after_name) {
+  return list_objects(cx, parts_->context, std::move(prefix), std::move(after_kind), std::move(after_name));
+}
+
+rt::Task<Result<>> Admin::remove_object(rt::Cx& cx, std::string kind, std::string name) {
+  return erase_object(cx, parts_->context, std::move(kind), std::move(name));
 }
 
 module::Ordered<OperatorKey> Admin::generate_key() {

@@ -36,6 +36,9 @@ class Admin final : public module::Module, public module::Audit {
                                         bool dry_run);
   rt::Task<Result<Operators>> operators(rt::Cx& cx);
   rt::Task<Result<std::vector<Entry>>> audit(rt::Cx& cx);
+  rt::Task<Result<std::vector<ObjectInfo>>> objects(rt::Cx& cx, std::string prefix, std::string after_kind,
+                                                    std::string after_name);
+  rt::Task<Result<>> remove_object(rt::Cx& cx, std::string kind, std::string name);
 
   // These use neither the network nor the store.
   module::Ordered<OperatorKey> generate_key();

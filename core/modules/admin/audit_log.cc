@@ -5,43 +5,8 @@
 #include "core/modules/revocation/ids.h"
 
 namespace aspen::admin {
-namespace {
 
 using module::Area;
-
-bool in_area(const kv::Op& op, Area area) {
-  const Bytes& key = op.kind == kv::Op::Kind::erase_range ? op.range.start : op.key;
-  return !key.empty() && key.front() == static_cast<char>(area);
-}
-
-bool writes_settings(const kv::Op& op) {
-  using enum kv::Op::Kind;
-  if (op.kind == transaction) return std::ranges::any_of(op.nested, changes_settings);
-  const bool writes = op.kind == put || op.kind == erase || op.kind == erase_range || op.kind == attach;
-  return writes && (in_area(op, Area::placement) || in_area(op, Area::channel_policy));
-}
-
-std::optional<Entry> describe_setting(const kv::Op& op) {
-  const bool puts = op.kind == kv::Op::Kind::put;
-  if ((!puts && op.kind != kv::Op::Kind::erase) || op.lease != 0) return std::nullopt;
-  const Bytes name = op.key.substr(1);
-  if (in_area(op, Area::channel_policy) && name == " subnets") return Entry{"subnet-rules-set", {}};
-  if (in_area(op, Area::channel_policy))
-    return Entry{puts ? "channel-policy-set" : "channel-policy-remove", name};
-  const Result<NodeId> node = NodeId::from_bytes(name);
-  if (!node) return std::nullopt;
-  if (!puts) return Entry{"uncordon", node->to_string()};
-  const Result<daemon::NodeRule> rule = codec::decode<daemon::NodeRule>(op.value, "node rule");
-  if (!rule) return std::nullopt;
-  return Entry{rule->state == daemon::NodeState::draining ? "drain" : "cordon", node->to_string()};
-}
-
-}  // namespace
-
-bool changes_settings(const kv::Transaction& transaction) {
-  return std::ranges::any_of(transaction.then, writes_settings) ||
-         std::ranges::any_of(transaction.otherwise, writes_settings);
-}
 
 Bytes ordered_number(uint64_t number) {
   Bytes bytes;
@@ -65,10 +30,8 @@ Note AuditLog::stamp(const module::Caller& caller, Entry entry, uint64_t revisio
   rt::Env& env = context_.executor.env();
   entry.time_unix_ms = static_cast<uint64_t>(std::max<WallNs>(env.wall_now(), 0) / kMillisecond);
   entry.by = caller.node;
-  const bool own = caller.node == context_.identity.id();
-  const revocation::Ids ids =
-      revocation::ids_of(caller.node, own ? context_.identity.membership : caller.ticket);
-  if (ids.size() > 1) entry.ticket = ids[ids.size() - 2];
+  if (const module::Author author = author_of(caller.node, caller.ticket); !author.tickets.empty())
+    entry.ticket = author.tickets.back();
   if (revision != 0) return {std::move(entry), ordered_number(revision)};
   return {std::move(entry), ordered_number(host_.applied()) + ordered_number(env.random_u64())};
 }
@@ -84,15 +47,9 @@ Result<> AuditLog::attach(const module::Caller& caller, Entry entry, kv::Transac
   return add(stamp(caller, std::move(entry), 0), transaction);
 }
 
-Result<> AuditLog::amend(const module::Caller& caller, kv::Transaction& transaction) {
-  std::optional<Entry> entry;
-  if (transaction.then.size() == 1 && transaction.otherwise.empty())
-    entry = describe_setting(transaction.then[0]);
-  if (!entry) {
-    return fail(Code::PERMISSION_DENIED,
-                "a write may change only one node's placement or one channel policy; use a forced action");
-  }
-  return attach(caller, *std::move(entry), transaction);
+// The service knows a member's own program only as some member.
+module::Author AuditLog::author_of(const NodeId& node, const crypto::Membership& ticket) const {
+  return revocation::author_of(node == context_.identity.id() ? context_.identity.membership : ticket);
 }
 
 Result<> AuditLog::check_revocable(kv::LeaseId lease) const {

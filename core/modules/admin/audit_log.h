@@ -11,8 +11,6 @@
 
 namespace aspen::admin {
 
-// Whether a transaction of the system keyspace writes placement rules or channel policies.
-bool changes_settings(const kv::Transaction& transaction);
 // Big-endian, so that keys sort by it.
 Bytes ordered_number(uint64_t number);
 // If `prefix` has `rows_max` rows, makes `transaction` delete all but the last `rows_max` - 1, and returns
@@ -26,9 +24,7 @@ class AuditLog {
 
   // Adds the entry to `transaction.then`.
   Result<> attach(const module::Caller& caller, Entry entry, kv::Transaction& transaction);
-  // Attaches the entry for a caller's own transaction that changes_settings(). Errors: PERMISSION_DENIED if
-  // it does what only a forced action may, or what no entry describes.
-  Result<> amend(const module::Caller& caller, kv::Transaction& transaction);
+  module::Author author_of(const NodeId& node, const crypto::Membership& ticket) const;
   // Errors: PERMISSION_DENIED for the lease of a freeze.
   Result<> check_revocable(kv::LeaseId lease) const;
 

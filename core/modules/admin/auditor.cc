@@ -1,17 +1,13 @@
 #include "core/modules/admin/auditor.h"
 
-#include "core/base/utf8.h"
-#include "core/modules/admin/audit_log.h"
+#include "core/module/object_name.h"
+#include "core/module/steps/step.h"
+#include "core/modules/admin/amendments.h"
 
 namespace aspen::node {
 namespace {
 
-// Names and prefixes are bytes of any length.
-std::string audit_target(BytesView name) {
-  constexpr size_t kShownBytes = 100;
-  const bool plain = name.size() <= module::kNameBytesMax && is_utf8(name) && !name.contains('\0');
-  return plain ? std::string(name) : aspen::quoted(name, kShownBytes);
-}
+using admin::audit_target;
 
 std::optional<admin::Entry> entry_of(const kv::Command& command) {
   using enum kv::Command::Kind;
@@ -25,19 +21,57 @@ std::optional<admin::Entry> entry_of(const kv::Command& command) {
     return admin::Entry{"quota-remove", audit_target(command.prefix)};
   const auto limit = [](uint64_t most) { return most == 0 ? "unlimited" : std::to_string(most); };
   return admin::Entry{"quota-set", audit_target(command.prefix),
-                      fmt::format("{} bytes, {} keys", limit(command.bytes_max), limit(command.keys_max))};
+                      fmt::format("{} bytes, {} keys{}", limit(command.bytes_max), limit(command.keys_max),
+                                  command.covers_all ? ", covers all" : "")};
+}
+
+// Requires: admin_may_remove.
+admin::Entry removal_of(const kv::Command& command) {
+  if (command.kind == kv::Command::Kind::lease_revoke)
+    return {"lease-revoke", command.leases.empty() ? "" : std::to_string(command.leases.front())};
+  const kv::Op& op = command.transaction.then.front();
+  if (op.kind == kv::Op::Kind::erase) return {"key-delete", audit_target(op.key)};
+  if (op.kind == kv::Op::Kind::erase_range)
+    return {"key-delete", audit_target(op.range.start), "up to " + audit_target(op.range.end)};
+  const coord::Step step = coord::step_head(op).value_or(coord::Step{});
+  const std::string name = audit_target(module::ObjectName(op.key).name);
+  if (step.action == coord::Step::Action::drop) return {"claim-remove", name};
+  return {step.action == coord::Step::Action::erase ? "object-remove" : "object-remove-from", name,
+          coord::to_string(step.kind)};
 }
 
 class ServiceAuditor final : public Auditor {
  public:
-  ServiceAuditor(admin::AuditLog& log, Replica& replica) : log_(log), replica_(replica) {}
+  ServiceAuditor(admin::AuditLog& log, Replica& replica, const module::Identity& self,
+                 const module::Attributor& attributor)
+      : log_(log), replica_(replica), self_(self), attributor_(attributor) {}
 
   Result<bool> amend(const Caller& caller, kv::Command& command) override {
     if (command.kind == kv::Command::Kind::lease_revoke)
       ASPEN_CHECK(log_.check_revocable(command.leases.at(0)));
-    if (!admin::changes_settings(command.transaction)) return false;
-    ASPEN_CHECK(log_.amend({caller.node, *caller.ticket}, command.transaction));
-    return true;
+    ASPEN_TRY(const bool amended, admin::amend_write(log_, replica_, caller, command));
+    if (command.keyspace != kv::Keyspace::system) return amended;
+    const auto rows = [this](const Bytes& key) -> Result<kv::GetReply> {
+      if (replica_.driver().replacing() || replica_.driver().failure())
+        return fail(Code::UNAVAILABLE, "this member has stopped or is installing a snapshot");
+      return replica_.machine().get({key}, kv::Keyspace::system);
+    };
+    const crypto::Membership& writer = caller.node == self_.id() ? self_.membership : *caller.ticket;
+    ASPEN_TRY(const bool attributed, attributor_.attribute(writer, rows, command.transaction));
+    if (attributed) ASPEN_CHECK(kv::validate(command));
+    return amended || attributed;
+  }
+
+  void observe_removal(const Caller& caller, const kv::Command& command, Respond& respond) override {
+    respond = [this, caller, entry = removal_of(command), writes = command.kind == kv::Command::Kind::write,
+               inner = std::move(respond)](Response response) mutable {
+      const auto revision_in = [](const auto& reply) { return reply ? reply->revision : 0; };
+      const BytesView body = response.body ? BytesView(*response.body) : BytesView();
+      const uint64_t revision =
+          writes ? revision_in(kv::decode_write_reply(body)) : revision_in(kv::decode_done_reply(body));
+      if (revision == 0) return inner(std::move(response));
+      note(caller, std::move(entry), revision, std::move(inner), std::move(response));
+    };
   }
 
   void observe(const Caller& caller, const kv::Command& command, Respond& respond) override {
@@ -92,12 +126,15 @@ class ServiceAuditor final : public Auditor {
 
   admin::AuditLog& log_;
   Replica& replica_;
+  const module::Identity& self_;
+  const module::Attributor& attributor_;
 };
 
 }  // namespace
 
-std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica) {
-  return std::make_unique<ServiceAuditor>(log, replica);
+std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica, const module::Identity& self,
+                                      const module::Attributor& attributor) {
+  return std::make_unique<ServiceAuditor>(log, replica, self, attributor);
 }
 
 }  // namespace aspen::node

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "core/kv_service/service.h"
+#include "core/module/attribution.h"
+#include "core/module/module.h"
 
 namespace aspen::admin {
 class AuditLog;
@@ -10,6 +12,7 @@ class AuditLog;
 namespace aspen::node {
 
 // Both outlive the result's use.
-std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica);
+std::unique_ptr<Auditor> make_auditor(admin::AuditLog& log, Replica& replica, const module::Identity& self,
+                                      const module::Attributor& attributor);
 
 }  // namespace aspen::node

@@ -15,6 +15,7 @@ inline constexpr size_t kNonceBytes = 16;
 // Of used requests. When they are all taken, a request that expires before all of them is refused.
 inline constexpr uint32_t kReceiptsMax = 1000;
 inline constexpr size_t kDaemonsListedMax = 1000;
+inline constexpr uint32_t kObjectsPerPage = 1000;
 
 // For each action, so that a flood of one cannot displace the others. The oldest entries are deleted.
 inline constexpr uint32_t kEntriesPerActionMax = 1000;

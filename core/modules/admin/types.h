@@ -59,6 +59,13 @@ struct ForcedAction {
   bool applied = false;
 };
 
+struct ObjectInfo {
+  std::string kind;
+  std::string name;
+  uint64_t stored_bytes = 0;
+  uint64_t claims = 0;
+};
+
 struct Operators {
   uint32_t required = 0;
   std::vector<std::string> keys = {};

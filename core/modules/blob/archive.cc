@@ -26,7 +26,7 @@ class BlobReferences final : public module::References {
  public:
   Result<> row(BytesView key, BytesView value, WallNs time) override {
     if (!key.starts_with(static_cast<char>(module::Area::blob))) return {};
-    ASPEN_TRY(const Entry entry, codec::decode<Entry>(value, "blob entry"));
+    ASPEN_TRY(const Entry entry, decode_entry(value));
     if (entry.replicas > 0 && !entry.collectable(time, 0)) missing_.insert(entry.digest);
     return {};
   }

@@ -31,16 +31,16 @@ std::unexpected<Error> too_many_handles(const char* what, size_t limit) {
 class BlobModule final : public Blobs {
  public:
   BlobModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels, rpc::Rpc& rpc,
-             size_t chunk_bytes)
+             size_t chunk_bytes, QuotasOver quotas_over)
       : parts_(context, rpc, chunk_bytes),
         channels_(channels),
         keeper_(parts_, mesh),
-        server_(parts_, keeper_),
+        server_(parts_, keeper_, std::move(quotas_over)),
         puts_(context.background, kPutsMax, "blob puts"),
         outside_lane_(context.disk->open_lane()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    net::Subprotocol blob{.id = module::kBlob};
+    net::Subprotocol blob{.id = module::kBlob, .version_max = kLinksVersion};
     blob.required_roles = crypto::kRoleClient;
     if (is_member()) blob.on_stream = [this](net::Stream& stream) { server_.accept(stream); };
     return {blob};
@@ -288,7 +288,8 @@ class BlobModule final : public Blobs {
 
   rt::Task<Result<Info>> set_pin(rt::Cx& cx, SetPin request) {
     ASPEN_CO_TRY(request.digest, parse_digest(request.digest));
-    ASPEN_CO_TRY(request.pin, authorize_pin(ticket(), request.pin, request.ttl));
+    ASPEN_CO_TRY(request.pin, request.remove ? authorize_unpin(ticket(), request.pin)
+                                             : authorize_pin(ticket(), request.pin, request.ttl));
     co_return co_await ask_info(cx, std::move(request));
   }
 
@@ -309,9 +310,10 @@ class BlobModule final : public Blobs {
 }  // namespace
 
 std::unique_ptr<Blobs> Blobs::make(const module::Context& context, mesh::Mesh& mesh,
-                                   channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes) {
+                                   channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
+                                   QuotasOver quotas_over) {
   return std::make_unique<BlobModule>(context, mesh, channels, rpc,
-                                      chunk_bytes > 0 ? chunk_bytes : kChunkBytes);
+                                      chunk_bytes > 0 ? chunk_bytes : kChunkBytes, std::move(quotas_over));
 }
 
 }  // namespace aspen::blob

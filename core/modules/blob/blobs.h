@@ -17,6 +17,9 @@
 namespace aspen::channel {
 class Channels;
 }
+namespace aspen::kv {
+struct Quota;
+}
 namespace aspen::mesh {
 class Mesh;
 }
@@ -26,11 +29,15 @@ class Rpc;
 
 namespace aspen::blob {
 
+// As node::Replica::quotas_over. Called only on a member.
+using QuotasOver = std::function<std::vector<kv::Quota>(BytesView name)>;
+
 class Blobs : public module::Module {
  public:
   // `chunk_bytes` is 0 except in simulations.
   static std::unique_ptr<Blobs> make(const module::Context& context, mesh::Mesh& mesh,
-                                     channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes);
+                                     channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
+                                     QuotasOver quotas_over);
 
   // Completes when a majority of the replicas is synced. Errors: LIMIT_EXCEEDED; QUOTA_EXCEEDED when the
   // members are full; UNAVAILABLE; IO.

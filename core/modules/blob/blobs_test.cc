@@ -204,7 +204,7 @@ TEST_F(BlobsTest, TicketsLimitPinsAndReads) {
   EXPECT_THAT(listed[0].pins, testing::ElementsAre("app/default"));
   for (const Error& error :
        {get(tenant, secret).error(), call(tenant, &Blobs::pin, secret, "app/x", 0).error(),
-        call(tenant, &Blobs::unpin, secret, "default").error(), call(tenant, &Blobs::collect, 0).error(),
+        call(tenant, &Blobs::unpin, secret, "default").error(), call(other, &Blobs::collect, 0).error(),
         call(tenant, &Blobs::link, "disk:file", {}).error(), get(other, own).error(),
         call(other, &Blobs::list, "").error(), call(other, &Blobs::put, "x", {}).error()}) {
     EXPECT_EQ(error.code, Code::PERMISSION_DENIED) << error.message;

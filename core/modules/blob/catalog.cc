@@ -5,6 +5,15 @@
 namespace aspen::blob {
 namespace {
 
+struct StoredEntry {
+  static constexpr uint64_t kKind = Entry::kKind;
+  Entry entry;
+  static void fields(auto& self, auto& field) {
+    Entry::fields(self.entry, field);
+    field("links", self.entry.links, {.count = kLinksMax});
+  }
+};
+
 Bytes index_key(std::string_view digest) {
   return module::system_key(module::Area::blob_index, digest);
 }
@@ -16,9 +25,35 @@ Bytes entry_key(std::string_view digest) {
 }
 
 Result<Entry> decode_entry(BytesView row) {
-  ASPEN_TRY(Entry entry, codec::decode<Entry>(row, "blob entry"));
-  ASPEN_CHECK(parse_digest(entry.digest));
-  return entry;
+  ASPEN_TRY(StoredEntry stored, codec::decode<StoredEntry>(row, "blob entry"));
+  ASPEN_CHECK(parse_digest(stored.entry.digest));
+  return std::move(stored.entry);
+}
+
+Bytes encode_entry(Entry entry) {
+  return codec::encode(StoredEntry{std::move(entry)});
+}
+
+uint32_t entry_version(const kv::Op& put) {
+  const Result<Entry> entry = decode_entry(put.value);
+  return entry && entry->links ? kv::kClusterVersionTeams : 0;
+}
+
+void charge_entry(BytesView /*key*/, BytesView row, std::vector<kv::Charge>& charges) {
+  const Entry entry = decode_entry(row).value_or(Entry{});
+  const auto add = [&](std::vector<Bytes> names, uint64_t bytes, uint64_t objects) {
+    charges.push_back({std::move(names), kv::UseKind::blobs, bytes, objects, kv::Refusal::at_limit});
+  };
+  std::vector<Bytes> names;
+  for (const Pin& pin : entry.pins) {
+    names.push_back(pin.name);
+    add({pin.name}, pin.name.size() + kv::kRowOverheadBytes, 0);
+  }
+  add(names, kOverheadBytes + entry.layout().index_bytes(), 1);
+  // Another team's put of a linked blob must not depend on the quotas of those who linked it.
+  // The member that receives the bytes has checked the quotas of their pin.
+  const kv::Refusal refusal = entry.location.empty() ? kv::Refusal::at_limit : kv::Refusal::never;
+  if (entry.replicas > 0) charges.push_back({std::move(names), kv::UseKind::blobs, entry.size, 0, refusal});
 }
 
 rt::Task<Result<kv::RangeReply>> Catalog::range(rt::Cx& cx, kv::RangeRequest request, From from) {
@@ -78,7 +113,7 @@ rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edi
     }
     ASPEN_CO_TRY(const bool keep, edit(entry));
     if (keep) {
-      change.then.push_back({.key = key, .value = codec::encode(entry), .nested = {}});
+      change.then.push_back({.key = key, .value = encode_entry(entry), .nested = {}});
     } else {
       change.then = {{.kind = kv::Op::Kind::erase, .key = key, .nested = {}},
                      {.kind = kv::Op::Kind::erase, .key = index_key(digest), .nested = {}}};

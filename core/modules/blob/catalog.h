@@ -15,6 +15,10 @@ namespace aspen::blob {
 
 Bytes entry_key(std::string_view digest);
 Result<Entry> decode_entry(BytesView row);
+Bytes encode_entry(Entry entry);
+// For the area's rule. A blob counts once, whatever its replicas, for each quota under which it has a pin.
+uint32_t entry_version(const kv::Op& put);
+void charge_entry(BytesView key, BytesView row, std::vector<kv::Charge>& charges);
 
 class Catalog {
  public:

@@ -1,6 +1,8 @@
+#include "core/kv_service/replica.h"
 #include "core/module/wiring.h"
 #include "core/modules/blob/archive.h"
 #include "core/modules/blob/blobs.h"
+#include "core/modules/blob/catalog.h"
 #include "core/modules/blob/pin_step.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/rpc/rpc.h"
@@ -10,8 +12,14 @@ namespace {
 
 constexpr module::AreaRule kAreas[] = {
     // Other clients ask a member (server.h).
-    {module::Area::blob, module::kOnlyAdmin, module::kOnlyAdmin,
-     module::every_put<module::OnFullDisk::rewritten>, nullptr, &kPinStep},
+    {module::Area::blob,
+     module::kOnlyAdmin,
+     module::kOnlyAdmin,
+     module::every_put<module::OnFullDisk::rewritten>,
+     nullptr,
+     &kPinStep,
+     {charge_entry, false},
+     entry_version},
     {module::Area::blob_index, module::kOnlyAdmin, module::kOnlyAdmin},
 };
 
@@ -36,7 +44,8 @@ constexpr module::Metric kMetrics[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   return Blobs::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
-                     wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes);
+                     wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes,
+                     [&node = wiring.node](BytesView name) { return node.replica()->quotas_over(name); });
 }
 
 }  // namespace

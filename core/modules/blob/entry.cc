@@ -6,7 +6,9 @@ namespace aspen::blob {
 
 using crypto::Permission;
 
-Result<> Entry::pin(const std::string& name, DurationNs ttl, WallNs now) {
+constexpr WallNs kUnpinned = 1;  // as Pin::expires: over by any clock
+
+Result<> Entry::pin(const std::string& name, DurationNs ttl, WallNs now, const Pinner& pinner) {
   std::erase_if(pins, [now](const Pin& one) { return !one.live(now); });
   const WallNs expires = ttl == 0 ? 0 : now + ttl;
   if (const auto same = std::ranges::find(pins, name, &Pin::name); same != pins.end()) {
@@ -17,12 +19,53 @@ Result<> Entry::pin(const std::string& name, DurationNs ttl, WallNs now) {
     return fail(Code::LIMIT_EXCEEDED, "blob {} has {} pins, which is the limit; remove one or share a name",
                 digest, pins.size());
   }
+  const size_t held =
+      std::ranges::count_if(pins, [&](const Pin& one) { return under_any(pinner.prefixes, one.name); });
+  ASPEN_CHECK(
+      check_share(pinner.share, {held, pins.size(), kPinsMax}, "this blob's pins", Code::LIMIT_EXCEEDED));
   pins.insert(std::ranges::upper_bound(pins, name, {}, &Pin::name), {name, expires});
   return {};
 }
 
 void Entry::unpin(const std::string& name, WallNs now) {
-  if (std::erase_if(pins, [&name](const Pin& one) { return one.name == name; }) > 0) released = now;
+  const auto same = std::ranges::find(pins, name, &Pin::name);
+  if (same == pins.end() || same->expires == kUnpinned) return;
+  released = now;
+  same->expires = kUnpinned;
+  if (pinned(now)) pins.erase(same);
+}
+
+Result<> Entry::link(Link link, const Pinner& pinner) {
+  std::vector<Link> all = links.value_or(std::vector<Link>());
+  if (!links && !location.empty()) all.push_back({"", location});
+  const auto serves = [this](const Link& one, const auto& is_wanted) {
+    return std::ranges::any_of(
+        pins, [&](const Pin& pin) { return pin.name.starts_with(one.prefix) && is_wanted(pin); });
+  };
+  // One for all names is also replaced by the only team that it serves.
+  std::erase_if(all, [&](const Link& one) {
+    return one.prefix == link.prefix || !serves(one, [&](const Pin& pin) {
+             return !one.prefix.empty() || !pin.name.starts_with(link.prefix);
+           });
+  });
+  const size_t held =
+      std::ranges::count_if(all, [&](const Link& one) { return under_any(pinner.prefixes, one.prefix); });
+  if (all.size() >= kLinksMax)
+    return fail(Code::LIMIT_EXCEEDED, "blob {} is linked for {} prefixes, which is the limit; put it instead",
+                digest, all.size());
+  ASPEN_CHECK(
+      check_share(pinner.share, {held, all.size(), kLinksMax}, "this blob's links", Code::LIMIT_EXCEEDED));
+  all.push_back(std::move(link));
+  location = all.front().location;
+  links = std::move(all);
+  return {};
+}
+
+std::vector<std::string> Entry::locations() const {
+  std::vector<std::string> all;
+  if (!links && !location.empty()) all.push_back(location);
+  for (const Link& one : links.value_or(std::vector<Link>())) all.push_back(one.location);
+  return all;
 }
 
 bool Entry::collectable(WallNs now, DurationNs grace) const {
@@ -42,10 +85,25 @@ Result<> Entry::authorize_read(const crypto::Membership& who, WallNs now) const 
 }
 
 void Entry::hide_pins(const crypto::Membership& who, WallNs now) {
-  std::erase_if(pins, [&](const Pin& one) {
-    return !one.live(now) || !(reads_all_blobs(who) || who.allows(Permission::blob_read, one.name) ||
-                               who.allows(Permission::blob_write, one.name));
+  std::erase_if(pins, [now](const Pin& one) { return !one.live(now); });
+  const size_t hidden = std::erase_if(pins, [&](const Pin& one) {
+    return !reads_all_blobs(who) && !who.allows(Permission::blob_read, one.name) &&
+           !who.allows(Permission::blob_write, one.name);
   });
+  if (location.empty()) return;
+  if (!links) links = std::vector{Link{"", location}};
+  const auto callable = [&](const Link& one) {
+    return who.allows(Permission::call, BytesView(one.location).substr(0, one.location.find(':')));
+  };
+  std::erase_if(*links, [&](const Link& one) {
+    if (reads_all_blobs(who) || ASPEN_MUTANT("blob-link-serves-all")) return false;
+    if (one.prefix.empty()) return hidden > 0 && !callable(one);
+    return std::ranges::none_of(pins, [&](const Pin& pin) { return pin.name.starts_with(one.prefix); }) &&
+           !callable(one);
+  });
+  std::ranges::sort(*links, {},
+                    [&](const Link& one) { return std::pair(!callable(one), -std::ssize(one.prefix)); });
+  location = links->empty() ? "" : links->front().location;
 }
 
 // An administrator's backups contain all blobs.
@@ -60,6 +118,13 @@ Result<std::string> authorize_pin(const crypto::Membership& who, std::string nam
   ASPEN_CHECK(who.require(Permission::blob_write, name));
   if (ttl <= kTtlMax) return name;
   return fail(Code::LIMIT_EXCEEDED, "a pin's ttl is at most 100 years; leave it out for a permanent pin");
+}
+
+Result<std::string> authorize_unpin(const crypto::Membership& who, std::string name) {
+  if (name.empty() && who.require_some(Permission::blob_write)) return authorize_pin(who, {}, 0);
+  return authorize_pin(
+      who.allows(Permission::admin, "") ? crypto::Membership{.roles = crypto::kRolesAll} : who,
+      std::move(name), 0);
 }
 
 std::unexpected<Error> no_such_blob(const std::string& digest) {

@@ -21,6 +21,32 @@ struct Pin {
   }
 };
 
+// Where a team keeps the blob's bytes outside the cluster.
+struct Link {
+  std::string
+      prefix;  // the blob-write prefix of the ticket that linked it; the link serves the pins under it
+  std::string location;
+
+  static void fields(auto& self, auto& field) {
+    field("prefix", self.prefix, {.max = module::kNameBytesMax});
+    field("location", self.location, {.max = kLocationBytesMax, .text = true});
+  }
+};
+
+// Whose share of a blob's pins and links a new one counts against.
+struct Pinner {
+  Share share = kMembersShare;
+  std::vector<Bytes> prefixes = {};
+
+  static Pinner of(const crypto::Membership& who) {
+    return {who.share, who.share_prefixes(crypto::Permission::blob_write)};
+  }
+  static void fields(auto& self, auto& field) {
+    field("share", self.share);
+    field("prefixes", self.prefixes, {.count = crypto::kAllowEntriesMax});
+  }
+};
+
 struct Entry {
   static constexpr uint64_t kKind = 1;
   std::string digest;
@@ -29,8 +55,10 @@ struct Entry {
   uint32_t replicas = 0;  // 0 for a blob that is only in outside storage
   std::set<NodeId> holders = {};
   std::vector<Pin> pins = {};
-  WallNs released = 0;  // when the last pin that is no longer listed ended
-  std::string location = {};
+  WallNs released = 0;        // when the last pin that is no longer listed ended
+  std::string location = {};  // with `links`, that of the first
+  codec::Added<std::vector<Link>> links =
+      {};  // not a field, because messages hold entries inline (catalog.cc)
 
   static void fields(auto& self, auto& field) {
     field("digest", self.digest, {.max = kDigestSize, .text = true});
@@ -45,20 +73,27 @@ struct Entry {
 
   Layout layout(Bytes index = {}) const { return {digest, size, chunk_bytes, std::move(index)}; }
   // An existing pin of that name is only ever extended. A `ttl` of 0 is for ever. Errors: LIMIT_EXCEEDED.
-  Result<> pin(const std::string& name, DurationNs ttl, WallNs now);
+  Result<> pin(const std::string& name, DurationNs ttl, WallNs now, const Pinner& pinner = {});
+  // The last pin stays listed, as expired, so that the blob counts against its quotas until it is collected.
   void unpin(const std::string& name, WallNs now);
+  // Replaces the link of the prefix. Errors: LIMIT_EXCEEDED.
+  Result<> link(Link link, const Pinner& pinner);
+  // In the order in which to try them.
+  std::vector<std::string> locations() const;
   bool pinned(WallNs now) const {
     return std::ranges::any_of(pins, [now](const Pin& one) { return one.live(now); });
   }
   bool collectable(WallNs now, DurationNs grace) const;
   Result<> authorize_read(const crypto::Membership& who, WallNs now) const;
-  // Removes the pins that have expired or that `who` may not see.
+  // Removes the pins that have expired or that `who` may not see, and the links of other teams.
   void hide_pins(const crypto::Membership& who, WallNs now);
 };
 
 bool reads_all_blobs(const crypto::Membership& who);
 // Checks the arguments of a pin, and gives an empty name its default.
 Result<std::string> authorize_pin(const crypto::Membership& who, std::string name, DurationNs ttl);
+// An administrator may remove any pin.
+Result<std::string> authorize_unpin(const crypto::Membership& who, std::string name);
 std::unexpected<Error> no_such_blob(const std::string& digest);
 
 }  // namespace aspen::blob

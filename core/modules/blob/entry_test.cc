@@ -46,6 +46,31 @@ TEST(BlobDigest, IsParsedStrictly) {
     EXPECT_EQ(parse_digest(bad).error().code, Code::INVALID_ARGUMENT);
 }
 
+TEST(BlobEntry, ALinkServesThePinsOfItsPrefix) {
+  Entry entry;
+  for (const std::string team : {"a/", "b/", "c/"}) ASSERT_TRUE(entry.pin(team + "x", 0, 1000));
+  for (const std::string team : {"a/", "b/", "a/"}) ASSERT_TRUE(entry.link({team, team + "disk:file"}, {}));
+  const auto seen_by = [&](const char* scope) {
+    Entry shown = entry;
+    shown.hide_pins({.roles = crypto::kRoleClient, .scope = scope}, 1000);
+    std::vector<std::string> all = shown.locations();
+    std::ranges::sort(all);
+    return all;
+  };
+  using Texts = std::vector<std::string>;
+  EXPECT_EQ(seen_by("b/"), Texts{"b/disk:file"});
+  EXPECT_EQ(seen_by("c/"), Texts{});
+  EXPECT_EQ(seen_by(""), (Texts{"a/disk:file", "b/disk:file"}));
+}
+
+TEST(BlobEntry, ATeamHasAShareOfThePins) {
+  Entry entry;
+  size_t taken = 0;
+  while (entry.pin(fmt::format("a/{}", taken), 0, 1000, {2, {"a/"}})) ++taken;
+  EXPECT_EQ(taken, 461U);
+  EXPECT_TRUE(entry.pin("b/x", 0, 1000, {4, {"b/"}}));
+}
+
 TEST(BlobEntry, APinIsOnlyExtended) {
   Entry entry;
   ASSERT_TRUE(entry.pin("a", 100, 1000));

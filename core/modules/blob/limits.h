@@ -14,9 +14,11 @@ inline constexpr uint64_t kBlobBytesMax = uint64_t{kChunkBytes} * kChunksMax;
 inline constexpr size_t kCallBytesMax = 256u << 20;  // of one put, get, write or read
 inline constexpr uint32_t kReplicasDefault = 3;
 inline constexpr uint32_t kReplicasMax = 7;
-inline constexpr size_t kHoldersMax = 16;    // including surplus copies
-inline constexpr size_t kPinsMax = 1024;     // of one blob
-inline constexpr size_t kPinStepsMax = 256;  // of one transaction; each rewrites a whole entry
+inline constexpr size_t kHoldersMax = 16;       // including surplus copies
+inline constexpr size_t kPinsMax = 1024;        // of one blob
+inline constexpr size_t kPinStepsMax = 256;     // of one transaction; each rewrites a whole entry
+inline constexpr size_t kLinksMax = 64;         // of one blob
+inline constexpr size_t kOverheadBytes = 4096;  // that a blob counts against quotas besides its size
 inline constexpr size_t kLocationBytesMax = 4096;
 inline constexpr size_t kFilesMax = 250'000;  // on one member
 inline constexpr size_t kPageEntriesMax = 256;
@@ -33,6 +35,7 @@ inline constexpr size_t kWindowChunks = 6;  // unacknowledged by a holder, or fe
 
 // Of one member. Further requests are refused, and retried.
 inline constexpr size_t kRequestsPerPeerMax = 128;
+inline constexpr size_t kRequestsMax = 1024;  // of clients
 inline constexpr size_t kUploadsMax = 256;
 inline constexpr size_t kSyncBytes = 32u << 20;  // written to a file between two syncs
 
@@ -45,6 +48,7 @@ inline constexpr DurationNs kLongAnswerTime = 86'400 * kSecond;  // for work on 
 inline constexpr DurationNs kRetryTime = 10 * kSecond;           // of a call without a deadline
 inline constexpr DurationNs kUploadIdleTime = 600 * kSecond;     // between two chunks of an upload
 inline constexpr DurationNs kRetryPause = 100 * kMillisecond;
+inline constexpr DurationNs kQuotaLagTime = 200 * kMillisecond;  // before a quota refuses an upload
 inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreachable member is asked last
 
 inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed member's copies are replaced

@@ -27,6 +27,7 @@ Result<> admit_pin_op(const crypto::Membership& who, kv::Op& op) {
   ASPEN_TRY(PinStep step, to_pin_step(op));
   ASPEN_TRY(step.pin, authorize_pin(who, step.pin, step.ttl));
   step.readable = reads_all_blobs(who) ? std::vector{Bytes()} : who.prefixes(crypto::Permission::blob_read);
+  step.pinner = Pinner::of(who);
   op.value = codec::encode(step);
   return {};
 }
@@ -49,14 +50,15 @@ Result<Bytes> run_pin_op(kv::StepContext& context, const kv::Op& op) {
   if (step.remove) {
     entry.unpin(step.pin, context.now);
   } else if (may_pin(entry, step, context.now)) {
-    if (!ASPEN_MUTANT("blob-batch-pins-nothing")) ASPEN_CHECK(entry.pin(step.pin, step.ttl, context.now));
+    if (!ASPEN_MUTANT("blob-batch-pins-nothing"))
+      ASPEN_CHECK(entry.pin(step.pin, step.ttl, context.now, step.pinner));
   } else {
     return fail(
         Code::PERMISSION_DENIED,
         "blob {} has no pin that the ticket may read; put it with this pin, or use a ticket with blob-read",
         entry.digest);
   }
-  ASPEN_CHECK(context.revision.put(op.key, *std::move(found), codec::encode(entry), 0));
+  ASPEN_CHECK(context.revision.put(op.key, *std::move(found), encode_entry(entry), 0));
   return Bytes();
 }
 

@@ -22,12 +22,14 @@ struct PinStep {
   // The caller's blob-read prefixes, set by the leader. The right to pin depends on the blob's other pins,
   // which are known only when the step is applied.
   std::vector<Bytes> readable = {};
+  Pinner pinner = {};  // likewise
 
   static void fields(auto& self, auto& field) {
     field("pin", self.pin, {.max = module::kNameBytesMax, .text = true});
     field("ttl", self.ttl);
     field("remove", self.remove);
     field("readable", self.readable, {.count = crypto::kAllowEntriesMax});
+    field("pinner", self.pinner);
   }
 };
 

@@ -6,6 +6,9 @@
 
 namespace aspen::blob {
 
+// The version of the subprotocol from which Found may have `links`.
+inline constexpr uint32_t kLinksVersion = 2;
+
 // Answered by Found.
 struct Lookup {
   static constexpr uint64_t kKind = 1;
@@ -128,6 +131,7 @@ struct Found {
   static void fields(auto& self, auto& field) {
     field("entry", self.entry);
     field("index", self.index, {.max = kChunksMax * kHashBytes});
+    field("links", self.entry.links, {.count = kLinksMax});
   }
 };
 

@@ -66,12 +66,13 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
     may_pass |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }
-  if (!entry->location.empty()) {
-    Result<Bytes> bytes =
-        co_await read_outside(cx, parts.rpc, entry->location, request.offset, request.length);
+  const std::vector<std::string> locations = entry->locations();
+  for (const std::string& location : locations) {
+    Result<Bytes> bytes = co_await read_outside(cx, parts.rpc, location, request.offset, request.length);
     Result<Chunk> chunk =
         co_await verify_chunk(cx, parts, *layout, number, std::move(bytes), "outside storage");
-    if (chunk || (reasons.empty() && chunk.error().code != Code::CORRUPT)) co_return chunk;
+    if (chunk || (reasons.empty() && locations.size() == 1 && chunk.error().code != Code::CORRUPT))
+      co_return chunk;
     may_pass |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }

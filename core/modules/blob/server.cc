@@ -14,11 +14,9 @@ Result<> authorize_some_read(const crypto::Membership& who) {
 
 void Server::accept(net::Stream& stream) {
   const net::Connection& connection = stream.connection();
-  std::erase_if(requests_, [](const auto& one) { return one.second.expired(); });
-  if (requests_.count(connection.peer()) >= kRequestsPerPeerMax)
-    return stream.reset(Code::OVERLOADED, "too many blob requests");
-  const Call call{Pipe::of(stream, kPipeLimits), connection.membership()};
-  requests_.emplace(connection.peer(), call.pipe);
+  const Result<std::shared_ptr<Pipe>> pipe = admission_.accept(stream);
+  if (!pipe) return stream.reset(pipe.error().code, pipe.error().message);
+  const Call call{*pipe, connection.membership(), stream.version() >= kLinksVersion};
   parts_.context.background.spawn("blob request", [this, call](rt::Cx& cx) { return serve(cx, call); });
 }
 
@@ -43,6 +41,7 @@ rt::Task<Result<>> Server::dispatch(rt::Cx& cx, const Call& call) {
 
 Entry Server::shown(const Call& call, Entry entry) {
   entry.hide_pins(call.who, parts_.wall_now());
+  if (!call.takes_links || (entry.links && entry.links->size() < 2)) entry.links.reset();
   const std::vector<NodeId> members = parts_.members.all();
   std::erase_if(entry.holders, [&](const NodeId& node) { return std::ranges::count(members, node) == 0; });
   return entry;
@@ -81,27 +80,34 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Read& requ
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Upload& request) {
   ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
-  if (uploads_ >= kUploadsMax) co_return fail(Code::OVERLOADED, "the member is receiving {} blobs", uploads_);
+  ASPEN_CO_TRY(const auto upload, admission_.begin_upload(call.who, pin));
   if (request.majority <= std::min<size_t>(request.replicas, parts_.members.all().size()) / 2)
     co_return fail(Code::UNAVAILABLE, "the sender does not know all members yet");
   // With two members, a put needs both.
   if (request.majority < parts_.members.all().size()) ASPEN_CO_CHECK(keeper_.check_staying());
   const size_t sole = request.majority == 1 ? 1 : 0;
   keeper_.sole_uploads += sole;
-  ++uploads_;
   const Result<> received =
-      co_await receive(cx, call, {request.replicas, request.majority, pin, request.ttl});
-  --uploads_;
+      co_await receive(cx, call, {request.replicas, request.majority, pin, request.ttl}, *upload);
   keeper_.sole_uploads -= sole;
   co_return received;
 }
 
-rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request) {
+rt::Task<Result<>> Server::make_room(rt::Cx& cx, const Call& call, const std::string& pin) {
+  if (admission_.check_quotas(pin)) co_return Result<>();
+  ASPEN_CO_CHECK(co_await collect(cx, call, 0, true));
+  // This member's replica may lack a deletion that the caller has just made.
+  for (const TimeNs until = cx.after(kQuotaLagTime); !admission_.check_quotas(pin) && cx.now() < until;)
+    ASPEN_CO_CHECK(co_await cx.sleep(kQuotaLagTime / 10));
+  co_return admission_.check_quotas(pin);
+}
+
+rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request, Admission::Upload& upload) {
   Files& files = parts_.files;
   ASPEN_CO_CHECK(co_await files.load(cx));
   ASPEN_CO_CHECK(files.check_space(1));
   Files::Draft draft(files, parts_.chunk_bytes);
-  for (;;) {
+  for (size_t excused_chunks = 0;;) {
     call.pipe->send(codec::encode(Done{}));
     const TimeNs until = cx.after(upload_idle_);
     Result<Bytes> frame = co_await call.pipe->next(cx, upload_idle_);
@@ -111,10 +117,23 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request)
                      upload_idle_ / kSecond);
     }
     ASPEN_CO_TRY(const Bytes chunk, std::move(frame));
+    upload.bytes +=
+        chunk.empty() ? kOverheadBytes + request.pin.size() + kv::kRowOverheadBytes : chunk.size();
     if (chunk.empty()) break;
+    // The blob may be stored already, also by a holder that is up to a window ahead. Only its end tells.
+    const bool excused = !admission_.check_quotas(request.pin) && ++excused_chunks <= kWindowChunks &&
+                         admission_.is_only_excess(upload);
+    if (!excused) ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
     ASPEN_CO_CHECK(co_await draft.append(cx, chunk));
   }
   const Layout layout = draft.finish();
+  if (!admission_.check_quotas(request.pin)) {
+    // Also when another holder of this put has added the pin.
+    ASPEN_CO_TRY(const std::optional<Entry> known,
+                 co_await parts_.catalog.find(cx, layout.digest, Catalog::From::quorum));
+    if (!known || known->replicas == 0 || std::ranges::count(known->pins, request.pin, &Pin::name) == 0)
+      ASPEN_CO_CHECK(co_await make_room(cx, call, request.pin));
+  }
   const WallNs received = parts_.wall_now();
   const auto add = [&](Entry& entry) -> Result<bool> {
     // A put returns without its slowest holders, whose pin would then undo a later unpin.
@@ -123,14 +142,16 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request)
       return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
     ASPEN_CHECK(keeper_.enlist(entry));
-    ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now()));
+    ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await files.lock(cx, layout.digest));
   if (request.majority > 1) keeper_.trust_others(layout.digest);
   ASPEN_CO_CHECK(co_await draft.install(cx, layout));
+  upload.bytes = 0;  // the store counts them now
   Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
-  keeper_.review(layout.digest, kStragglerTime);  // by then the other holders are listed, or are missing
+  // By then the other holders are listed, or are missing. The file of a refused blob goes at once.
+  keeper_.review(layout.digest, !entry && entry.error().code == Code::QUOTA_EXCEEDED ? 0 : kStragglerTime);
   if (!entry) co_return forward_error(std::move(entry));
   call.pipe->send(codec::encode(Found{shown(call, *std::move(entry))}));
   co_return Result<>();
@@ -153,7 +174,8 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ListBlobs&
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& request) {
-  ASPEN_CO_TRY(const std::string pin, authorize_pin(call.who, request.pin, request.ttl));
+  ASPEN_CO_TRY(const std::string pin, request.remove ? authorize_unpin(call.who, request.pin)
+                                                     : authorize_pin(call.who, request.pin, request.ttl));
   bool visible = false;
   const auto change = [&](Entry& entry) -> Result<bool> {
     visible = entry.authorize_read(call.who, parts_.wall_now()) ||
@@ -171,7 +193,7 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
                       std::ranges::any_of(parts_.context.peers.members(), holds);
     if (!held && entry.location.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
-    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
+    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
     return true;
   };
   ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, request.digest, change));
@@ -180,20 +202,29 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Collect& request) {
-  ASPEN_CO_CHECK(call.who.require(crypto::Permission::blob_write, ""));
+  const bool all =
+      call.who.allows(crypto::Permission::blob_write, "") || call.who.allows(crypto::Permission::admin, "");
+  if (!all) ASPEN_CO_CHECK(call.who.require_some(crypto::Permission::blob_write));
+  ASPEN_CO_TRY(const Freed freed, co_await collect(cx, call, request.grace, !all));
+  call.pipe->send(codec::encode(freed));
+  co_return Result<>();
+}
+
+rt::Task<Result<Freed>> Server::collect(rt::Cx& cx, const Call& call, DurationNs grace, bool only_own) {
+  const auto own = [&](const Pin& one) { return call.who.allows(crypto::Permission::blob_write, one.name); };
   Freed freed;
   Page page;
   do {
     ASPEN_CO_TRY(page, co_await parts_.catalog.page(cx, page.next, Catalog::From::quorum));
     for (const Entry& entry : page.entries) {
-      if (!entry.collectable(parts_.wall_now(), request.grace)) continue;
-      ASPEN_CO_TRY(const bool erased, co_await keeper_.collect(cx, entry.digest, request.grace));
+      if (!entry.collectable(parts_.wall_now(), grace)) continue;
+      if (only_own && (entry.pins.empty() || !std::ranges::all_of(entry.pins, own))) continue;
+      ASPEN_CO_TRY(const bool erased, co_await keeper_.collect(cx, entry.digest, grace));
       freed.blobs += erased;
       freed.bytes += erased ? entry.size : 0;
     }
   } while (!page.next.empty());
-  call.pipe->send(codec::encode(freed));
-  co_return Result<>();
+  co_return freed;
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutside& request) {
@@ -201,17 +232,28 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutsid
   ASPEN_CO_TRY(const std::string store, store_of(request.location));
   ASPEN_CO_CHECK(module::authorize(call.who, module::Action::call, store));
   ASPEN_CO_TRY(const Layout layout, co_await index_outside(cx, parts_, request.location));
+  const std::vector<Bytes> prefixes = call.who.prefixes(crypto::Permission::blob_write);
+  const Bytes& prefix =
+      *std::ranges::find_if(prefixes, [&](const Bytes& one) { return pin.starts_with(one); });
+  bool upgraded = true;
   const auto add = [&](Entry& entry) -> Result<bool> {
-    // Moving a blob that others have pinned would let the caller take it from them.
+    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
+    if (upgraded) {
+      ASPEN_CHECK(entry.link({prefix, request.location}, Pinner::of(call.who)));
+      return true;
+    }
+    // There is one location, and moving it would let the caller take the blob from those who have pinned it.
     const auto own = [&](const Pin& one) {
       return call.who.allows(crypto::Permission::blob_write, one.name);
     };
     if (entry.location.empty() || std::ranges::all_of(entry.pins, own)) entry.location = request.location;
-    ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now()));
     return true;
   };
-  ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, layout.digest, add, &layout));
-  call.pipe->send(codec::encode(Found{shown(call, entry)}));
+  Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
+  upgraded = entry || entry.error().code != Code::UNSUPPORTED;
+  if (!upgraded) entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
+  if (!entry) co_return forward_error(std::move(entry));
+  call.pipe->send(codec::encode(Found{shown(call, *std::move(entry))}));
   co_return Result<>();
 }
 

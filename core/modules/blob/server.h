@@ -3,13 +3,15 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/modules/blob/admission.h"
 #include "core/modules/blob/keeper.h"
 
 namespace aspen::blob {
 
 class Server {
  public:
-  Server(Parts& parts, Keeper& keeper) : parts_(parts), keeper_(keeper) {}
+  Server(Parts& parts, Keeper& keeper, QuotasOver quotas_over)
+      : parts_(parts), keeper_(keeper), admission_(parts, std::move(quotas_over)) {}
   void accept(net::Stream& stream);
   void set_upload_idle(DurationNs time) { upload_idle_ = time; }
 
@@ -17,6 +19,7 @@ class Server {
   struct Call {
     std::shared_ptr<Pipe> pipe;
     crypto::Membership who;
+    bool takes_links;
   };
   rt::Task<Result<>> serve(rt::Cx& cx, Call call);
   rt::Task<Result<>> dispatch(rt::Cx& cx, const Call& call);
@@ -28,16 +31,17 @@ class Server {
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Collect& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const LinkOutside& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Tend& request);
-  rt::Task<Result<>> receive(rt::Cx& cx, const Call& call, Upload request);
+  rt::Task<Result<>> receive(rt::Cx& cx, const Call& call, Upload request, Admission::Upload& upload);
+  // Errors: QUOTA_EXCEEDED, unless collecting the caller's unpinned blobs makes room.
+  rt::Task<Result<>> make_room(rt::Cx& cx, const Call& call, const std::string& pin);
+  rt::Task<Result<Freed>> collect(rt::Cx& cx, const Call& call, DurationNs grace, bool only_own);
   rt::Task<Result<Entry>> readable(rt::Cx& cx, const Call& call, std::string digest);
   // As the caller may see it, and without holders that have been removed from the cluster.
   Entry shown(const Call& call, Entry entry);
 
   Parts& parts_;
   Keeper& keeper_;
-  // A request counts until both its stream and its task have ended.
-  std::multimap<NodeId, std::weak_ptr<Pipe>> requests_;
-  size_t uploads_ = 0;
+  Admission admission_;
   DurationNs upload_idle_ = kUploadIdleTime;
 };
 

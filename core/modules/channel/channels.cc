@@ -17,6 +17,8 @@ class ChannelModule final : public Channels {
  public:
   ChannelModule(const module::Context& context, mesh::Mesh& mesh, Role role)
       : role_(role),
+        mesh_(mesh),
+        self_(context.identity.id()),
         policies_(context, mesh,
                   [this](bool changed) {
                     publisher_.on_policies_read(changed);
@@ -118,6 +120,25 @@ class ChannelModule final : public Channels {
   }
   void close_producer(uint64_t producer) override { publisher_.close_producer(producer); }
 
+  // Visibility is transitive. So for what this node publishes, and for a publisher whose record has not
+  // arrived, it is enough to compare with this node's subnet.
+  Result<> authorize_for(const crypto::Membership& who, const std::set<std::string>* tags,
+                         module::Action action, std::string_view name,
+                         const NodeId* publisher) const override {
+    const PolicyTable& table = policies_.table();
+    const Policy& policy = table.find(name);
+    if (tags == nullptr) return authorize_ticket(policy, who, action, name);
+    ASPEN_CHECK(authorize(policy, who, *tags, action, name));
+    const bool publishes = action == module::Action::publish;
+    if (!publishes && publisher == nullptr) return {};
+    const mesh::Peer* source = publishes ? nullptr : mesh_.peer(*publisher);
+    const std::set<std::string>& other = (source != nullptr ? source : mesh_.peer(self_))->record.tags;
+    if (publishes ? table.visible(policy, *tags, other) : table.visible(policy, other, *tags)) return {};
+    return fail(Code::PERMISSION_DENIED, "the policy for {:?} keeps messages on {:?} in another subnet",
+                policy.pattern, name);
+  }
+  rt::Task<Result<>> await_policies(rt::Cx& cx) override { return policies_.wait_until_current(cx); }
+
   rt::Task<Result<>> set_policy(rt::Cx& cx, std::string pattern, Policy policy) override {
     policy.pattern = std::move(pattern);
     return policies_.set(cx, std::move(policy));
@@ -153,6 +174,8 @@ class ChannelModule final : public Channels {
   }
 
   const Role role_;
+  const mesh::Mesh& mesh_;
+  const NodeId self_;
   PolicyStore policies_;
   Publisher publisher_;
   Subscriber subscriber_;

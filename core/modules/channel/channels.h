@@ -66,6 +66,14 @@ class Channels : public module::Module {
                                                                 uint32_t active_min) = 0;
   virtual void close_producer(uint64_t producer) = 0;
 
+  // For modules that use channels on behalf of another ticket: whether the policy lets `who` do the same
+  // from a node with `tags` (null: with any). A message is judged by the subnet of its `publisher`.
+  // Requires: await_policies() or subscribe() has completed. Errors: PERMISSION_DENIED.
+  virtual Result<> authorize_for(const crypto::Membership& who, const std::set<std::string>* tags,
+                                 module::Action action, std::string_view name,
+                                 const NodeId* publisher) const = 0;
+  virtual rt::Task<Result<>> await_policies(rt::Cx& cx) = 0;
+
   // These need the store's quorum. A change completes when it is in force on the nodes in reach.
   virtual rt::Task<Result<>> set_policy(rt::Cx& cx, std::string pattern, Policy policy) = 0;
   virtual rt::Task<Result<>> remove_policy(rt::Cx& cx, std::string pattern) = 0;

@@ -4,8 +4,18 @@
 namespace aspen::channel {
 namespace {
 
+std::optional<module::AuditEvent> audit_policy(const kv::Op& change) {
+  const Bytes pattern = change.key.substr(1);
+  if (pattern == " subnets") return module::AuditEvent{"subnet-rules-set", {}};
+  return module::AuditEvent{change.kind == kv::Op::Kind::put ? "channel-policy-set" : "channel-policy-remove",
+                            pattern};
+}
+
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::channel_policy, module::kAnyTicket, module::kOnlyAdmin},
+    {.area = module::Area::channel_policy,
+     .read = module::kAnyTicket,
+     .write = module::kOnlyAdmin,
+     .audit = audit_policy},
 };
 
 constexpr module::Metric kMetrics[] = {

@@ -22,7 +22,7 @@ rt::Task<Result<>> Keeper::collect(rt::Cx& cx) {
       const mesh::Peer* publisher = mesh_.peer(message.publisher);
       if (publisher != nullptr && authorize(policies_.table().find(message.channel), publisher->membership,
                                             publisher->record.tags, module::Action::publish, message.channel))
-        retained_.add(std::move(message));
+        retained_.add(std::move(message), publisher->membership.share);
     }
     storing_ = false;
   }
@@ -37,7 +37,11 @@ Result<> Keeper::accept(net::Stream& stream, HistoryRequest request) {
   std::erase_if(calls_, [](const auto& one) { return one.second.expired(); });
   if (calls_.size() >= kHistoryCallsMax || calls_.count(connection.peer()) >= kHistoryCallsPerNodeMax)
     return fail(Code::OVERLOADED, "too many requests for retained messages");
-  auto call = std::make_shared<Call>(&stream, std::move(request));
+  const Share share = connection.membership().share;
+  ShareUse use{.used = calls_.size(), .capacity = kHistoryCallsMax};
+  for (const auto& [node, other] : calls_) use.held += other.lock()->share == share ? 1 : 0;
+  ASPEN_CHECK(check_share(share, use, "requests for retained messages"));
+  auto call = std::make_shared<Call>(&stream, std::move(request), share);
   calls_.emplace(connection.peer(), call);
   stream.on_close([call](const Error&) { call->stream = nullptr; });
   context_.background.spawn("serve retained", [this, call](rt::Cx& cx) { return answer(cx, call); });
@@ -49,7 +53,8 @@ rt::Task<Result<>> Keeper::answer(rt::Cx& cx, std::shared_ptr<Call> call) {
   if (const Result<> caught_up = co_await rt::timeout(cx, kFreezeTime, catch_up); !caught_up)
     log(LogLevel::debug, "retained messages may be incomplete: {}", caught_up.error().to_string());
   ASPEN_CO_CHECK(co_await policies_.wait_until_current(cx));
-  while (storing_) ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
+  while (storing_ || (call->stream != nullptr && call->stream->connection().short_of_buffers()))
+    ASPEN_CO_CHECK(co_await cx.sleep(kMillisecond));
   if (call->stream == nullptr) co_return Result<>();
   const mesh::Peer* peer = mesh_.peer(call->stream->connection().peer());
   const mesh::Capabilities none;

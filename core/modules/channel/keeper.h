@@ -32,6 +32,7 @@ class Keeper {
   struct Call {
     net::Stream* stream;  // null once it has closed
     HistoryRequest request;
+    Share share;
   };
 
   rt::Task<Result<>> collect(rt::Cx& cx);

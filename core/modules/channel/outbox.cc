@@ -368,7 +368,7 @@ void Outbox::apply(Feed& feed, const Receipt& receipt) {
     feed.unhandled_bytes -= feed.unhandled.front().payload->cost();
     feed.unhandled.pop_front();
   }
-  feed.credit = receipt.credit;
+  feed.credit = std::min(receipt.credit, feed.terms.window);
   feed.slots = receipt.slots;
   feed.frozen = receipt.state == ReaderState::frozen;
   feed.blocked_since = kNever;

@@ -27,6 +27,13 @@ bool has_permission(const crypto::Membership& who, const std::string& permission
          });
 }
 
+std::unexpected<Error> policy_denial(const Policy& policy, module::Action action, std::string_view name,
+                                     std::string_view needed) {
+  return fail(Code::PERMISSION_DENIED, "cannot {} {}: the policy for {} requires {}",
+              action == module::Action::publish ? "publish on" : "subscribe to",
+              quoted(name, module::kNameBytesMax), quoted(policy.pattern, module::kNameBytesMax), needed);
+}
+
 // 0 is no limit.
 uint32_t tighter_limit(uint32_t a, uint32_t b) {
   return a == 0 || b == 0 ? a + b : std::min(a, b);
@@ -91,18 +98,20 @@ bool satisfies(const std::set<std::string>& tags, const TagCondition& condition)
   });
 }
 
+Result<> authorize_ticket(const Policy& policy, const crypto::Membership& who, module::Action action,
+                          std::string_view name) {
+  ASPEN_CHECK(module::authorize(who, action, name));
+  const std::string& permission =
+      action == module::Action::publish ? policy.publish_permission : policy.subscribe_permission;
+  if (permission.empty() || has_permission(who, permission, name)) return {};
+  return policy_denial(policy, action, name, "a ticket with the permission " + permission);
+}
+
 Result<> authorize(const Policy& policy, const crypto::Membership& who, Profile profile,
                    module::Action action, std::string_view name) {
-  ASPEN_CHECK(module::authorize(who, action, name));
+  ASPEN_CHECK(authorize_ticket(policy, who, action, name));
   const bool publishes = action == module::Action::publish;
-  auto deny = [&](std::string_view needed) {
-    return fail(Code::PERMISSION_DENIED, "cannot {} {}: the policy for {} requires {}",
-                publishes ? "publish on" : "subscribe to", quoted(name, module::kNameBytesMax),
-                quoted(policy.pattern, module::kNameBytesMax), needed);
-  };
-  const std::string& permission = publishes ? policy.publish_permission : policy.subscribe_permission;
-  if (!permission.empty() && !has_permission(who, permission, name))
-    return deny("a ticket with the permission " + permission);
+  auto deny = [&](std::string_view needed) { return policy_denial(policy, action, name, needed); };
   const TagCondition& condition = publishes ? policy.publish_tags : policy.subscribe_tags;
   if (!satisfies(profile.tags, condition))
     return deny(fmt::format("a node with the tags {}", fmt::join(condition, ", ")));

@@ -29,6 +29,10 @@ struct Profile {
 Result<> authorize(const Policy& policy, const crypto::Membership& who, Profile profile,
                    module::Action action, std::string_view name);
 
+// The part of that which does not depend on the node.
+Result<> authorize_ticket(const Policy& policy, const crypto::Membership& who, module::Action action,
+                          std::string_view name);
+
 // Combines a subscriber's options with the policy. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
 Result<Terms> make_terms(const Policy& policy, const SubscribeOptions& options);
 

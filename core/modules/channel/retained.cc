@@ -11,33 +11,35 @@ size_t retained_cost(const Message& message) {
 
 }  // namespace
 
-void Retained::add(Message message) {
+void Retained::add(Message message, Share share) {
   const Policy& policy = policies_.find(message.channel);
   if (policy.retain == 0) return;
   Pool& pool = pools_[policy.pattern];
   std::list<uint64_t>& channel = channels_[message.channel];
   channel.push_back(++arrivals_);
-  pool.arrivals.insert(arrivals_);
-  pool.bytes += retained_cost(message);
+  pool.arrivals.emplace(share, arrivals_);
+  pool.bytes.add(share, retained_cost(message));
   message.stamp.reset();
-  messages_.emplace(arrivals_, std::move(message));
+  messages_.emplace(arrivals_, Kept{std::move(message), share});
   if (channel.size() > policy.retain) evict(pool, channel.front());
-  while (pool.bytes > kRetainedBytesMax) evict(pool, *pool.arrivals.begin());
+  while (pool.bytes.total() > kRetainedBytesMax)
+    evict(pool, pool.arrivals.lower_bound({pool.bytes.largest(), 0})->second);
 }
 
 void Retained::evict(Pool& pool, uint64_t arrival) {
   const auto evicted = messages_.extract(arrival);
-  pool.arrivals.erase(arrival);
-  pool.bytes -= retained_cost(evicted.mapped());
-  const auto channel = channels_.find(evicted.mapped().channel);
-  channel->second.pop_front();
+  const auto& [message, share] = evicted.mapped();
+  pool.arrivals.erase({share, arrival});
+  pool.bytes.remove(share, retained_cost(message));
+  const auto channel = channels_.find(message.channel);
+  channel->second.erase(std::ranges::find(channel->second, arrival));
   if (channel->second.empty()) channels_.erase(channel);
 }
 
 void Retained::on_policies_changed() {
   channels_.clear();
   pools_.clear();
-  for (auto& [arrival, message] : std::exchange(messages_, {})) add(std::move(message));
+  for (auto& [arrival, kept] : std::exchange(messages_, {})) add(std::move(kept.message), kept.share);
 }
 
 std::vector<Message> Retained::find(std::string_view pattern,
@@ -53,7 +55,7 @@ std::vector<Message> Retained::find(std::string_view pattern,
   std::vector<Message> found;
   size_t bytes = 0;
   for (const uint64_t arrival : arrivals) {
-    const Message& message = messages_.at(arrival);
+    const Message& message = messages_.at(arrival).message;
     bytes += retained_cost(message);
     if (bytes > kRetainedBytesMax) break;
     found.push_back(message);

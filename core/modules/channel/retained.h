@@ -1,12 +1,14 @@
 // The last messages of each channel whose policy retains some. Sans-I/O.
 //
-// Invariants: the channels of one policy hold at most kRetainedBytesMax together; the oldest go first.
+// Invariants: the channels of one policy hold at most kRetainedBytesMax together; the ticket that holds
+// most loses its oldest.
 // Thread safety: none.
 #pragma once
 
 #include <functional>
 #include <list>
 
+#include "core/base/share.h"
 #include "core/modules/channel/policy.h"
 
 namespace aspen::channel {
@@ -15,7 +17,7 @@ class Retained {
  public:
   explicit Retained(const PolicyTable& policies) : policies_(policies) {}
 
-  void add(Message message);
+  void add(Message message, Share share = kMembersShare);
   void on_policies_changed();
   // The newest kRetainedBytesMax of the allowed channels that match, oldest first.
   std::vector<Message> find(std::string_view pattern,
@@ -24,15 +26,18 @@ class Retained {
 
  private:
   struct Pool {
-    std::set<uint64_t> arrivals;
-    size_t bytes = 0;
+    std::set<std::pair<Share, uint64_t>> arrivals;
+    ShareCounts bytes;
+  };
+  struct Kept {
+    Message message;
+    Share share;
   };
 
-  // Requires: it is the oldest of its channel.
   void evict(Pool& pool, uint64_t arrival);
 
   const PolicyTable& policies_;
-  std::map<uint64_t, Message> messages_;  // by arrival
+  std::map<uint64_t, Kept> messages_;  // by arrival
   std::map<std::string, std::list<uint64_t>, std::less<>> channels_;
   std::map<std::string, Pool> pools_;  // by policy
   uint64_t arrivals_ = 0;

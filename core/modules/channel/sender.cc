@@ -22,6 +22,10 @@ void Sender::pump() {
   if (accepted_ && stream_->buffered() < buffered_) outbox->note_progress(now);
   if (accepted_ && outbox->has_lossy()) send_lossy(*outbox);
   while (stream_ != nullptr && outbox->has_unsent() && stream_->buffered() < kStreamBytes) {
+    if (stream_->connection().short_of_buffers()) {
+      if (stream_->buffered() == 0) outbox->note_progress(now);  // the delay is not this subscriber's
+      break;
+    }
     send(outbox->take_frame());
   }
   if (stream_ == nullptr) {
@@ -37,7 +41,8 @@ void Sender::pump() {
 
 void Sender::send_lossy(Outbox& outbox) {
   net::Connection& connection = stream_->connection();
-  const size_t free_space = kStreamBytes - std::min(kStreamBytes, stream_->buffered());
+  const size_t free_space =
+      connection.short_of_buffers() ? 0 : kStreamBytes - std::min(kStreamBytes, stream_->buffered());
   bool congested = false;  // the subscriber counts the datagrams that are skipped then
   for (auto& frame : outbox.take_lossy(connection.datagram_bytes_max(module::kChannel), free_space,
                                        context_.executor.now())) {

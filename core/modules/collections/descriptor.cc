@@ -32,8 +32,18 @@ module::Made make_collections_module(const module::Wiring& wiring) {
   return std::make_unique<Collections>(wiring.context, wiring.get<coord::Client>());
 }
 
+std::optional<Bytes> outline_endpoint(BytesView /*key*/, BytesView value) {
+  Result<Listing> listing = codec::decode<Listing>(value, "endpoint");
+  if (!listing) return std::nullopt;
+  listing->endpoint.metadata.clear();
+  return codec::encode(*listing);
+}
+
 constexpr module::AreaRule kRegistryAreas[] = {
-    {module::Area::registry, module::by_name(crypto::Permission::coordinate), module::kOnlyLeader},
+    {.area = module::Area::registry,
+     .read = module::by_name(crypto::Permission::coordinate),
+     .write = module::kOnlyLeader,
+     .outline = outline_endpoint},
 };
 
 constexpr coord::StepKind kRegistrySteps[] = {

@@ -147,9 +147,12 @@ rt::Task<Result<>> Registry::remove(rt::Cx& cx, std::string service, std::string
 rt::Task<Result<std::shared_ptr<Registry::Selection>>> Registry::select(rt::Cx& cx, Services services,
                                                                         FeedOptions options) {
   const auto& [service, prefix] = services;
-  ASPEN_CO_CHECK(prefix && service.empty()
-                     ? context_.identity.membership.require(crypto::Permission::coordinate, {})
-                     : client_.check(coord::Kind::registry, service));
+  const crypto::Membership& own = context_.identity.membership;
+  if (!prefix || !service.empty()) {
+    ASPEN_CO_CHECK(client_.check_or_admin(coord::Kind::registry, service));
+  } else if (!own.allows(crypto::Permission::admin, {})) {
+    ASPEN_CO_CHECK(own.require(crypto::Permission::coordinate, {}));
+  }
   auto feed = std::make_shared<Selection>(
       *context_.store, prefix ? module::system_key(module::Area::registry, service) : endpoint_key(service),
       options);

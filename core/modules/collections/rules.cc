@@ -199,8 +199,20 @@ bool write_adds_data(const coord::Step& step) {
   return !write || write->action == Action::put || !write->values.empty();
 }
 
+bool is_clear(const coord::Step& step) {
+  const Result<Write> write = codec::decode<Write>(step.body, "collection write");
+  return write && write->action == Action::clear;
+}
+
+Result<bool> erase_collection(coord::Object& object) {
+  ASPEN_TRY(const Outcome outcome,
+            Editor(object, collection_kind(object.kind())).apply({.action = Action::clear}));
+  return outcome.size == 0;
+}
+
 }  // namespace
 
-const coord::Rules kCollectionRules{.apply = apply_write, .adds_data = write_adds_data};
+const coord::Rules kCollectionRules{
+    .apply = apply_write, .adds_data = write_adds_data, .only_removes = is_clear, .erase = erase_collection};
 
 }  // namespace aspen::collections

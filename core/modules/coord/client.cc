@@ -70,8 +70,15 @@ class StepClient final : public Client {
     return fail(Code::PERMISSION_DENIED, "cannot use {}: {}", describe(kind, name), allowed.error().message);
   }
 
+  Result<> check_or_admin(Kind kind, std::string_view name) const override {
+    Result<> checked = check(kind, name);
+    const bool denied = !checked && checked.error().code == Code::PERMISSION_DENIED;
+    return denied && context_.identity.membership.allows(crypto::Permission::admin, {}) ? Result<>()
+                                                                                        : checked;
+  }
+
   rt::Task<Result<Bytes>> run(rt::Cx& cx, Step step) override {
-    ASPEN_CO_CHECK(check(step.kind, step.name));
+    ASPEN_CO_CHECK(check_or_admin(step.kind, step.name));
     kv::Transaction transaction;
     transaction.then.push_back(to_op(step));
     ASPEN_CO_TRY(const kv::WriteReply written, co_await write(cx, std::move(transaction)));

@@ -45,6 +45,8 @@ class Client : public module::Module {
 
   // Checks the name and this node's `coordinate` permission for it. The other calls do so too.
   virtual Result<> check(Kind kind, std::string_view name) const = 0;
+  // The same, but `admin` passes too, for listing and removing. The leader refuses it anything else.
+  virtual Result<> check_or_admin(Kind kind, std::string_view name) const = 0;
   // One log entry, applied at most once. Returns the reply.
   virtual rt::Task<Result<Bytes>> run(rt::Cx& cx, Step step) = 0;
   // A linearizable read without a log entry. An absent object has an empty state. Errors: WRONG_KIND.

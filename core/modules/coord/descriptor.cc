@@ -20,8 +20,31 @@ constexpr StepKind lock_kind(Kind kind) {
   return {kind, kLockRules, versions<LockRequest, Since<3, LockRequest>>, {}, joins_long_line, check_fence};
 }
 
+// The state of a queue or a job kind has only counts. Those of others have a number or a leader's value.
+std::optional<Bytes> outline_header(BytesView /*key*/, BytesView value) {
+  Result<Header> header = codec::decode<Header>(value, "object");
+  if (!header) return std::nullopt;
+  if (header->kind != Kind::queue && header->kind != Kind::job_board) header->state.clear();
+  return codec::encode(*header);
+}
+
+std::optional<Bytes> outline_claim(BytesView /*key*/, BytesView value) {
+  Result<Claim> claim = codec::decode<Claim>(value, "claim");
+  if (!claim) return std::nullopt;
+  claim->data.clear();
+  return codec::encode(*claim);
+}
+
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::coord, module::by_name(crypto::Permission::coordinate), module::kOnlyLeader},
+    {.area = module::Area::coord,
+     .read = module::by_name(crypto::Permission::coordinate),
+     .write = module::kOnlyLeader,
+     .use = {charge_object},
+     .outline = outline_header},
+    {.area = module::Area::coord_lease,
+     .read = module::kOnlyLeader,
+     .write = module::kOnlyLeader,
+     .outline = outline_claim},
 };
 
 constexpr module::Metric kMetrics[] = {

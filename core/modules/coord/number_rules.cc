@@ -67,10 +67,19 @@ bool keeps_counter(const Step& step) {
   return !request || request->action != CounterRequest::Action::erase;
 }
 
+Result<bool> erase_number(Object& object) {
+  object.state().clear();
+  object.set_due(0);
+  return true;
+}
+
 }  // namespace
 
-const Rules kCounterRules{.apply = step_counter, .adds_data = keeps_counter};
-const Rules kSequenceRules{step_sequence};
-const Rules kRateLimiterRules{.apply = step_rate_limiter, .due = delete_full_bucket};
+const Rules kCounterRules{.apply = step_counter,
+                          .adds_data = keeps_counter,
+                          .only_removes = [](const Step& step) { return !keeps_counter(step); },
+                          .erase = erase_number};
+const Rules kSequenceRules{.apply = step_sequence, .erase = erase_number};
+const Rules kRateLimiterRules{.apply = step_rate_limiter, .due = delete_full_bucket, .erase = erase_number};
 
 }  // namespace aspen::coord

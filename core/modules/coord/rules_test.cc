@@ -122,16 +122,19 @@ TEST_F(CoordRules, OnlyGrowthIsRefusedAtTheLimitsOfStoredBytes) {
   EXPECT_TRUE(run(put("other", 10)));
 
   ASSERT_TRUE(write({{.key = stored_bytes_key(), .value = sortable(kAllObjectsBytesMax)}}));
+  objects_bytes_max = kAllObjectsBytesMax;
   for (const Step& step : {put("other", 11), put("new", 0), add(1)})
-    EXPECT_TRUE(refusal(step).contains("together store at most 16 GiB"));
+    EXPECT_TRUE(refusal(step).contains("together store at most 17179869184 bytes"));
   drop(join());
   EXPECT_TRUE(run(put("m", 0)));
   EXPECT_TRUE(run(add(1)));
 
   const ClaimId holder = join();
-  ASSERT_TRUE(write({{.key = stored_bytes_key(), .value = sortable(kAllObjectsBytesMax + kReserveBytes)}}));
+  ASSERT_TRUE(write({{.key = stored_bytes_key(), .value = sortable(kAllObjectsBytesMax + (1U << 30U))}}));
   refusal(lock({holder.lease, 2}));
   drop(holder);
+  objects_bytes_max = 0;
+  EXPECT_TRUE(run(put("new", 0)));
 }
 
 TEST_F(CoordRules, ARepeatedCommandIsAppliedOnce) {

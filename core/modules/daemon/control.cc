@@ -60,7 +60,17 @@ rt::Task<Result<Info>> Control::spawn(rt::Cx& cx, Record record, std::optional<N
   std::optional<Error> failure;  // the first host's
   for (std::string awaited;;) {
     Result<Info> spawned = co_await spawn_once(cx, record, on);
-    if (spawned) co_return spawned;
+    if (spawned) {
+      // If this fails, the daemon also depends on the ticket of its first host.
+      const mesh::Peer* host = spawned->host ? services_.mesh.peer(*spawned->host) : nullptr;
+      if (host == nullptr ||
+          services_.authors.author_of(host->membership) != services_.authority().principals[0].author) {
+        std::ignore = co_await become_author(cx, [&](const Stored& stored, const std::string& pattern) {
+          return stored.record.nonce == record.nonce && pattern.empty();
+        });
+      }
+      co_return spawned;
+    }
     const Error& error = spawned.error();
     if (chosen_ && !on && error.code == code::REMOTE_ERROR && tried_.size() + 1 < kHostsTriedMax) {
       tried_.insert(*chosen_);
@@ -129,11 +139,35 @@ rt::Task<Result<Stored>> Control::save(rt::Cx& cx) {
 rt::Task<Result<>> Control::subscribe(rt::Cx& cx, std::string pattern) {
   ASPEN_CO_CHECK(channel::check_pattern(pattern));
   ASPEN_CO_CHECK(module::authorize(services_.node.identity.membership, module::Action::subscribe, pattern));
+  ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));  // the host needs this node's tags
   for (;;) {
     ASPEN_CO_TRY(const Stored stored, co_await locate(cx));
     ASPEN_CO_TRY(const Answer answer, co_await ask(cx, stored.record.host, Subscribe{pattern}));
-    if (std::holds_alternative<Reply>(answer)) co_return Result<>();
+    if (!std::holds_alternative<Reply>(answer)) continue;
+    maybe_applied_ = true;
+    co_return overall(co_await become_author(cx, [&](const Stored& current, const std::string& one) {
+      return current.life == stored.life && one == pattern;
+    }));
   }
+}
+
+rt::Task<Result<>> Control::become_author(rt::Cx& cx,
+                                          std::function<bool(const Stored&, const std::string&)> wanted) {
+  const Bytes key = module::system_key(module::Area::daemon_record, name_);
+  const Authority own = services_.authority();
+  for (uint64_t written = 0; written == 0;) {
+    ASPEN_CO_TRY(Stored stored, co_await storage_.find(cx));
+    std::vector<std::string> patterns = stored.record.subscriptions;
+    patterns.emplace_back();
+    Edit edit;
+    for (const std::string& pattern : patterns) {
+      if (wanted(stored, pattern) && stored.authorities[pattern] != own)
+        edit.put(authority_key(key, pattern), codec::encode(own));
+    }
+    if (edit.empty()) break;
+    ASPEN_CO_TRY(written, co_await edit.expect(key, stored.revision).commit(cx, *services_.node.store));
+  }
+  co_return Result<>();
 }
 
 rt::Task<Result<Migrated>> Control::migrate(rt::Cx& cx, std::optional<NodeId> to, bool or_other) {

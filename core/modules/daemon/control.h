@@ -30,6 +30,9 @@ class Control {
   rt::Task<Result<Statistics>> inspect(rt::Cx& cx);
   // Returns the daemon with a new checkpoint.
   rt::Task<Result<Stored>> save(rt::Cx& cx);
+  // Makes this node's ticket the only author of the daemon ("") and of its subscriptions, where `wanted`.
+  rt::Task<Result<>> become_author(rt::Cx& cx,
+                                   std::function<bool(const Stored&, const std::string& pattern)> wanted);
 
  private:
   rt::Task<Result<Info>> spawn_once(rt::Cx& cx, const Record& record, std::optional<NodeId> on);

@@ -23,6 +23,7 @@ constexpr DaemonProblemNames kDaemonProblemNames[] = {
     {"exited", "fatal", true, "correct its code, then run `aspen daemon resume`"},
     {"stuck", "stuck", false, "find out what it waits for, or run `aspen force restart`"},
     {"recovering", "unhosted", false, "start a program that registers its kind"},
+    {"revoked", "revoked", false, "run `aspen daemon resume` with the team's new ticket, or stop it"},
     {"running", "differed", false, "it still serves; check its state and correct its code"},
 };
 

@@ -15,8 +15,9 @@ namespace {
 
 class DaemonModule final : public Daemons {
  public:
-  DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels)
-      : services_{context, mesh, channels, Links(context.peers, mesh), TaskSet(context.background)} {
+  DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels,
+               const module::Authors& authors)
+      : services_{context, mesh, channels, authors, Links(context.peers, mesh), TaskSet(context.background)} {
     mesh.listen([this](const mesh::Change& change) {
       if (!change.peer.live()) services_.links.drop(change.peer.id());
       const mesh::State state = change.peer.state;
@@ -69,13 +70,12 @@ class DaemonModule final : public Daemons {
     co_return std::vector{found.diagnosis(listed)};
   }
 
-  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
-                                           uint32_t version) override {
+  rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, KindOptions options) override {
     ASPEN_CO_CHECK(module::check_name("daemon kind", kind));
+    ASPEN_CO_CHECK(check_kind_names(options.names));
     ASPEN_CO_CHECK(membership().require_some(crypto::Permission::daemon));
     ASPEN_CO_CHECK(co_await services_.drainer->wait_retired(cx, kind));
-    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, version));
-    host_.queue(registration)->set_streams_restore(stream_restore);
+    ASPEN_CO_TRY(const uint64_t registration, host_.add_kind(kind, std::move(options)));
     Result<> announced = co_await services_.mesh.sync(cx);
     if (announced) co_return registration;
     host_.remove_kind(registration);
@@ -135,15 +135,16 @@ class DaemonModule final : public Daemons {
   }
 
   rt::Task<Result<Info>> info(rt::Cx& cx, std::string name) override {
-    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    ASPEN_CO_CHECK(check_daemon_or_admin(membership(), name));
     ASPEN_CO_TRY(const Stored stored, co_await services_.storage(name).find(cx));
     co_return co_await describe_fully(cx, name, stored);
   }
 
   rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string after) override {
+    ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(membership()));
     std::vector<Info> infos;
     while (infos.empty()) {
-      ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, membership(), after));
+      ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, prefixes, after));
       if (page.empty()) break;
       for (const auto& [name, stored] : page) {
         if (!stored.exists()) continue;
@@ -176,7 +177,7 @@ class DaemonModule final : public Daemons {
   }
 
   rt::Task<Result<>> stop_daemon(rt::Cx& cx, std::string name) override {
-    ASPEN_CO_CHECK(check_daemon(membership(), name));
+    ASPEN_CO_CHECK(check_daemon_or_admin(membership(), name));
     co_return co_await Control(services_, name).stop(cx);
   }
 
@@ -200,11 +201,13 @@ class DaemonModule final : public Daemons {
 
   rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
                                                               uint64_t after) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
     ASPEN_CO_CHECK(co_await info(cx, name));
     co_return co_await services_.storage(name).read_quarantine(cx, after);
   }
 
   rt::Task<Result<>> discard(rt::Cx& cx, std::string name, uint64_t id) override {
+    ASPEN_CO_CHECK(check_daemon(membership(), name));
     ASPEN_CO_CHECK(co_await info(cx, name));
     co_return co_await services_.storage(name).discard(cx, id);
   }
@@ -214,16 +217,51 @@ class DaemonModule final : public Daemons {
     return module::ready(verify_chain(causes, data));
   }
 
+  rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
+                                                           size_t count_max) override {
+    ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(membership()));
+    std::vector<module::Belonging> found;
+    for (std::string after; found.size() < count_max;) {
+      ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, prefixes, after));
+      if (page.empty()) break;
+      for (const auto& [name, stored] : page) {
+        for (const auto& [pattern, authority] : stored.authorities) {
+          if (!stored.exists() || !authority.depends_on(ticket_id) || found.size() == count_max) continue;
+          found.push_back(
+              pattern.empty()
+                  ? module::Belonging{"daemon", name, "kept without timers and outputs"}
+                  : module::Belonging{"subscription", fmt::format("{} of {}", pattern, name), "stopped"});
+        }
+      }
+      after = page.rbegin()->first;
+    }
+    co_return found;
+  }
+
  private:
   const crypto::Membership& membership() const { return services_.node.identity.membership; }
 
-  // Also says if no host is left.
+  // Also says if no host is left, or an author was revoked.
   rt::Task<Result<Info>> describe_fully(rt::Cx& cx, const std::string& name, const Stored& stored) {
     Info info = describe(name, stored);
     if (!stored.owner && is_alive(stored) && info.problem.empty()) {
       ASPEN_CO_CHECK(co_await services_.mesh.enter(cx));
       if (services_.mesh.providers(mesh::OfferKind::daemon_kind, info.kind).empty())
         info.problem = fmt::format("{} cannot start: {}", label(name), why_unhosted(stored));
+    }
+    for (const auto& [pattern, authority] : stored.authorities) {
+      if (!info.problem.empty() || !authority.is_revoked(services_.authors)) continue;
+      info.revoked = true;
+      info.problem =
+          pattern.empty()
+              ? fmt::format(
+                    "the timers and outputs of {} have stopped, because the ticket that spawned it was "
+                    "revoked",
+                    label(name))
+              : fmt::format(
+                    "the subscription of {} to {:?} has stopped, because the ticket that made it was revoked",
+                    label(name), pattern);
+      info.problem += "; resume the daemon with another ticket, or stop it";
     }
     co_return info;
   }
@@ -263,8 +301,16 @@ class DaemonModule final : public Daemons {
 }  // namespace
 
 std::unique_ptr<Daemons> Daemons::make(const module::Context& context, mesh::Mesh& mesh,
-                                       channel::Channels& channels) {
-  return std::make_unique<DaemonModule>(context, mesh, channels);
+                                       channel::Channels& channels, const module::Authors& authors) {
+  return std::make_unique<DaemonModule>(context, mesh, channels, authors);
+}
+
+Result<> check_kind_names(const std::vector<std::string>& names) {
+  if (names.size() > kKindNamesMax)
+    return aspen::fail(Code::LIMIT_EXCEEDED, "`names` has {} prefixes; at most {}", names.size(),
+                       kKindNamesMax);
+  for (const std::string& prefix : names) ASPEN_CHECK(module::check_name("a prefix in `names`", prefix));
+  return {};
 }
 
 }  // namespace aspen::daemon

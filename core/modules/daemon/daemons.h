@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/belongings.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
@@ -24,16 +25,18 @@ struct SpawnOptions {
   bool wait = false;                 // for a host that fits
 };
 
-class Daemons : public module::Module {
+// For KindOptions::names. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
+Result<> check_kind_names(const std::vector<std::string>& names);
+
+class Daemons : public module::Module, public module::Belongings {
  public:
   static std::unique_ptr<Daemons> make(const module::Context& context, mesh::Mesh& mesh,
-                                       channel::Channels& channels);
+                                       channel::Channels& channels, const module::Authors& authors);
 
-  // Makes this node a host of `kind`. With `stream_restore`, a restore item has only the state's first part.
-  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, bool stream_restore,
-                                                   uint32_t version) = 0;
+  // Makes this node a host of `kind`.
+  virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, KindOptions options) = 0;
   rt::Task<Result<uint64_t>> register_kind(rt::Cx& cx, std::string kind) {
-    return register_host(cx, std::move(kind), false, 0);
+    return register_host(cx, std::move(kind), {});
   }
   // Waits for work; empty once the registration is closed.
   virtual rt::Task<Result<std::vector<Work>>> next_work(rt::Cx& cx, uint64_t registration) = 0;

@@ -1,5 +1,6 @@
 #include "core/module/wiring.h"
 #include "core/modules/daemon/daemons.h"
+#include "core/modules/daemon/placement/placement.h"
 #include "core/modules/daemon/row_access.h"
 
 namespace aspen::daemon {
@@ -22,19 +23,71 @@ module::OnFullDisk record_put(const kv::Op& put) {
   return notes ? accepted_if_small(true, put) : module::OnFullDisk::rewritten;
 }
 
+// A quota at its limit refuses new daemons and inputs. What a daemon needs to finish them uses the reserve.
+constexpr module::UseRule kInputUse{module::charge_row<kv::UseKind::daemons>};
+constexpr module::UseRule kStateUse{module::charge_row<kv::UseKind::daemons, kv::Refusal::beyond_reserve>};
+void charge_record(BytesView key, BytesView value, std::vector<kv::Charge>& charges) {
+  kStateUse.charge(key, value, charges);
+  if (key.back() != 0)
+    charges.push_back({charges.back().names, kv::UseKind::daemons, 1, 1, kv::Refusal::at_limit});
+}
+
+// Only a forced action may freeze or thaw.
+std::optional<module::AuditEvent> audit_placement(const kv::Op& change) {
+  const Result<NodeId> node = NodeId::from_bytes(change.key.substr(1));
+  if (!node) return std::nullopt;
+  if (change.kind != kv::Op::Kind::put) return module::AuditEvent{"uncordon", node->to_string()};
+  const Result<NodeRule> rule = codec::decode<NodeRule>(change.value, "node rule");
+  if (!rule) return std::nullopt;
+  return module::AuditEvent{rule->state == NodeState::draining ? "drain" : "cordon", node->to_string()};
+}
+
+std::optional<module::AuditEvent> record_removal(const kv::Op& change) {
+  const Result<Record> record = codec::decode<Record>(change.value, "daemon record");
+  if (!record || record->phase != Phase::stopping || change.key.contains('\0')) return std::nullopt;
+  return module::AuditEvent{"daemon-stop", change.key.substr(1)};
+}
+std::optional<module::AuditEvent> no_entry(const kv::Op& /*change*/) {
+  return std::nullopt;
+}
+
+constexpr module::KeyRule kByName = module::by_name(crypto::Permission::daemon);
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::daemon_record, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon), record_put, authorize_record_row},
-    {module::Area::daemon_owner, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon), module::every_put<module::OnFullDisk::accepted>},
-    {module::Area::daemon_input, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon)},
-    {module::Area::daemon_quarantine, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon), outcomes_put},
-    {module::Area::daemon_checkpoint, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon), checkpoint_put},
-    {module::Area::placement, module::kAnyTicket, module::kOnlyAdmin,
-     module::every_put<module::OnFullDisk::accepted>},
+    {.area = module::Area::daemon_record,
+     .read = kByName,
+     .write = kByName,
+     .on_full_disk = record_put,
+     .authorize_value = authorize_record_row,
+     .use = {charge_record},
+     .removal = record_removal},
+    {.area = module::Area::daemon_owner,
+     .read = kByName,
+     .write = kByName,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .use = kStateUse,
+     .removal = no_entry},
+    {.area = module::Area::daemon_input,
+     .read = kByName,
+     .write = kByName,
+     .use = kInputUse,
+     .removal = no_entry},
+    {.area = module::Area::daemon_quarantine,
+     .read = kByName,
+     .write = kByName,
+     .on_full_disk = outcomes_put,
+     .use = kStateUse,
+     .removal = no_entry},
+    {.area = module::Area::daemon_checkpoint,
+     .read = kByName,
+     .write = kByName,
+     .on_full_disk = checkpoint_put,
+     .use = kStateUse,
+     .removal = no_entry},
+    {.area = module::Area::placement,
+     .read = module::kAnyTicket,
+     .write = module::kOnlyAdmin,
+     .on_full_disk = module::every_put<module::OnFullDisk::accepted>,
+     .audit = audit_placement},
 };
 
 constexpr module::Metric kMetrics[] = {
@@ -58,17 +111,23 @@ constexpr module::Metric kMetrics[] = {
     {"daemon_fatal", "Daemons of the network that exited because a callback killed their hosts."},
     {"daemon_stuck", "Daemons of the network that have been in one callback for 5 s."},
     {"daemon_unhosted", "Daemons of the network whose kind no live node has registered."},
+    {"daemon_revoked", "Daemons of the network that were spawned or subscribed by a revoked ticket."},
     {"daemon_differed", "Daemons of the network that serve despite a problem, such as a differing replay."},
     {"daemon_problem", "1 for each of the worst daemons with a problem."},
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return Daemons::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>());
+  return Daemons::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
+                       wiring.get<module::Authors>());
 }
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "daemon", .needs = "mesh channels", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "daemon",
+                                            .needs = "revocation mesh channels",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .metrics_need = crypto::Permission::daemon};
 
 }  // namespace aspen::daemon

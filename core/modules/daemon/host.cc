@@ -12,17 +12,17 @@ constexpr int kReconcileTasks = 4;
 
 }  // namespace
 
-Result<uint64_t> Host::add_kind(const std::string& kind, uint32_t version) {
+Result<uint64_t> Host::add_kind(const std::string& kind, KindOptions options) {
   if (queue_of(kind)) {
     return fail(Code::ALREADY_EXISTS, "daemon kind {} is already registered on this node",
                 aspen::quoted(kind, module::kNameBytesMax));
   }
   if (queues_.size() >= kKindsMax)
     return fail(Code::LIMIT_EXCEEDED, "a node can register at most {} daemon kinds", kKindsMax);
-  const mesh::Offer offer = to_offer(kind, {version});
+  const mesh::Offer offer = to_offer(kind, options);
   ASPEN_CHECK(services_.mesh.offer(offer));
   offers_[kind] = {offer};
-  queues_[++last_registration_] = std::make_shared<WorkQueue>(kind, version);
+  queues_[++last_registration_] = std::make_shared<WorkQueue>(kind, std::move(options));
   // The new code may succeed where the old failed.
   for (auto& [name, failure] : failures_) failure.retry_at = 0;
   if (last_registration_ > 1) {
@@ -76,7 +76,7 @@ void Host::avoid(const std::string& kind) {
 void Host::set_avoided(const WorkQueue& work, bool avoided) {
   Offered& offered = offers_.at(work.kind());
   offered.avoided = avoided;
-  const mesh::Offer offer = to_offer(work.kind(), {work.version(), avoided});
+  const mesh::Offer offer = to_offer(work.kind(), work.options(), avoided);
   if (services_.mesh.offer(offer)) services_.mesh.withdraw(std::exchange(offered.offer, offer));
 }
 
@@ -115,6 +115,26 @@ std::shared_ptr<Instance> Host::find(const std::string& name) const {
   return found == instances_.end() ? nullptr : found->second;
 }
 
+// An instance that is about to start may have read the rows before this change.
+void Host::on_authority(const std::string& name, const std::string& pattern, const Authority& authority) {
+  const std::shared_ptr<Instance> instance = find(name);
+  if (instance ? !instance->has_authority(pattern, authority) : reconciling_.contains(name)) schedule(name);
+}
+
+Result<> Host::check_grant(const std::string& kind, const crypto::Membership& who) const {
+  const std::shared_ptr<WorkQueue> work = queue_of(kind);
+  if (!work || who.allows(crypto::Permission::job, work->options().pool)) return {};
+  for (const crypto::Allow& lent : work->options().grant) {
+    if (who.allows(lent.permission, lent.prefix)) continue;
+    return fail(
+        Code::PERMISSION_DENIED,
+        "the daemon kind {:?} is deployed with the permission {:?}; use a ticket that has it, or `job` "
+        "on the pool {:?}",
+        kind, crypto::format_allow(lent), work->options().pool);
+  }
+  return {};
+}
+
 Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::string& name, Stored from) {
   ASPEN_ASSERT(!instances_.contains(name));
   ASPEN_CHECK(check_daemon(services_.node.identity.membership, name));
@@ -127,8 +147,19 @@ Result<std::shared_ptr<Instance>> Host::start(Instance::Start how, const std::st
     return fail(Code::LIMIT_EXCEEDED, "node {} hosts the maximum of {} daemons; use another host",
                 services_.id().short_string(), kInstancesMax);
   }
-  auto instance =
-      std::make_shared<Instance>(services_, lease_, std::move(work), ++last_instance_, name, std::move(from));
+  if (const Result<> offered = check_offered(work->options().names, name); !offered)
+    return fail(offered.error().code, "node {} {}", services_.id().short_string(), offered.error().message);
+  // In a stored authority, only the last principal is certain.
+  Share share = kMembersShare;
+  if (const auto own = from.authorities.find(""); own != from.authorities.end()) {
+    if (const std::vector<Principal>& all = own->second.principals; !all.empty())
+      share = services_.share_of((how == Instance::Start::spawn ? all.front() : all.back()).share);
+  }
+  ASPEN_CHECK(
+      check_share(share, shares_.use(share, kInstancesMax), "the host's daemons", Code::LIMIT_EXCEEDED));
+  shares_.add(share);
+  auto instance = std::make_shared<Instance>(services_, lease_, std::move(work), ++last_instance_, name,
+                                             std::move(from), share);
   instances_[name] = instance;
   instance->start(how, [this](const Instance& one, const Error& why) { ended(one, why); });
   if (how == Instance::Start::standby) schedule(name, kRecheckPeriod);
@@ -151,6 +182,7 @@ void Host::ended(const Instance& instance, const Error& why) {
   }
   if (instance.failed_to_start()) avoid(instance.kind());
   schedule(name, owned ? 0 : kRetryDelayMax);
+  shares_.remove(instance.share());
   instances_.erase(name);
 }
 
@@ -177,9 +209,9 @@ rt::Task<Result<>> Host::watch_owners(rt::Cx& cx, Bytes names) {
 }
 
 rt::Task<Result<>> Host::scan(rt::Cx& cx) {
+  const std::vector<Bytes> names = services_.node.identity.membership.prefixes(crypto::Permission::daemon);
   for (std::string after;;) {
-    ASPEN_CO_TRY(const Listing page,
-                 co_await list_stored(cx, *services_.node.store, services_.node.identity.membership, after));
+    ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, *services_.node.store, names, after));
     if (page.empty()) co_return Result<>();
     for (const auto& [name, stored] : page) observe(name, stored.owner);
     after = page.rbegin()->first;
@@ -227,7 +259,9 @@ rt::Task<Result<>> Host::run_scheduled(rt::Cx& cx) {
     }
     const std::string name = scheduled_by_time_.extract(scheduled_by_time_.begin()).value().second;
     scheduled_.erase(name);
+    const auto entry = reconciling_.insert(name);
     const Result<> done = co_await reconcile(cx, name);
+    reconciling_.erase(entry);
     if (!done) schedule(name, done.error().retryable() ? kRetryDelayMax : kRestartDelayMin);
   }
 }
@@ -258,7 +292,9 @@ rt::Task<Result<>> Host::reconcile(rt::Cx& cx, std::string name) {
 void Host::verify(Instance& instance, Instance::Stage before, const Stored& stored) {
   const bool standing_by = instance.migration() != 0 && instance.stage() == Instance::Stage::preparing;
   if (before >= Instance::Stage::acquired) {
-    if (stored.owner != instance.owner()) instance.end({kFenced, "it has moved, restarted or stopped"});
+    if (stored.owner != instance.owner())
+      return instance.end({kFenced, "it has moved, restarted or stopped"});
+    instance.update_authorities(stored);
   } else if (standing_by && (!stored.owner || stored.record.migration != instance.migration())) {
     instance.end({kFenced, "the migration was abandoned"});
   } else {

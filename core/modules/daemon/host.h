@@ -16,7 +16,7 @@ class Host {
   explicit Host(Services& services) : services_(services) {}
 
   // Returns the registration. Requires: !retiring(kind). Errors: ALREADY_EXISTS, LIMIT_EXCEEDED.
-  Result<uint64_t> add_kind(const std::string& kind, uint32_t version);
+  Result<uint64_t> add_kind(const std::string& kind, KindOptions options);
   void remove_kind(uint64_t registration);
   // Takes no further daemons of the kind. False if the registration is removed or retiring already.
   bool begin_retiring(uint64_t registration);
@@ -32,6 +32,10 @@ class Host {
   const std::map<std::string, std::shared_ptr<Instance>>& instances() const { return instances_; }
   // Compares the daemon's rows with its instance.
   void schedule(const std::string& name, DurationNs delay = 0);
+  // The daemon's authorities have changed.
+  void on_authority(const std::string& name, const std::string& pattern, const Authority& authority);
+  // Whether `who` may spawn a daemon of the kind, which may come with a grant. Errors: PERMISSION_DENIED.
+  Result<> check_grant(const std::string& kind, const crypto::Membership& who) const;
   // Requires: find(name) is null. Errors: NOT_FOUND (the kind), PERMISSION_DENIED, LIMIT_EXCEEDED.
   Result<std::shared_ptr<Instance>> start(Instance::Start how, const std::string& name, Stored from);
 
@@ -79,6 +83,8 @@ class Host {
   std::map<std::string, Offered> offers_;     // by kind
   std::map<std::string, uint64_t> retiring_;  // registrations by kind
   std::map<std::string, std::shared_ptr<Instance>> instances_;
+  ShareCounts shares_;  // of the instances
+  std::multiset<std::string> reconciling_;
   std::map<std::string, Failure> failures_;  // of daemons that wait for a restart
   uint64_t last_registration_ = 0;
   uint64_t last_instance_ = 0;

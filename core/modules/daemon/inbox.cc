@@ -39,7 +39,8 @@ Result<> Inbox::replay(const Batch& batch) {
   return {};
 }
 
-void Inbox::offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal) {
+void Inbox::offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal,
+                  Share share) {
   const Origin origin{.node = sender, .session = event.session, .since = event.since};
   if (event.since > durable_ || accepted_senders_.expired(origin)) return respond(Expired{durable_});
   const Mark* latest = accepted_senders_.find(origin);
@@ -57,11 +58,16 @@ void Inbox::offer(const NodeId& sender, Event event, Respond respond, const std:
   if (repeats_source(input))
     return respond(output->position <= durable_ ? Answer(Reply{}) : Retry{"the output is being logged"});
   if (refusal) return respond(*refusal);
-  if (full()) return respond(Retry{fmt::format("it has {} unprocessed events", backlog())});
+  if (full_for(share)) return respond(Retry{fmt::format("it has {} unprocessed events", backlog())});
   if (event.previous > last) return respond(Retry{"an earlier event has to be sent again"});
   if (input.source && input.source->previous > (output != nullptr ? output->sequence : 0))
     return respond(Reply{.error = Error(Code::UNAVAILABLE, "an earlier output has to be sent again")});
-  accept(unsealed_.emplace_back(std::move(input)), epoch_, std::move(respond));
+  accept(unsealed_.emplace_back(std::move(input)), epoch_, std::move(respond), share);
+}
+
+bool Inbox::full_for(Share share) const {
+  return full() && (shares_.held(share) > 0 || shares_.total() == 0 ||
+                    backlog() >= capacity_ + kBacklogExtraEvents || backlog_bytes_ >= 2 * kBacklogBytesMax);
 }
 
 void Inbox::offer_own(Input input) {
@@ -106,7 +112,7 @@ void Inbox::offer_message(Input message, uint64_t restart_epoch) {
   offer_own(std::move(message));
 }
 
-void Inbox::accept(const Input& input, uint64_t epoch, Respond respond) {
+void Inbox::accept(const Input& input, uint64_t epoch, Respond respond, std::optional<Share> share) {
   const Mark mark{input.origin, input.sequence, accepted() + 1, epoch};
   if (input.sequence != 0) accepted_senders_.record(mark);
   std::optional<Mark> source;
@@ -115,8 +121,15 @@ void Inbox::accept(const Input& input, uint64_t epoch, Respond respond) {
     accepted_senders_.record(*source);
   }
   if (input.origin.subscription == 0) positions_[{input.origin, input.sequence}] = mark.position;
-  backlog_.push_back({mark, input.floor, input.wants_reply, input.cost(), std::move(respond), source});
+  backlog_.push_back({mark, input.floor, input.wants_reply, input.cost(), std::move(respond), source, share});
   backlog_bytes_ += input.cost();
+  if (share) shares_.add(*share);
+}
+
+void Inbox::uncount(const Entry& entry) {
+  backlog_bytes_ -= entry.cost;
+  positions_.erase({entry.mark.origin, entry.mark.sequence});
+  if (entry.share) shares_.remove(*entry.share);
 }
 
 Batch Inbox::seal() {
@@ -136,13 +149,32 @@ void Inbox::commit(const Batch& batch) {
   }
 }
 
+void Inbox::withdraw(Batch refused, const Error& why) {
+  std::ranges::move(std::exchange(unsealed_, {}), std::back_inserter(refused.inputs));
+  if (refused.inputs.empty()) return;
+  std::deque<Respond> waiting;
+  for (; accepted() > durable_; backlog_.pop_back()) {
+    uncount(backlog_.back());
+    if (backlog_.back().respond) waiting.push_front(std::move(backlog_.back().respond));
+  }
+  accepted_senders_ = processed_senders_.without_replies();
+  for (const Entry& entry : backlog_) {
+    if (entry.mark.sequence != 0) accepted_senders_.record(entry.mark);
+    if (entry.source) accepted_senders_.record(*entry.source);
+  }
+  for (Input& input : refused.inputs) {
+    if (input.sequence == 0 || input.origin.subscription != 0)
+      accept(unsealed_.emplace_back(std::move(input)), epoch_, nullptr);
+  }
+  for (Respond& respond : waiting) respond(Reply{.error = why});
+}
+
 void Inbox::finish(Reply reply) {
   ASPEN_ASSERT(processed_ != durable_);
   Entry entry = std::move(backlog_.front());
   backlog_.pop_front();
   ++processed_;
-  backlog_bytes_ -= entry.cost;
-  positions_.erase({entry.mark.origin, entry.mark.sequence});
+  uncount(entry);
   if (entry.mark.sequence != 0) processed_senders_.record(entry.mark, entry.floor);
   if (entry.source) processed_senders_.record(*entry.source);
   if (entry.wants_reply) processed_senders_.keep({entry.mark, reply});

@@ -30,7 +30,8 @@ class Inbox {
   Result<> replay(const Batch& batch);
 
   // With a `refusal`, that is the answer unless the event is a duplicate.
-  void offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal = {});
+  void offer(const NodeId& sender, Event event, Respond respond, const std::optional<Answer>& refusal = {},
+             Share share = kMembersShare);
   // Offers a timer or a signal.
   void offer_own(Input input);
   // Offers a channel message. Messages published between the last one before `restart_epoch` and this one
@@ -39,6 +40,9 @@ class Inbox {
   // The next inputs to write; may be empty. Requires: the batch before is committed.
   Batch seal();
   void commit(const Batch& batch);
+  // The store has not taken the sealed batch. Senders' events that are not durable fail with `why`, as if
+  // they had never been accepted. The other inputs are accepted again, so their positions can fall.
+  void withdraw(Batch refused, const Error& why);
   // The program has processed the next durable input.
   void finish(Reply reply);
   // Replies to the inputs beyond `position` wait until it is raised.
@@ -55,6 +59,8 @@ class Inbox {
   size_t backlog_bytes() const { return backlog_bytes_; }
   size_t capacity() const { return capacity_; }
   bool full() const { return backlog() >= capacity_ || backlog_bytes_ >= kBacklogBytesMax; }
+  // A ticket without an event in a mailbox that other senders have filled can still add one.
+  bool full_for(Share share) const;
 
  private:
   struct Entry {
@@ -64,6 +70,7 @@ class Inbox {
     size_t cost;
     Respond respond;
     std::optional<Mark> source;
+    std::optional<Share> share;  // of its sender
   };
 
   struct Held {
@@ -75,7 +82,8 @@ class Inbox {
   // The latest input from the same daemon as `input`, or null.
   const Mark* latest_of_source(const Input& input) const;
   bool repeats_source(const Input& input) const;
-  void accept(const Input& input, uint64_t epoch, Respond respond);
+  void accept(const Input& input, uint64_t epoch, Respond respond, std::optional<Share> share = {});
+  void uncount(const Entry& entry);
   void answer_duplicate(const InputId& id, bool wants_reply, Respond respond);
   Entry& at(uint64_t position) { return backlog_.at(position - processed_ - 1); }
 
@@ -89,6 +97,7 @@ class Inbox {
   std::deque<Entry> backlog_;
   std::map<InputId, uint64_t> positions_;  // of senders' events in the backlog
   size_t backlog_bytes_ = 0;
+  ShareCounts shares_;  // of senders' events in the backlog
   uint64_t shown_ = UINT64_MAX;
   std::list<Held> held_;
 };

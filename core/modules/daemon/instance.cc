@@ -1,11 +1,12 @@
 #include "core/modules/daemon/instance.h"
 
 #include "core/base/printable.h"
+#include "core/module/disk.h"
 
 namespace aspen::daemon {
 
 Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
-                   std::string name, Stored from)
+                   std::string name, Stored from, Share share)
     : services_(services),
       lease_(lease),
       queue_(std::move(queue)),
@@ -15,6 +16,7 @@ Instance::Instance(Services& services, module::Lease& lease, std::shared_ptr<Wor
       owner_{services.id(), services.node.identity.session, id, from_.record.epoch + 1},
       core_(name_, from_, owner_, version()),
       kind_events_(services.totals.events[kind()]),
+      share_(share),
       alarm_(services.node.executor, [this] { arm_timers(); }),
       outcome_timer_(services.node.executor, [this] { commit_inputs(); }),
       checkpoint_timer_(services.node.executor, [this] { consider_checkpoint(); }),
@@ -27,7 +29,7 @@ void Instance::start(Start how, Ended ended) {
   // The inputs stay accepted. Their senders learn why they wait, and send them again.
   storage_.on_disk_full = [this](const Error& refusal) {
     core_.inbox.abandon(refusal.message);
-    if (saving_) saving_->refused = true;
+    if (saving_) saving_->refusal = module::is_disk_full(refusal) ? "the disk is full" : refusal.message;
     report();
   };
   if (how == Start::standby) migration_ = from_.record.migration;
@@ -50,6 +52,8 @@ void Instance::end(const Error& why) {
   core_.inbox.abandon(why.message);
   queue_->destroy(owner_.instance, name_);
   for (const uint64_t subscription : subscriptions_) services_.channels.close(subscription);
+  services_.subscribed.remove(share_, subscribed_bytes_);
+  count_buffers();
   changed_.notify_all();
   on_ended_(*this, why);
 }
@@ -133,7 +137,7 @@ rt::Task<Result<>> Instance::acquire(rt::Cx& cx, Stored from, Phase phase) {
   if (phase != Phase::recovering) next.version = version();
   if (!next.state_version) next.state_version = version();
   acquire_began_ = cx.now();
-  ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_));
+  ASPEN_CO_TRY(from.life, co_await storage_.acquire(cx, from, owner_, lease_id_, how_ == Start::spawn));
   from_ = std::move(from);
   core_.take_over(before);
   core_.outputs.skip_through(from_.record.delivered);
@@ -149,7 +153,12 @@ rt::Task<Result<>> Instance::update(rt::Cx& cx, std::function<void(Record&)> cha
 }
 
 Work Instance::work(WorkKind kind, Bytes data) const {
-  return {.kind = kind, .instance = owner_.instance, .name = name_, .data = std::move(data), .channel = {}};
+  return {.kind = kind,
+          .instance = owner_.instance,
+          .name = name_,
+          .data = std::move(data),
+          .channel = {},
+          .share = share_};
 }
 
 rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
@@ -160,9 +169,7 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
   control(EventKind::shutdown);
   log_until_ = kNever;
   // A full disk may refuse the last inputs.
-  std::ignore = co_await within(cx, kRecheckPeriod, [this, goal = core_.inbox.accepted()](rt::Cx& task) {
-    return until(task, [this, goal] { return core_.inbox.durable() >= goal; });
-  });
+  std::ignore = co_await within(cx, kRecheckPeriod, [this](rt::Cx& task) { return wait_durable(task); });
   core_.pause();
   if (core_.gate() > from_.record.checkpoint.position && !ASPEN_MUTANT("daemon-closes-unsaved") &&
       !co_await save(cx))
@@ -173,38 +180,52 @@ rt::Task<Result<>> Instance::prepare_shutdown(rt::Cx& cx) {
 rt::Task<Result<>> Instance::open_subscriptions(rt::Cx& cx) {
   for (const std::string& pattern : from_.record.subscriptions) {
     ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, pattern));
-    start_reading(subscription);
+    start_reading(subscription, pattern);
   }
   loaded_ = true;
   changed_.notify_all();
   co_return Result<>();
 }
 
-rt::Task<Result<>> Instance::subscribe(rt::Cx& cx, std::string pattern) {
+rt::Task<Result<>> Instance::subscribe(rt::Cx& cx, std::string pattern, Authority authority) {
   std::vector<std::string> patterns = from_.record.subscriptions;
   if (std::ranges::count(patterns, pattern) > 0) co_return Result<>();
   if (patterns.size() >= kSubscriptionsMax) {
     co_return fail(Code::LIMIT_EXCEEDED, "{} has the maximum of {} subscriptions; use a wildcard",
                    label(name_), kSubscriptionsMax);
   }
+  ASPEN_CO_CHECK(check_share(share_, services_.subscribed.use(share_, mesh::kOffersBytesMax),
+                             "the host's bytes of subscriptions", Code::LIMIT_EXCEEDED));
   patterns.push_back(pattern);
-  ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, std::move(pattern)));
+  ASPEN_CO_TRY(const uint64_t subscription, co_await services_.channels.subscribe(cx, pattern));
+  const Authorities added{{pattern, std::move(authority)}};
   const Result<> stored =
-      co_await storage_.update(cx, owner_, [&](Record& record) { record.subscriptions = patterns; });
+      co_await storage_.update(cx, owner_, [&](Record& record) { record.subscriptions = patterns; }, added);
+  if (!stored && stored.error().code == Code::QUOTA_EXCEEDED) {
+    services_.channels.close(subscription);
+    co_return stored;
+  }
   if (!stored) end(stored.error());
   from_.record.subscriptions = std::move(patterns);
-  start_reading(subscription);
+  from_.authorities.insert(added.begin(), added.end());
+  start_reading(subscription, pattern);
   co_return stored;
 }
 
-void Instance::start_reading(uint64_t subscription) {
+void Instance::start_reading(uint64_t subscription, const std::string& pattern) {
   if (ended_) return services_.channels.close(subscription);
+  services_.subscribed.add(share_, pattern.size() + kSubscriptionOverheadBytes);
+  subscribed_bytes_ += pattern.size() + kSubscriptionOverheadBytes;
   launch("daemon feed",
          [this, index = subscriptions_.size()](rt::Cx& cx) { return read_subscription(cx, index); });
   subscriptions_.push_back(subscription);
 }
 
 rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
+  const std::string pattern = from_.record.subscriptions.at(index);
+  const auto blocked = [this] {
+    return serving() && (core_.obstacle(false) || !check_buffers(buffered_bytes_));
+  };
   for (;;) {
     const auto allowance = [this, before = processed()] {
       // The migration of a paused daemon waits until its messages are logged.
@@ -213,11 +234,11 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
                                 : (processed() - before) / subscriptions_.size();
       return static_cast<uint32_t>(feed_.allowance(earned));
     };
-    ASPEN_CO_CHECK(
-        co_await until(cx, [&] { return allowance() > 0 && !(serving() && core_.obstacle(false)); }));
+    ASPEN_CO_CHECK(co_await until(cx, [&] { return allowance() > 0 && !blocked(); }));
     ASPEN_CO_TRY(auto messages, co_await services_.channels.next(cx, subscriptions_[index], allowance()));
     if (messages.empty()) co_return fail(kFenced, "its subscription was closed");
     for (channel::Message& message : messages) {
+      if (refuses(pattern, message)) continue;
       std::optional<Source> source;
       if (const auto& stamp = message.stamp)
         source = Source{stamp->daemon, stamp->life, stamp->sequence, 0, stamp->cause};
@@ -236,8 +257,7 @@ rt::Task<Result<>> Instance::read_subscription(rt::Cx& cx, size_t index) {
 rt::Task<Result<>> Instance::drain_subscriptions(rt::Cx& cx) {
   for (const uint64_t subscription : subscriptions_)
     ASPEN_CO_CHECK(co_await services_.channels.barrier(cx, subscription));
-  co_return co_await until(cx,
-                           [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; });
+  co_return co_await wait_durable(cx);
 }
 
 }  // namespace aspen::daemon

@@ -33,19 +33,19 @@ class Instance : public std::enable_shared_from_this<Instance> {
   using Ended = std::function<void(const Instance& instance, const Error& why)>;
 
   Instance(Services& services, module::Lease& lease, std::shared_ptr<WorkQueue> queue, uint64_t id,
-           std::string name, Stored from);
+           std::string name, Stored from, Share share);
 
   void start(Start how, Ended ended);
   // Cancels its tasks, redirects its senders and destroys the program's object. Idempotent.
   void end(const Error& why);
-  void offer(const NodeId& sender, Event event, Respond respond);
+  void offer(const NodeId& sender, Event event, Respond respond, Share sender_share);
   // Gives the program a control event, which is not logged. Ignored unless the instance serves.
   void control(EventKind kind);
   Statistics statistics() const { return core_.statistics(now()); }
 
   // These fail with the reason for end().
   rt::Task<Result<>> wait_running(rt::Cx& cx);
-  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern);
+  rt::Task<Result<>> subscribe(rt::Cx& cx, std::string pattern, Authority authority);
   // Logs an `exit` or `down` event, unless `sequence` was reached for this kind, source and session.
   rt::Task<Result<>> signal(rt::Cx& cx, EventKind kind, std::string source, Bytes data, uint64_t session,
                             uint64_t sequence);
@@ -67,6 +67,10 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // For the target: carries out the step. The result is meaningful after the cutover.
   rt::Task<Result<Moved>> follow(rt::Cx& cx, Step step);
 
+  bool has_authority(const std::string& pattern, const Authority& authority) const;
+  // Ignores rows that are older than those that it has.
+  void update_authorities(const Stored& stored);
+
   bool following() const { return how_ == Start::follower && !promotion_; }
   // Acquires the daemon as `current` shows it. A follower that cannot continue from its state ends instead.
   void promote(Stored current);
@@ -80,6 +84,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   const std::string& kind() const { return queue_->kind(); }
   uint32_t version() const { return queue_->version(); }
   const Owner& owner() const { return owner_; }
+  Share share() const { return share_; }
   Stage stage() const { return stage_; }
   uint64_t processed() const { return core_.inbox.processed(); }
   uint64_t state_bytes() const { return from_.record.checkpoint.state_bytes; }
@@ -103,7 +108,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
     Chunker chunks = {};
     Result<> outcome = {};
     bool answered = false;
-    bool refused = false;  // by a full disk
+    std::string refusal = {};  // by a full disk or a quota
   };
 
   // instance.cc: starting and ending.
@@ -114,7 +119,7 @@ class Instance : public std::enable_shared_from_this<Instance> {
   // Changes the stored record and this instance's copy.
   rt::Task<Result<>> update(rt::Cx& cx, std::function<void(Record&)> change);
   rt::Task<Result<>> open_subscriptions(rt::Cx& cx);
-  void start_reading(uint64_t subscription);
+  void start_reading(uint64_t subscription, const std::string& pattern);
   rt::Task<Result<>> read_subscription(rt::Cx& cx, size_t index);
   Work work(WorkKind kind, Bytes data = {}) const;
   const Settings& settings() const { return from_.record.settings; }
@@ -123,10 +128,20 @@ class Instance : public std::enable_shared_from_this<Instance> {
   bool owns() const { return stage_ >= Stage::acquired && !ended_; }
   bool serving() const { return owns() && stage_ >= Stage::serving && !leaving_; }
 
+  // instance_rights.cc: its authors' permissions and shares.
+  bool is_revoked(const std::string& pattern = {}) const;
+  Result<> authorize_output(const Destination& to) const;
+  // Counts a message that its subscription's author may not have.
+  bool refuses(const std::string& pattern, const channel::Message& message);
+  void count_buffers();
+  // Whether it may hold `bytes` in all. Errors: OVERLOADED.
+  Result<> check_buffers(size_t bytes) const;
+
   // instance_events.cc: from an input's arrival to its reply.
   bool logging() const;
   void commit_inputs();
   rt::Task<Result<>> write_log(rt::Cx& cx, bool with_inputs);
+  rt::Task<Result<>> wait_durable(rt::Cx& cx);  // for the inputs that are accepted now
   Batch seal();
   void finish(Result<Bytes> result, std::vector<Effect> effects);
   void advance();
@@ -201,6 +216,11 @@ class Instance : public std::enable_shared_from_this<Instance> {
   Feed feed_{core_.inbox};
   std::vector<uint64_t> subscriptions_;  // the channel module's ids, in the record's order
   uint64_t& kind_events_;
+  const Share share_;
+  size_t buffered_bytes_ = 0;    // what it has added to Services::buffered
+  size_t subscribed_bytes_ = 0;  // and to Services::subscribed
+  uint64_t refused_messages_ = 0;
+  uint64_t authorities_revision_ = 0;
 
   Start how_ = Start::spawn;
   Stage stage_ = Stage::preparing;

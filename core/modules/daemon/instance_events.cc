@@ -4,7 +4,7 @@
 
 namespace aspen::daemon {
 
-void Instance::offer(const NodeId& sender, Event event, Respond respond) {
+void Instance::offer(const NodeId& sender, Event event, Respond respond, Share sender_share) {
   if (stage_ < Stage::serving) {
     return respond(Retry{fmt::format("node {} is restoring it", owner_.host.short_string())});
   }
@@ -12,7 +12,10 @@ void Instance::offer(const NodeId& sender, Event event, Respond respond) {
 
   if (leaving_) return respond(Retry{"it is exiting"});
   if (closing_) return respond(Retry{"its host is closing"});
-  if (!core_.offer(sender, std::move(event), std::move(respond))) {
+  // Undelivered outputs must not keep out those of other daemons, or two could wait for each other.
+  const size_t bytes = event.source ? core_.inbox.backlog_bytes() : buffered_bytes_ + event.data.size();
+  if (const Result<> space = check_buffers(bytes); !space) return respond(Retry{space.error().message});
+  if (!core_.offer(sender, std::move(event), std::move(respond), sender_share)) {
     ++services_.totals.events_refused;
     if (const auto notice = core_.pressure(true)) control(*notice);
   }
@@ -27,8 +30,13 @@ rt::Task<Result<>> Instance::signal(rt::Cx& cx, EventKind kind, std::string sour
   core_.inbox.offer_own(
       {.data = std::move(data), .kind = kind, .source = Source{std::move(source), session, sequence}});
   commit_inputs();
-  co_return co_await until(cx,
-                           [this, goal = core_.inbox.accepted()] { return core_.inbox.durable() >= goal; });
+  co_return co_await wait_durable(cx);
+}
+
+rt::Task<Result<>> Instance::wait_durable(rt::Cx& cx) {
+  return until(cx, [this, goal = core_.inbox.accepted()] {
+    return core_.inbox.durable() >= std::min(goal, core_.inbox.accepted());
+  });
 }
 
 void Instance::control(EventKind kind) {
@@ -52,6 +60,7 @@ bool Instance::logging() const {
 // Also stores the outcomes that are due.
 void Instance::commit_inputs() {
   if (!owns()) return;
+  count_buffers();
   if (const auto notice = serving() ? core_.pressure(false) : std::nullopt) control(*notice);
   while (!writing_) {
     const bool with_inputs = serving() && core_.inbox.accepted() > core_.inbox.durable();
@@ -73,7 +82,20 @@ void Instance::commit_inputs() {
 rt::Task<Result<>> Instance::write_log(rt::Cx& cx, bool with_inputs) {
   Batch batch = with_inputs || serving() ? seal() : Batch{};
   const Outcomes outcomes = core_.history.seal();
-  ASPEN_CO_CHECK(co_await storage_.append(cx, owner_, batch, outcomes));
+  Result<> written = co_await storage_.append(cx, owner_, batch, outcomes);
+  // At a quota, senders get the error. Outcomes have a reserve, so they are tried alone; they and the inputs
+  // that have no sender wait for space.
+  while (!written && written.error().code == Code::QUOTA_EXCEEDED && !cx.cancelled()) {
+    const bool had_inputs = !batch.inputs.empty();
+    core_.withdraw(std::exchange(batch, {}), written.error());
+    if (!had_inputs) core_.inbox.abandon(written.error().message);
+    advance();
+    if (!had_inputs || (outcomes.outcomes.empty() && core_.inbox.accepted() > core_.inbox.durable()))
+      ASPEN_CO_CHECK(co_await cx.sleep(kRetryDelayMax));
+    written = {};
+    if (!outcomes.outcomes.empty()) written = co_await storage_.append(cx, owner_, batch, outcomes);
+  }
+  ASPEN_CO_CHECK(written);
   ASPEN_CO_CHECK(cx.checkpoint());
   core_.commit_outcomes();
   if (!batch.inputs.empty()) {
@@ -150,7 +172,7 @@ void Instance::arm_timers() {
   if (!serving()) return;
   const WallNs wall = services_.node.executor.env().wall_now();
   const DurationNs delay = core_.timer_delay(now(), wall);
-  if (delay == kNever) return;
+  if (delay == kNever || is_revoked()) return;
   if (delay > 0) return alarm_.arm(now() + delay);
   core_.fire_timers(wall);
   commit_inputs();

@@ -13,7 +13,7 @@ void Instance::start_deliveries() {
 bool Instance::deliverable(const std::string& queue) const {
   const auto found = core_.outputs.queues().find(queue);
   return found != core_.outputs.queues().end() &&
-         found->second.front().sequence <= core_.history.stored_sequence();
+         found->second.front().sequence <= core_.history.stored_sequence() && !is_revoked();
 }
 
 rt::Task<Result<>> Instance::deliver(rt::Cx& cx, std::string queue) {
@@ -33,11 +33,16 @@ rt::Task<Result<>> Instance::deliver(rt::Cx& cx, std::string queue) {
 rt::Task<Result<>> Instance::send_outputs(rt::Cx& cx, std::string queue) {
   std::vector<module::Ordered<Bytes>> window;
   size_t bytes = 0;
+  const Result<> allowed = authorize_output({false, queue});
   for (uint64_t previous = 0; const Output& output : core_.outputs.queues().at(queue)) {
     if (window.size() >= kWindowEvents || bytes >= kWindowBytes ||
         output.sequence > core_.history.stored_sequence())
       break;
     bytes += output.cost();
+    if (!allowed) {
+      window.push_back(module::ready<Bytes>(std::unexpected(allowed.error())));
+      continue;
+    }
     window.push_back(services_.senders.submit(
         queue, output.data, false,
         Source{name_, from_.life, output.sequence, std::exchange(previous, output.sequence), output.cause}));
@@ -55,10 +60,15 @@ rt::Task<Result<>> Instance::publish_outputs(rt::Cx& cx) {
   size_t published = 0;
   Result<> outcome;
   for (const Output& output : core_.outputs.queues().at("")) {
-    if (output.sequence > core_.history.stored_sequence()) break;
-    auto publish = services_.channels.publish_stamped(output.to.name, output.data,
-                                                      {name_, from_.life, output.sequence, output.cause});
-    outcome = count_delivery(output.to, co_await publish(cx));
+    ASPEN_CO_CHECK(co_await services_.channels.await_policies(cx));
+    if (output.sequence > core_.history.stored_sequence() || is_revoked()) break;
+    Result<> sent = authorize_output(output.to);
+    if (sent) {
+      auto publish = services_.channels.publish_stamped(output.to.name, output.data,
+                                                        {name_, from_.life, output.sequence, output.cause});
+      sent = co_await publish(cx);
+    }
+    outcome = count_delivery(output.to, sent);
     if (!outcome || ++published == kWindowEvents) break;
   }
   ASPEN_CO_CHECK(co_await services_.channels.flush()(cx));

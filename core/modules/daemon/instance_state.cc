@@ -145,7 +145,12 @@ rt::Task<Result<>> Instance::write_checkpoint(rt::Cx& cx) {
     began = std::min(began, cx.now());
     if (saving.answered && (!saving.outcome || saving.chunks.buffered() == 0)) break;
     const uint64_t offset = saving.chunks.taken();
-    ASPEN_CO_CHECK(co_await storage_.write_chunk(cx, owner_, saving.id, offset, saving.chunks.take()));
+    Bytes chunk = saving.chunks.take();
+    if (saving.outcome) {
+      const Result<> written = co_await storage_.write_chunk(cx, owner_, saving.id, offset, std::move(chunk));
+      if (!written && written.error().code != Code::QUOTA_EXCEEDED) co_return written;
+      if (!written) saving.outcome = written;
+    }
     active_at_ = cx.now();
     core_.snapshot_progress(active_at_);
     changed_.notify_all();
@@ -194,7 +199,8 @@ rt::Task<Result<>> Instance::snapshot(rt::Cx& cx, bool pause) {
 }
 
 rt::Task<Result<>> Instance::wait_checkpoint(rt::Cx& cx) {
-  return until(cx, [this] { return !saving_; });
+  ASPEN_CO_CHECK(co_await until(cx, [this] { return !saving_; }));
+  co_return core_.snapshot_outcome();
 }
 
 }  // namespace aspen::daemon

@@ -20,11 +20,11 @@ std::string Instance::why_stuck() const {
 std::pair<Trouble, std::string> Instance::trouble() const {
   if (std::string stuck = why_stuck(); !stuck.empty()) return {Trouble::stuck, std::move(stuck)};
   const Result<>& outcome = core_.snapshot_outcome();
-  const bool refused = saving_ && saving_->refused;
+  const bool refused = saving_ && !saving_->refusal.empty();
   if (outcome && !refused) return {};
   return {Trouble::unsaved,
           fmt::format("{} gets no new checkpoint, so correct this before its host closes: {}", label(name_),
-                      refused ? "the disk is full" : outcome.error().message)};
+                      refused ? saving_->refusal : outcome.error().message)};
 }
 
 bool Instance::report_is_current() const {

@@ -14,6 +14,14 @@ inline constexpr size_t kSubscriptionsMax = 64;  // of one daemon
 inline constexpr size_t kKindsMax = 256;         // of one host
 inline constexpr size_t kInstancesMax = 10'000;  // of one host: the keys that one lease can hold
 
+inline constexpr size_t kKindNamesMax = 32;  // prefixes of one registration
+
+// Of one host, divided among the daemons' authors. The first counts unprocessed events and undelivered
+// outputs; beyond its share a daemon can still hold kDaemonBufferBytes.
+inline constexpr size_t kHostBufferBytes = 1U << 30;
+inline constexpr size_t kDaemonBufferBytes = 64U << 10;
+inline constexpr size_t kSubscriptionOverheadBytes = 32;  // with its pattern, of mesh::kOffersBytesMax
+
 // What one event can ask for, and the timers of one daemon. Exceeding these fails the event.
 inline constexpr size_t kEffectsMax = 1024;
 inline constexpr size_t kEffectsBytesMax = 8U << 20;
@@ -62,6 +70,7 @@ inline constexpr DurationNs kSenderIdleTime = 30 * kSecond;  // then its session
 // down.
 inline constexpr size_t kBacklogEventsMax = 4096;
 inline constexpr size_t kBacklogBytesMax = 32U << 20;
+inline constexpr size_t kBacklogExtraEvents = 64;  // beyond a full mailbox, one for each further ticket
 inline constexpr size_t kFeedBacklogEvents = 512;
 inline constexpr size_t kFeedBufferBytesMax = 32U << 20;  // received before an instance serves
 

@@ -41,18 +41,24 @@ bool Processor::settle() {
   return before_.accepted;
 }
 
-bool Processor::offer(const NodeId& sender, Event event, Respond respond) {
+bool Processor::offer(const NodeId& sender, Event event, Respond respond, Share share) {
   std::optional<Answer> refusal = obstacle(event.source.has_value());
   // Outputs have no caller to handle an error.
-  if (!refusal && inbox.full() && settings().reject_when_full && !event.source) {
+  if (!refusal && inbox.full_for(share) && settings().reject_when_full && !event.source) {
     refusal = Reply{.error = Error(code::BACKPRESSURE,
                                    fmt::format("the mailbox of {} is full, with {} events; send again later",
                                                label(name_), inbox.backlog()))};
   }
-  const bool refused = refusal || inbox.full();
+  const bool refused = refusal || inbox.full_for(share);
   counted.refused += refused ? 1 : 0;
-  inbox.offer(sender, std::move(event), std::move(respond), refusal);
+  inbox.offer(sender, std::move(event), std::move(respond), refusal, share);
   return !refused;
+}
+
+void Processor::withdraw(Batch refused, const Error& why) {
+  inbox.withdraw(std::move(refused), why);
+  timers_wait_for_ = std::min(timers_wait_for_, inbox.accepted());
+  at_quota_ = true;
 }
 
 // Daemons may send for longer than others, so that two which send to each other can catch up.
@@ -97,7 +103,7 @@ void Processor::fire_timers(WallNs wall) {
 
 TimeNs Processor::checkpoint_due() const {
   if (unsaved_.since == kNever) return kNever;
-  if (unsaved_.events >= kCheckpointEvents || unsaved_.bytes >= kCheckpointBytes ||
+  if (at_quota_ || unsaved_.events >= kCheckpointEvents || unsaved_.bytes >= kCheckpointBytes ||
       unsaved_.work_time >= kCheckpointWorkTime)
     return rest_until_;
   DurationNs interval = settings().checkpoint_interval;
@@ -146,6 +152,7 @@ Checkpoint Processor::finish_snapshot(TimeNs now) {
 
 void Processor::end_checkpoint(const Result<>& outcome) {
   snapshot_outcome_ = outcome;
+  at_quota_ = !outcome && outcome.error().code == Code::QUOTA_EXCEEDED;
   const Unsaved covered = std::exchange(covered_, {});
   if (outcome) return;
   unsaved_.events += covered.events;

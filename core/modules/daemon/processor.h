@@ -48,7 +48,9 @@ class Processor {
   bool settle();
 
   // False if the sender has to wait or is refused.
-  bool offer(const NodeId& sender, Event event, Respond respond);
+  bool offer(const NodeId& sender, Event event, Respond respond, Share share = kMembersShare);
+  // A quota has refused the batch; see Inbox::withdraw. A checkpoint becomes due, because it frees the log.
+  void withdraw(Batch refused, const Error& why);
   // Why the daemon takes no input, other than a full mailbox.
   std::optional<Answer> obstacle(bool from_daemon) const;
   // The control event that the mailbox calls for.
@@ -174,6 +176,7 @@ class Processor {
   Unsaved covered_;  // by the checkpoint that is under way
   Result<> snapshot_outcome_;
   TimeNs rest_until_ = 0;
+  bool at_quota_ = false;
 };
 
 }  // namespace aspen::daemon

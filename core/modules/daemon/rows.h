@@ -2,6 +2,7 @@
 // new kind.
 #pragma once
 
+#include "core/modules/daemon/authority.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
 
@@ -432,6 +433,6 @@ struct Quarantined {
   }
 };
 
-using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes>;
+using Row = std::variant<Record, Owner, Batch, Checkpoint, Quarantined, Notes, Outcomes, Authority>;
 
 }  // namespace aspen::daemon

@@ -58,6 +58,14 @@ void SenderTable::drop_replies(Origin origin, uint64_t first, uint64_t last) {
   }
 }
 
+SenderTable SenderTable::without_replies() const {
+  SenderTable table;
+  table.horizon_ = horizon_;
+  table.latest_ = latest_;
+  table.senders_by_age_ = senders_by_age_;
+  return table;
+}
+
 Checkpoint SenderTable::save() const {
   Checkpoint checkpoint{.horizon = horizon_};
   for (const auto& [origin, latest] : latest_) checkpoint.senders.push_back(latest);

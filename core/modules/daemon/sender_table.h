@@ -31,6 +31,7 @@ class SenderTable {
   void keep(KeptReply kept);
   const KeptReply* reply(const InputId& input) const;
 
+  SenderTable without_replies() const;
   // Without position and state.
   Checkpoint save() const;
 

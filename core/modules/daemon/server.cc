@@ -1,5 +1,6 @@
 #include "core/modules/daemon/server.h"
 
+#include "core/crypto/tag_rules.h"
 #include "core/modules/daemon/migration.h"
 #include "core/modules/daemon/placement/drainer.h"
 #include "core/modules/daemon/placement/placer.h"
@@ -45,7 +46,7 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   if (auto* event = std::get_if<Event>(&request.command)) {
     const std::shared_ptr<Instance> instance = host_.find(request.name);
     if (!instance) return respond(not_here());
-    return instance->offer(from.peer(), std::move(*event), std::move(respond));
+    return instance->offer(from.peer(), std::move(*event), std::move(respond), from.membership().share);
   }
   if (const auto* inspect = std::get_if<Inspect>(&request.command)) {
     const std::shared_ptr<Instance> instance = host_.find(request.name);
@@ -54,12 +55,16 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
     return respond(instance->statistics());
   }
   if (services_.tasks.cancelled()) return respond(not_here());
-  if (running_ >= kControlRequestsMax) return respond(Retry{"its host has too many requests"});
-  ++running_;
-  auto task = [this, peer = from.peer(), request = std::move(request),
+  const Share share = services_.share_of(from.membership().share);
+  if (running_.total() >= kControlRequestsMax ||
+      !check_share(share, running_.use(share, kControlRequestsMax), "requests"))
+    return respond(Retry{"its host has too many requests"});
+  running_.add(share);
+  auto task = [this, share, caller = module::Caller{from.peer(), from.membership()},
+               request = std::move(request),
                respond = std::move(respond)](rt::Cx& cx) mutable -> rt::Task<Result<>> {
-    Result<Answer> answer = co_await control(cx, peer, std::move(request));
-    --running_;
+    Result<Answer> answer = co_await control(cx, std::move(caller), std::move(request));
+    running_.remove(share);
     if (!answer && cx.cancelled())
       answer = Retry{fmt::format("node {} is closing", services_.id().short_string()), true};
     respond(answer ? std::move(*answer) : Reply{.error = answer.error()});
@@ -68,18 +73,42 @@ void Server::handle(const net::Connection& from, Request request, Respond respon
   services_.tasks.spawn("daemon request", std::move(task));
 }
 
-rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request request) {
+rt::Task<Result<Authority>> Server::authority_for(rt::Cx& cx, const module::Caller& caller,
+                                                  std::vector<std::string> patterns) {
+  if (services_.mesh.peer(caller.node) == nullptr) ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
+  if (!patterns.empty()) ASPEN_CO_CHECK(co_await services_.channels.await_policies(cx));
+  const mesh::Peer* peer = services_.mesh.peer(caller.node);
+  // A restarted node may have another ticket than its last record.
+  const bool known = peer != nullptr && crypto::check_claim(caller.ticket.tags, peer->record.tags);
+  Principal principal = Principal::of(services_.authors, caller.ticket, known ? &peer->record.tags : nullptr);
+  for (const std::string& pattern : patterns) {
+    ASPEN_CO_CHECK(services_.channels.authorize_for(caller.ticket,
+                                                    principal.tags ? &*principal.tags : nullptr,
+                                                    module::Action::subscribe, pattern, nullptr));
+  }
+  Authority authority = services_.authority();
+  if (authority.principals[0].author == principal.author) authority.principals.clear();
+  authority.principals.insert(authority.principals.begin(), std::move(principal));
+  co_return authority;
+}
+
+rt::Task<Result<Answer>> Server::control(rt::Cx& cx, module::Caller from, Request request) {
   ASPEN_CO_CHECK(cx.checkpoint());
   if (const auto* command = std::get_if<Spawn>(&request.command))
     co_return co_await spawn(cx, from, request.name, *command);
   if (const auto* step = std::get_if<Step>(&request.command))
-    co_return co_await follow(cx, from, request.name, *step);
+    co_return co_await follow(cx, from.node, request.name, *step);
   if (const auto* rank = std::get_if<Rank>(&request.command)) {
     // A candidate has just joined, and would get no daemons until gossip brought its record here.
     ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
     co_return services_.placer->rank(request.name, *rank);
   }
 
+  const auto* subscribe = std::get_if<Subscribe>(&request.command);
+  Authority authority;
+  if (subscribe != nullptr) {
+    ASPEN_CO_TRY(authority, co_await authority_for(cx, from, std::vector(1, subscribe->pattern)));
+  }
   const std::shared_ptr<Instance> instance = host_.find(request.name);
   if (!instance) co_return not_here();
   if (!instance->reserve()) co_return Retry{"it is restarting, migrating, saving or subscribing"};
@@ -92,8 +121,8 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
       const Migrate again{migrate->target, std::max<DurationNs>(migrate->timeout - (cx.now() - began), 0)};
       answer = co_await Migration(services_, *instance, again, true).run(cx);
     }
-  } else if (const auto* subscribe = std::get_if<Subscribe>(&request.command)) {
-    answer = answer_of(co_await instance->subscribe(cx, subscribe->pattern));
+  } else if (subscribe != nullptr) {
+    answer = answer_of(co_await instance->subscribe(cx, subscribe->pattern, std::move(authority)));
   } else if (const auto* save = std::get_if<Save>(&request.command)) {
     answer =
         answer_of(co_await within(cx, save->timeout, [&](rt::Cx& task) { return instance->save(task); }));
@@ -102,8 +131,10 @@ rt::Task<Result<Answer>> Server::control(rt::Cx& cx, NodeId from, Request reques
   co_return answer;
 }
 
-rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, NodeId caller, std::string name, Spawn request) {
+rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, module::Caller caller, std::string name, Spawn request) {
   const Record& asked = request.record;
+  ASPEN_CO_CHECK(host_.check_grant(asked.kind, caller.ticket));
+  ASPEN_CO_TRY(const Authority authority, co_await authority_for(cx, caller, asked.subscriptions));
   Stored from;
   if (asked.checkpoint.bytes != 0) {
     ASPEN_CO_TRY(from, co_await services_.storage(name).read(cx));
@@ -119,6 +150,8 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, NodeId caller, std::string na
                  .settings = asked.settings,
                  .policy = asked.policy,
                  .notes = {.state_version = from.record.notes.state_version}};
+  from.authorities = {{"", authority}};
+  for (const std::string& pattern : asked.subscriptions) from.authorities[pattern] = authority;
   if (host_.find(name)) co_return Retry{"another daemon of that name is starting or stopping"};
   ASPEN_CO_TRY(const auto instance, host_.start(Instance::Start::spawn, name, std::move(from)));
   rt::Timer timeout(cx.executor(), [&] {
@@ -135,7 +168,7 @@ rt::Task<Result<Answer>> Server::spawn(rt::Cx& cx, NodeId caller, std::string na
   if (running) co_return Moved{instance->owner().epoch, 0};
   if (instance->failed_to_start()) {
     // One of these chooses the host of the caller's next spawn.
-    std::vector<NodeId> judges{caller};
+    std::vector<NodeId> judges{caller.node};
     for (const mesh::Peer* peer : services_.placer->providers(asked)) judges.push_back(peer->id());
     std::ignore =
         co_await within(cx, kRetryDelayMax, [&](rt::Cx& task) { return services_.mesh.push(task, judges); });

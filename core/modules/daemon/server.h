@@ -14,14 +14,18 @@ class Server {
   void handle(const net::Connection& from, Request request, Respond respond);
 
  private:
-  rt::Task<Result<Answer>> control(rt::Cx& cx, NodeId from, Request request);
-  rt::Task<Result<Answer>> spawn(rt::Cx& cx, NodeId caller, std::string name, Spawn request);
+  rt::Task<Result<Answer>> control(rt::Cx& cx, module::Caller from, Request request);
+  rt::Task<Result<Answer>> spawn(rt::Cx& cx, module::Caller caller, std::string name, Spawn request);
+  // The caller's, and this host's unless both have one ticket. Errors: PERMISSION_DENIED if a channel's
+  // policy refuses the caller one of `patterns`.
+  rt::Task<Result<Authority>> authority_for(rt::Cx& cx, const module::Caller& caller,
+                                            std::vector<std::string> patterns);
   rt::Task<Result<Answer>> follow(rt::Cx& cx, NodeId source, std::string name, Step step);
   Retry not_here() const;
 
   Services& services_;
   Host& host_;
-  size_t running_ = 0;
+  ShareCounts running_;
 };
 
 }  // namespace aspen::daemon

@@ -48,22 +48,40 @@ struct Services {
   module::Context node;
   mesh::Mesh& mesh;
   channel::Channels& channels;
+  const module::Authors& authors;
   Links links;
   TaskSet tasks;  // cancelled when the module stops
   Senders senders{*this};
   Turns turns = {};
   Totals totals = {};
-  Placer* placer = nullptr;  // Fleet sets these two before the node starts
+  ShareCounts buffered = {};    // bytes, of kHostBufferBytes
+  ShareCounts subscribed = {};  // bytes, of the node's offers
+  Placer* placer = nullptr;     // Fleet sets these two before the node starts
   Drainer* drainer = nullptr;
 
   const NodeId& id() const { return node.identity.id(); }
   Storage storage(std::string name) const { return {*node.store, std::move(name)}; }
+
+  // Of this node alone.
+  Authority authority() const {
+    return {{Principal::of(authors, node.identity.membership, &mesh.peer(id())->record.tags)}};
+  }
+  // The host's own ticket is limited only by the size of its tables.
+  Share share_of(Share share) const {
+    return share == node.identity.membership.share ? kMembersShare : share;
+  }
 };
 
 // Whether `name` is valid and `who` may use or host that daemon.
 inline Result<> check_daemon(const crypto::Membership& who, std::string_view name) {
   ASPEN_CHECK(module::check_name("daemon name", name));
   return module::authorize(who, module::Action::daemon, name);
+}
+
+// The same for describing and stopping it, which `admin` allows too.
+inline Result<> check_daemon_or_admin(const crypto::Membership& who, std::string_view name) {
+  return who.allows(crypto::Permission::admin, {}) ? module::check_name("daemon name", name)
+                                                   : check_daemon(who, name);
 }
 
 }  // namespace aspen::daemon

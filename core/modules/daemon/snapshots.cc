@@ -42,7 +42,7 @@ struct Upload {
                                                       .nonce = record.nonce,
                                                       .phase = Phase::stopping,
                                                       .notes = {.state_version = parent.version}}},
-                                                    owner, id);
+                                                    owner, id, true);
       if (claimed) co_return Result<>();
       if (claimed.error().code != kFenced) co_return std::unexpected(claimed.error());
       ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));

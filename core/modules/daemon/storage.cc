@@ -32,6 +32,15 @@ Result<Stored> stored_from(const kv::Record& row, std::string_view name, uint64_
   return stored;
 }
 
+// A row whose key continues that of the record. An authority may be left from an earlier life.
+void attach_row(Stored& stored, const kv::KeyRecord& row) {
+  if (row.key.find(kNotesMark) == row.key.size() - 1) return attach_notes(stored, &row.record);
+  const std::optional<std::string> pattern = authority_pattern(row.key);
+  if (pattern && row.record.mod_revision >= stored.life &&
+      (pattern->empty() || std::ranges::count(stored.record.subscriptions, *pattern) > 0))
+    stored.authorities[*pattern] = Authority::parse(row.record.value);
+}
+
 Bytes encode_record(Record record) {
   std::vector<std::string>& tags = record.policy.placement.tags;
   const Notes& notes = record.notes;
@@ -79,18 +88,20 @@ rt::Task<Result<Listing>> list_prefix(rt::Cx& cx, module::SystemStore& store, By
   while (listing.empty() && records.start < records.end) {
     ASPEN_CO_TRY(const kv::RangeReply page, co_await next_page(cx, store, records));
     // An unreadable row must not hide the other daemons; using it by name reports the error.
-    for (const auto& [key, row] : page.entries) {
-      if (key.back() == kNotesMark) {
-        const auto found = listing.find(key.substr(1, key.size() - 2));
-        if (found != listing.end()) attach_notes(found->second, &row);
-      } else if (auto stored = stored_from(row, key, page.revision)) {
-        listing.emplace(key.substr(1), std::move(*stored));
+    for (const kv::KeyRecord& row : page.entries) {
+      if (const size_t mark = row.key.find(kNotesMark); mark != Bytes::npos) {
+        const auto found = listing.find(row.key.substr(1, mark - 1));
+        if (found != listing.end()) attach_row(found->second, row);
+      } else if (auto stored = stored_from(row.record, row.key, page.revision)) {
+        listing.emplace(row.key.substr(1), std::move(*stored));
       }
     }
-    // The notes of the last one may be on the next page.
-    if (page.more && listing.contains(page.entries.back().key.substr(1))) {
-      ASPEN_CO_TRY(const kv::GetReply notes, co_await store.get(cx, {page.entries.back().key + kNotesMark}));
-      if (notes.record) attach_notes(listing.rbegin()->second, &*notes.record);
+    // The other rows of the last one may be on the next page.
+    if (page.more && !listing.empty()) {
+      const Bytes last = module::system_key(Area::daemon_record, listing.rbegin()->first);
+      ASPEN_CO_TRY(const kv::RangeReply rest,
+                   co_await module::read_span(cx, store, {last + '\0', last + '\1'}));
+      for (const kv::KeyRecord& row : rest.entries) attach_row(listing.rbegin()->second, row);
     }
   }
   if (listing.empty()) co_return listing;
@@ -128,10 +139,15 @@ void attach_notes(Stored& stored, const kv::Record* row) {
   }
 }
 
-rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
+Result<std::vector<Bytes>> listable_prefixes(const crypto::Membership& who) {
+  if (who.allows(crypto::Permission::admin, {})) return std::vector<Bytes>(1);
+  ASPEN_CHECK(who.require_some(crypto::Permission::daemon));
+  return who.prefixes(crypto::Permission::daemon);
+}
+
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, std::vector<Bytes> prefixes,
                                       std::string after) {
-  ASPEN_CO_CHECK(who.require_some(crypto::Permission::daemon));
-  for (const Bytes& prefix : who.prefixes(crypto::Permission::daemon)) {
+  for (const Bytes& prefix : prefixes) {
     ASPEN_CO_TRY(Listing page, co_await list_prefix(cx, store, prefix, after));
     if (!page.empty()) co_return page;
   }
@@ -158,13 +174,22 @@ kv::Transaction Storage::replace_record(const Stored& from) const {
                    store_op(kv::Op::Kind::put, notes_key(), codec::encode(from.record.notes))}};
 }
 
+void Storage::put_authorities(kv::Transaction& transaction, const Authorities& authorities) const {
+  for (const auto& [pattern, authority] : authorities) {
+    transaction.then.push_back(store_op(kv::Op::Kind::put, authority_key(key(Area::daemon_record), pattern),
+                                        codec::encode(authority)));
+  }
+}
+
 rt::Task<Result<Stored>> Storage::read_record(rt::Cx& cx) {
-  ASPEN_CO_TRY(const kv::RangeReply rows,
-               co_await module::read_span(cx, store_, {key(Area::daemon_record), notes_key() + '\0'}));
-  if (rows.entries.empty() || rows.entries[0].key == notes_key())
-    co_return Stored{.record = {}, .stray_notes = !rows.entries.empty()};
+  ASPEN_CO_TRY(
+      const kv::RangeReply rows,
+      co_await module::read_span(cx, store_, {key(Area::daemon_record), key(Area::daemon_record) + '\1'}));
+  if (rows.entries.empty() || rows.entries[0].key != key(Area::daemon_record))
+    co_return Stored{.record = {},
+                     .stray_notes = !rows.entries.empty() && rows.entries[0].key == notes_key()};
   ASPEN_CO_TRY(Stored stored, stored_from(rows.entries[0].record, name_, rows.revision));
-  if (rows.entries.size() > 1) attach_notes(stored, &rows.entries[1].record);
+  for (size_t i = 1; i < rows.entries.size(); ++i) attach_row(stored, rows.entries[i]);
   co_return stored;
 }
 
@@ -264,31 +289,35 @@ rt::Task<Result<Checkpoint>> Storage::read_checkpoint(rt::Cx& cx, CheckpointId i
   co_return decode_row<Checkpoint>(encoded, name_);
 }
 
-rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns) {
+rt::Task<Result<kv::WriteReply>> Storage::resolve(rt::Cx& cx, kv::Transaction transaction, GivesUp gives_up) {
   bool in_doubt = false;
   for (rt::Backoff backoff = kRetries;;) {
     auto reply = co_await store_.write(cx, transaction);
     if (reply && ASPEN_BUGGIFY("daemon-write-outcome-lost")) reply = co_await store_.write(cx, transaction);
     if (reply || cx.cancelled()) co_return reply;
-    if (!reply.error().retryable() && reply.error().applied == Applied::NO) co_return reply;
+    const bool at_quota = reply.error().code == Code::QUOTA_EXCEEDED;
+    if (!at_quota && !reply.error().retryable() && reply.error().applied == Applied::NO) co_return reply;
     in_doubt |= reply.error().applied != Applied::NO;
-    if (module::is_disk_full(reply.error())) {
-      if ((spawns || cx.deadline() != kNever) && !in_doubt) co_return reply;
+    if (at_quota || module::is_disk_full(reply.error())) {
+      const bool prompt = gives_up >= (at_quota ? GivesUp::at_quota : GivesUp::without_space);
+      if ((prompt || cx.deadline() != kNever) && !in_doubt) co_return reply;
       if (on_disk_full) on_disk_full(reply.error());
     }
     ASPEN_CO_CHECK(co_await cx.sleep(backoff.next()));
   }
 }
 
-rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction) {
-  ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, std::move(transaction)));
+rt::Task<Result<>> Storage::commit(rt::Cx& cx, kv::Transaction transaction, GivesUp gives_up) {
+  ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, std::move(transaction), gives_up));
   co_return reply.succeeded ? Result<>() : fenced_error();
 }
 
-rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease) {
+rt::Task<Result<uint64_t>> Storage::acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease,
+                                            bool spawns) {
   kv::Transaction take = replace_record(from);
   take.then.push_back(store_op(kv::Op::Kind::put, key(Area::daemon_owner), codec::encode(owner), lease));
-  auto reply = co_await resolve(cx, std::move(take), from.life == 0);
+  if (spawns) put_authorities(take, from.authorities);
+  auto reply = co_await resolve(cx, std::move(take), spawns ? GivesUp::without_space : GivesUp::never);
   if (!reply && reply.error().code == Code::NOT_FOUND) co_return fail(kFenced, "the host's lease expired");
   ASPEN_CO_CHECK(reply);
   uint64_t revision = reply->revision;
@@ -309,14 +338,19 @@ rt::Task<Result<>> Storage::release(rt::Cx& cx, Stored from) {
   return commit(cx, std::move(transaction));
 }
 
-rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change) {
+rt::Task<Result<>> Storage::update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change,
+                                   Authorities added) {
   for (std::optional<Bytes> written;;) {
     ASPEN_CO_TRY(Stored stored, co_await read_record(cx));
     if (written == encode_rows(stored.record)) co_return Result<>();
     change(stored.record);
     stored.owner = owner;
     written = encode_rows(stored.record);
-    ASPEN_CO_TRY(const kv::WriteReply reply, co_await resolve(cx, replace_record(stored)));
+    kv::Transaction replace = replace_record(stored);
+    put_authorities(replace, added);
+    ASPEN_CO_TRY(
+        const kv::WriteReply reply,
+        co_await resolve(cx, std::move(replace), added.empty() ? GivesUp::never : GivesUp::at_quota));
     if (reply.succeeded) co_return Result<>();
     if (reply.failed_compare == 0) co_return fenced_error();
   }
@@ -330,7 +364,7 @@ rt::Task<Result<>> Storage::append(rt::Cx& cx, Owner owner, const Batch& batch, 
     const uint64_t last = outcomes.first + outcomes.outcomes.size() - 1;
     transaction.then.push_back(store_op(kv::Op::Kind::put, outcomes_key(last), codec::encode(outcomes)));
   }
-  return commit(cx, std::move(transaction));
+  return commit(cx, std::move(transaction), GivesUp::at_quota);
 }
 
 // A batch can exceed the store's value limit, so it is several rows of one transaction.
@@ -348,7 +382,7 @@ rt::Task<Result<>> Storage::write_chunk(rt::Cx& cx, Owner owner, CheckpointId id
   kv::Transaction transaction{.compares = {owned_by(owner)}};
   transaction.then.push_back(store_op(
       kv::Op::Kind::put, key(Area::daemon_checkpoint, {id.epoch, id.number, offset}), std::move(chunk)));
-  return commit(cx, std::move(transaction));
+  return commit(cx, std::move(transaction), GivesUp::at_quota);
 }
 
 // Page by page, because a transaction may delete only so many keys and bytes.

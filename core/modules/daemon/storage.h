@@ -30,6 +30,7 @@ struct Stored {
   uint64_t owner_revision = 0;
   uint64_t read_revision = 0;  // of the store when the record was read
   bool stray_notes = false;    // an earlier release has deleted the daemon, and left that row
+  Authorities authorities = {};
 
   bool exists() const { return life != 0 && record.phase != Phase::stopping; }
   // The two rows are read one after the other, so their epochs can differ.
@@ -43,16 +44,18 @@ void attach_notes(Stored& stored, const kv::Record* row);
 
 using Listing = std::map<std::string, Stored>;
 
-// One page of the daemons that `who` may use and whose names sort after `after`; empty at the end.
-rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, const crypto::Membership& who,
+// The prefixes of the daemons and groups that `who` may list. Errors: PERMISSION_DENIED.
+Result<std::vector<Bytes>> listable_prefixes(const crypto::Membership& who);
+// One page of the daemons under `prefixes` whose names sort after `after`; empty at the end.
+rt::Task<Result<Listing>> list_stored(rt::Cx& cx, module::SystemStore& store, std::vector<Bytes> prefixes,
                                       std::string after);
 
 class Storage {
  public:
   Storage(module::SystemStore& store, std::string name) : store_(store), name_(std::move(name)) {}
   const std::string& name() const { return name_; }
-  // Called before a write is retried that a full disk has refused. A spawn, or a write with a deadline,
-  // fails.
+  // Called before a write is retried that a full disk or a quota has refused. A spawn, or a write with a
+  // deadline, fails. At a quota, so does a write of inputs, outcomes, a chunk or an authority.
   std::function<void(const Error& refusal)> on_disk_full;
 
   rt::Task<Result<Stored>> read(rt::Cx& cx);
@@ -74,8 +77,8 @@ class Storage {
   rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id);
 
   // Writes `from.record` and makes `owner` the owner, unless the record or its owner changed since `from`
-  // was read. Returns the daemon's life.
-  rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease);
+  // was read. Returns the daemon's life. A spawn also writes `from.authorities`.
+  rt::Task<Result<uint64_t>> acquire(rt::Cx& cx, Stored from, Owner owner, kv::LeaseId lease, bool spawns);
   // Writes `from.record` and leaves the daemon without an owner, on the same condition.
   rt::Task<Result<>> release(rt::Cx& cx, Stored from);
   // Deletes all rows of a daemon that is in phase `stopping` and has no owner, the record last.
@@ -83,7 +86,8 @@ class Storage {
   rt::Task<Result<>> erase(rt::Cx& cx, uint64_t record_revision);
 
   // These succeed only while `owner` owns the daemon. `change` may be applied more than once.
-  rt::Task<Result<>> update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change);
+  rt::Task<Result<>> update(rt::Cx& cx, Owner owner, std::function<void(Record&)> change,
+                            Authorities added = {});
   // Either may be empty.
   rt::Task<Result<>> append(rt::Cx& cx, Owner owner, const Batch& batch, const Outcomes& outcomes);
   // Requires: every chunk but a checkpoint's last has kStateChunkBytes.
@@ -97,6 +101,8 @@ class Storage {
   rt::Task<Result<bool>> quarantine(rt::Cx& cx, Owner owner, Quarantined row, std::string error);
 
  private:
+  enum class GivesUp : uint8_t { never, at_quota, without_space };
+
   Bytes key(module::Area area) const { return module::system_key(area, name_); }
   Bytes key(module::Area area, std::initializer_list<uint64_t> numbers) const;
   Bytes notes_key() const { return key(module::Area::daemon_record) + kNotesMark; }
@@ -106,12 +112,14 @@ class Storage {
   }
   kv::Compare owned_by(const std::optional<Owner>& owner) const;
   kv::Transaction replace_record(const Stored& from) const;
+  void put_authorities(kv::Transaction& transaction, const Authorities& authorities) const;
   void put_batch(kv::Transaction& transaction, const Batch& batch) const;
   rt::Task<Result<std::optional<Batch>>> find_batch(rt::Cx& cx, uint64_t position);
   rt::Task<Result<Bytes>> read_chunks(rt::Cx& cx, CheckpointId id, uint64_t revision, uint64_t offset);
   rt::Task<Result<Stored>> read_record(rt::Cx& cx);
-  rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction, bool spawns = false);
-  rt::Task<Result<>> commit(rt::Cx& cx, kv::Transaction transaction);
+  rt::Task<Result<kv::WriteReply>> resolve(rt::Cx& cx, kv::Transaction transaction,
+                                           GivesUp gives_up = GivesUp::never);
+  rt::Task<Result<>> commit(rt::Cx& cx, kv::Transaction transaction, GivesUp gives_up = GivesUp::never);
   rt::Task<Result<>> erase_range(rt::Cx& cx, kv::Compare condition, Bytes start, Bytes end);
 
   module::SystemStore& store_;

@@ -94,7 +94,9 @@ struct DaemonNode : node::TestNode {
     program->raises = raises;
     program->effects = effects;
     program->hangs = hangs;
-    program->registration = invoke(&Daemons::register_host, kPatience, "log", false, version).value();
+    program->registration =
+        invoke(&Daemons::register_host, kPatience, "log", KindOptions{.version = version, .names = names})
+            .value();
     begin<void>(
         [hosted = program](module::ModuleSet& modules) -> module::Ordered<> {
           return [hosted, &modules](rt::Cx& cx) { return hosted->run(cx, modules.get<Daemons>()); };
@@ -150,6 +152,7 @@ struct DaemonNode : node::TestNode {
   std::vector<Effect> effects;  // of the next program
   WorkKind hangs = TestProgram::kNothing;
   uint32_t version = 0;
+  std::vector<std::string> names;
 };
 
 }  // namespace aspen::daemon

@@ -5,6 +5,8 @@
 #include <vector>
 
 #include "core/base/node_id.h"
+#include "core/base/share.h"
+#include "core/crypto/permission.h"
 #include "core/modules/daemon/limits.h"
 
 namespace aspen::daemon {
@@ -60,6 +62,15 @@ struct Settings {
   }
 };
 
+struct KindOptions {
+  bool stream_restore = false;  // a restore item has only the state's first part
+  uint32_t version = 0;
+  std::vector<std::string> names = {};  // prefixes of the daemons that it hosts; empty: all
+  // For WebAssembly: daemons whose authors have `job` on the pool also get the grant.
+  std::string pool = {};
+  crypto::AllowList grant = {};
+};
+
 struct Work {
   uint64_t id = 0;
   WorkKind kind = WorkKind::process;
@@ -75,7 +86,8 @@ struct Work {
   WallNs time = 0;
   uint64_t size = 0;  // of the whole state to restore
   bool replaying = false;
-  uint32_t version = 0;  // of the code that took the snapshot to restore
+  uint32_t version = 0;         // of the code that took the snapshot to restore
+  Share share = kMembersShare;  // that the daemon counts against
 };
 
 struct Info {
@@ -93,6 +105,7 @@ struct Info {
   uint64_t parent_position = 0;
   uint32_t version = 0;
   std::string problem = {};
+  bool revoked = false;  // the problem is a revoked ticket
 };
 
 struct Migrated {

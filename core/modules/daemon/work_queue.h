@@ -17,11 +17,11 @@ class WorkQueue {
   // Takes a part of a snapshot, or returns a part of a restore.
   using Transfer = std::function<rt::Task<Result<Bytes>>(rt::Cx&, Bytes)>;
 
-  WorkQueue(std::string kind, uint32_t version) : kind_(std::move(kind)), version_(version) {}
+  WorkQueue(std::string kind, KindOptions options) : kind_(std::move(kind)), options_(std::move(options)) {}
   const std::string& kind() const { return kind_; }
-  uint32_t version() const { return version_; }
-  bool streams_restore() const { return streams_restore_; }
-  void set_streams_restore(bool streams) { streams_restore_ = streams; }
+  const KindOptions& options() const { return options_; }
+  uint32_t version() const { return options_.version; }
+  bool streams_restore() const { return options_.stream_restore; }
   // How many objects the program has.
   size_t objects() const { return created_.size(); }
 
@@ -53,8 +53,7 @@ class WorkQueue {
   Open* unanswered(uint64_t work, WorkKind kind);
 
   std::string kind_;
-  uint32_t version_;
-  bool streams_restore_ = false;
+  KindOptions options_;
   std::deque<Work> ready_;
   std::map<std::pair<uint64_t, uint64_t>, Open> open_;  // by instance and id
   std::map<uint64_t, uint64_t> taken_;                  // the instance of each item that awaits an answer

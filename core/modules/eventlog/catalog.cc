@@ -64,6 +64,10 @@ rt::Task<Result<>> Catalog::erase(rt::Cx& cx, std::string name, uint64_t id) {
     for (const kv::KeyRecord& one : some.entries)
       change.then.push_back({.kind = kv::Op::Kind::erase, .key = one.key});
     if (!some.more) change.then.push_back({.kind = kv::Op::Kind::erase, .key = key_of(name)});
+    // A leader of an earlier release refuses the area, in which there is nothing then.
+    const Result<kv::GetReply> size = co_await store_.get(cx, {size_key(name)});
+    if (!size && size.error().code != Code::PERMISSION_DENIED) co_return std::unexpected(size.error());
+    if (size) change.then.push_back({.kind = kv::Op::Kind::erase, .key = size_key(name)});
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await store_.write(cx, std::move(change)));
     if (reply.succeeded && !some.more) co_return Result<>();
   }

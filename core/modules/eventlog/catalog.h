@@ -23,6 +23,11 @@ inline module::Span all_logs() {
   return module::Span::prefix(module::Area::event_log, {});
 }
 
+// Its value is the log's size in eight big-endian bytes (admission.h).
+inline Bytes size_key(BytesView name) {
+  return module::system_key(module::Area::log_use, name);
+}
+
 // Errors: PROTOCOL.
 Result<Rows> rows_of(const module::Mirror& mirror);
 

@@ -1,5 +1,6 @@
 #include "core/kv_service/replica.h"
 #include "core/module/wiring.h"
+#include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/backup.h"
 #include "core/modules/eventlog/hosting.h"
 
@@ -7,8 +8,20 @@ namespace aspen::eventlog {
 namespace {
 
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::event_log, module::kOnlyAdmin, module::kOnlyAdmin,
-     module::every_put<module::OnFullDisk::rewritten>},
+    {module::Area::event_log,
+     module::kOnlyAdmin,
+     module::kOnlyAdmin,
+     module::every_put<module::OnFullDisk::rewritten>,
+     nullptr,
+     nullptr,
+     {charge_log}},
+    {module::Area::log_use,
+     module::kOnlyAdmin,
+     module::kOnlyAdmin,
+     module::every_put<module::OnFullDisk::accepted>,
+     nullptr,
+     nullptr,
+     {charge_log_size}},
 };
 
 constexpr module::Metric kMetrics[] = {
@@ -31,6 +44,12 @@ constexpr module::Metric kMetrics[] = {
     {"event_logs_bytes", "Size of a log's records on this member."},
 };
 
+Bytes local_system_row(node::Replica& replica, Bytes key) {
+  if (replica.driver().replacing()) return {};
+  const Result<kv::GetReply> row = replica.machine().get({std::move(key)}, kv::Keyspace::system);
+  return row && row->record ? row->record->value : Bytes();
+}
+
 module::Made make_module(const module::Wiring& wiring) {
   module::Host& node = wiring.node;
   const size_t segment_bytes = node.options().journal_segment_bytes;
@@ -40,6 +59,8 @@ module::Made make_module(const module::Wiring& wiring) {
        .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
        .members = [&node]() -> const raft::Config& { return node.replica()->driver().core().config(); },
        .incarnation = [&node] { return node.replica()->group().peer(); },
+       .quotas_over = [&node](BytesView name) { return node.replica()->quotas_over(name); },
+       .local_row = [&node](Bytes key) { return local_system_row(*node.replica(), std::move(key)); },
        .log_entries_max = node.options().log_entries_max,
        .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
 }

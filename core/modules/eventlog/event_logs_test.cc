@@ -299,6 +299,21 @@ TEST_F(EventLogsTest, TicketsLimitWhatIsReadAndWritten) {
   EXPECT_TRUE(append(writer, "app/new", {"y"}));
   EXPECT_EQ(code_of(append(writer, "other", {"y"})), Code::PERMISSION_DENIED);
   EXPECT_EQ(code_of(read_all(writer, "app/in")), Code::PERMISSION_DENIED);
+  TestNode admin = holder("admin");
+  EXPECT_EQ(code_of(read_all(admin, "app/in")), Code::PERMISSION_DENIED);
+  EXPECT_TRUE(call(admin, &EventLogs::erase, "app/in"));
+}
+
+TEST_F(EventLogsTest, AQuotaLimitsTheLogsOfItsPrefixTogether) {
+  TestNode member = open(options(Mode::found, "a"));
+  ASSERT_TRUE(member.run(
+      {.kind = kv::Command::Kind::quota_set, .prefix = "a/", .bytes_max = 100'000, .covers_all = true}));
+  const Texts record{Bytes(40'000, 'x')};
+  ASSERT_TRUE(append(member, "a/one", record));
+  EXPECT_EQ(code_of(append(member, "a/two", record)), Code::QUOTA_EXCEEDED);
+  EXPECT_TRUE(append(member, "b/one", {Bytes(200'000, 'x')}));
+  ASSERT_TRUE(call(member, &EventLogs::erase, "a/one"));
+  EXPECT_TRUE(append(member, "a/two", record));
 }
 
 }  // namespace

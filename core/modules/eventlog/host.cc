@@ -46,7 +46,7 @@ uint64_t new_id(rt::Env& env) {
 // An error of the catalog says nothing about the request, which another member may be able to serve.
 std::unexpected<Error> catalog_error(const Error& error) {
   if (error.code == Code::UNSUPPORTED || error.code == Code::LIMIT_EXCEEDED ||
-      error.code == Code::OVERLOADED) {
+      error.code == Code::OVERLOADED || error.code == Code::QUOTA_EXCEEDED) {
     return std::unexpected(Error(error.code, Applied::NO, error.message));
   }
   return fail(Code::UNAVAILABLE, "the store, which lists the logs, is unavailable ({})", error.message);
@@ -109,7 +109,7 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
   const bool forced = erasure != nullptr && erasure->force;
   if (!forced && (replica == nullptr || replica->is_sealed() || (id != 0 && id != replica->id()))) {
     const Result<Rows> found = co_await rt::timeout(
-        cx, kCatalogTime, [&](rt::Cx& task) { return resolve(task, name, creates(request)); });
+        cx, kCatalogTime, [&](rt::Cx& task) { return resolve(task, caller, name, creates(request)); });
     if (!found) co_return catalog_error(found.error());
     if (found->rows.empty() || (id != 0 && id != found->rows[0].entry.id())) {
       if (erasure != nullptr) co_return Data{};
@@ -147,12 +147,13 @@ rt::Task<Result<Reply>> Host::list(rt::Cx& cx, const module::Caller& caller, con
   co_return std::move(page);
 }
 
-rt::Task<Result<Rows>> Host::resolve(rt::Cx& cx, std::string name, std::optional<LogOptions> options) {
+rt::Task<Result<Rows>> Host::resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                     std::optional<LogOptions> options) {
   if (const auto replica = find(name); replica != nullptr && replica->is_sealed()) {
     ASPEN_CO_CHECK(co_await erase(cx, name, replica->id()));
   }
   ASPEN_CO_TRY(Rows found, co_await catalog.find(cx, name));
-  if (found.rows.empty() && options) co_return co_await create(cx, std::move(name), *options);
+  if (found.rows.empty() && options) co_return co_await create(cx, caller, std::move(name), *options);
   if (!found.rows.empty() && is_to_take_over(found.rows[0].entry)) {
     ASPEN_CO_CHECK(co_await found_again(cx, found.rows[0]));
     co_return co_await catalog.find(cx, name);
@@ -161,12 +162,11 @@ rt::Task<Result<Rows>> Host::resolve(rt::Cx& cx, std::string name, std::optional
   co_return found;
 }
 
-rt::Task<Result<Rows>> Host::create(rt::Cx& cx, std::string name, LogOptions options) {
+rt::Task<Result<Rows>> Host::create(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                    LogOptions options) {
+  ASPEN_CO_TRY(const Admission::Names creating, admission.begin_creating(caller.ticket, name));
   ASPEN_CO_TRY(const Rows all, co_await catalog.list(cx, false));
-  if (all.rows.size() >= kLogsMax) {
-    co_return fail(Code::LIMIT_EXCEEDED, "cannot create {}: the network has {} logs, its limit; delete one",
-                   title(name), kLogsMax);
-  }
+  ASPEN_CO_CHECK(Admission::check_new_log(caller.ticket, all, creating));
   count_load(all);
   Entry entry{.name = std::move(name),
               .geometry = hosting.small_files ? kSmallGeometry : Geometry(),

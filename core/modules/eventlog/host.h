@@ -8,6 +8,7 @@
 #pragma once
 
 #include "core/module/disk.h"
+#include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/custody.h"
 #include "core/modules/eventlog/replica.h"
 
@@ -54,6 +55,7 @@ class Host {
   Router& router;
   Catalog catalog;
   Custody custody{*this};
+  Admission admission{*this};
   const std::unique_ptr<rt::Lane> reads;
   const std::unique_ptr<rt::Lane> writes;
   struct {
@@ -72,8 +74,10 @@ class Host {
 
   rt::Task<Result<Reply>> list(rt::Cx& cx, const module::Caller& caller, const std::string& name,
                                const List& wanted);
-  rt::Task<Result<Rows>> resolve(rt::Cx& cx, std::string name, std::optional<LogOptions> options);
-  rt::Task<Result<Rows>> create(rt::Cx& cx, std::string name, LogOptions options);
+  rt::Task<Result<Rows>> resolve(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                 std::optional<LogOptions> options);
+  rt::Task<Result<Rows>> create(rt::Cx& cx, const module::Caller& caller, std::string name,
+                                LogOptions options);
   rt::Task<Result<Rows>> replace(rt::Cx& cx, uint64_t revision, Entry entry);
   Entry new_group(Entry entry, std::vector<NodeId> nodes) const;
   void count_load(const Rows& all);

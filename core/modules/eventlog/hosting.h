@@ -1,6 +1,7 @@
 // What a member's engine lends to the replicas of logs, and how the module is made.
 #pragma once
 
+#include "core/kv/quotas.h"
 #include "core/modules/eventlog/event_logs.h"
 #include "core/raft/types.h"
 
@@ -16,7 +17,9 @@ struct Hosting {
   std::function<std::vector<raft::GroupId>()> journal_groups;  // with a Raft log here; waits for the journal
   std::function<const raft::Config&()> members;                // of the store
   std::function<raft::PeerId()> incarnation;                   // this node's among them
-  size_t log_entries_max = 0;                                  // as NodeOptions say
+  std::function<std::vector<kv::Quota>(BytesView name)> quotas_over;  // as node::Replica's
+  std::function<Bytes(Bytes key)> local_row;  // of the system keyspace, from the same state; empty: none
+  size_t log_entries_max = 0;                 // as NodeOptions say
   bool small_files = false;  // new logs get tiny pages and segments, so that tests cross many
 };
 

@@ -12,6 +12,7 @@ inline constexpr size_t kRecordBytesMax = 4u << 20;  // of one record, and of on
 inline constexpr size_t kBatchRecordsMax = 16'384;   // in one append or one read
 inline constexpr size_t kReadBytes = 1u << 20;       // a read ends with the record that reaches this
 inline constexpr size_t kLogsMax = 256;              // in one network
+inline constexpr size_t kCreatingMax = 40;  // at once on one member, for clients; further ones are retried
 inline constexpr uint32_t kReplicasDefault = 3;
 inline constexpr uint32_t kReplicasMax = 7;
 inline constexpr size_t kProducersMax = 4096;  // per log; the least recently used one is forgotten
@@ -23,6 +24,9 @@ inline constexpr size_t kPendingBytesMax = 64u << 20;
 
 inline constexpr DurationNs kSyncInterval = kSecond;  // the default of Durability::interval
 inline constexpr DurationNs kSyncIntervalMax = 3600 * kSecond;
+inline constexpr uint64_t kMemoryBytesMax = uint64_t{2}
+                                            << 30;     // of logs in memory on one member, for clients
+inline constexpr uint64_t kOverheadBytes = 16u << 10;  // that a log counts against quotas besides its records
 inline constexpr uint64_t kMemoryBytesDefault = 256u << 20;  // the retention of Durability::memory
 
 // Writes of one node to one log travel in batches, one at a time.

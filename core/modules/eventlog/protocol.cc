@@ -33,19 +33,22 @@ Result<> authorize(const crypto::Membership& who, const std::string& name, const
   // A writer may ask where the log and its producer stand.
   const Permission either =
       who.allows(Permission::log_write, name) ? Permission::log_write : Permission::log_read;
+  const bool is_admin = who.allows(Permission::admin, {});
   if (const Write* write = write_in(request)) {
     if (write->items.empty()) return fail(Code::INVALID_ARGUMENT, "a write to a log has no items");
     for (const Item& item : write->items) ASPEN_CHECK(authorize(who, name, item));
     return {};
   }
   if (const auto* describe = std::get_if<Describe>(&request)) {
+    if (is_admin) return module::check_name("log name", name);
     return require(who, describe->cursors ? Permission::log_read : either, name);
   }
   if (std::holds_alternative<Read>(request)) return require(who, Permission::log_read, name);
-  if (std::holds_alternative<Erase>(request)) return require(who, Permission::log_write, name);
+  if (std::holds_alternative<Erase>(request))
+    return is_admin ? module::check_name("log name", name) : require(who, Permission::log_write, name);
   if (std::holds_alternative<Export>(request)) return who.require(Permission::admin, {});
   if (std::holds_alternative<List>(request)) {
-    if (!name.empty()) return require(who, either, name);
+    if (!name.empty()) return is_admin ? module::check_name("log name", name) : require(who, either, name);
     if (who.allows(Permission::admin, {}) || who.require_some(Permission::log_write)) return {};
     return who.require_some(Permission::log_read);
   }

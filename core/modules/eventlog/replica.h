@@ -51,6 +51,10 @@ class Replica {
   // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
   rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
 
+  // Of its records, with those that it has proposed.
+  uint64_t size();
+  std::optional<uint64_t> reported_size;  // to the store, by this leader (admission.h)
+
   // It is open and has a state, but knows no leader.
   bool lacks_leader();
   // The entries of its Raft log that it has not applied. Requires: it is open.
@@ -96,7 +100,7 @@ class Replica {
   // Returns when this member, as the leader, has applied all that was acknowledged before.
   rt::Task<Result<>> confirm(rt::Cx& cx);
   rt::Task<Result<Found>> find(rt::Cx& cx, Query query);
-  rt::Task<Result<Reply>> serve(rt::Cx& cx, const Write& write);
+  rt::Task<Result<Reply>> serve(rt::Cx& cx, const module::Caller& caller, const Write& write);
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Read& read);
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Describe& describe);
   rt::Task<Result<Reply>> serve(rt::Cx& cx, const Export& wanted);
@@ -107,6 +111,7 @@ class Replica {
   Host& host_;
   Row row_;
   const raft::GroupId group_id_;
+  uint64_t proposed_bytes_ = 0;
   bool retired_ = false;
   bool reopens_ = false;
   raft::Term seize_in_ = 0;       // for the next opening

@@ -94,7 +94,7 @@ rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller
   if (wanted != nullptr && wanted->stale && open->machine().applied() > 0)
     co_return co_await serve(cx, *wanted);
   if (!leading()) co_return redirect();
-  if (const Write* write = write_in(request)) co_return co_await serve(cx, *write);
+  if (const Write* write = write_in(request)) co_return co_await serve(cx, caller, *write);
   if (const auto* read = std::get_if<Read>(&request)) co_return co_await serve(cx, *read);
   if (const auto* describe = std::get_if<Describe>(&request)) co_return co_await serve(cx, *describe);
   if (wanted != nullptr) co_return co_await serve(cx, *wanted);
@@ -150,13 +150,26 @@ rt::Task<Result<Found>> Replica::find(rt::Cx& cx, Query query) {
   }
 }
 
-rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Write& write) {
-  const bool adds =
-      std::ranges::any_of(write.items, [](const Item& item) { return std::holds_alternative<Append>(item); });
-  if (adds) check_space();
+uint64_t Replica::size() {
+  if (group() == nullptr) return 0;
+  return proposed_bytes_ +
+         storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; });
+}
+
+rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const module::Caller& caller, const Write& write) {
+  uint64_t bytes = 0;
+  for (const Item& item : write.items) {
+    if (const auto* append = std::get_if<Append>(&item)) bytes += std::max<size_t>(append->records.size(), 1);
+  }
+  if (bytes > 0) {
+    check_space();
+    ASPEN_CO_CHECK(host_.admission.check_append(caller.ticket, *this, bytes));
+  }
   using Adds = raft::Driver::Adds;
-  ASPEN_CO_TRY(const Bytes reply,
-               co_await propose(cx, codec::encode(write), adds ? Adds::data : Adds::nothing));
+  proposed_bytes_ += bytes;
+  Result<Bytes> proposed = co_await propose(cx, codec::encode(write), bytes > 0 ? Adds::data : Adds::nothing);
+  proposed_bytes_ -= bytes;
+  ASPEN_CO_TRY(const Bytes reply, std::move(proposed));
   if (reply.empty()) co_return fail(Code::UNAVAILABLE, "{} is being deleted", title(name()));
   ASPEN_CO_TRY(Written written, codec::decode<Written>(reply, "outcome of a write"));
   co_return std::move(written);

@@ -52,9 +52,13 @@ rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {
       if (beyond_repair_.size() < kDamagedPagesMax) beyond_repair_.insert(page);
     }
   }
-  if (!leading()) co_return Result<>();
+  if (!leading()) {
+    reported_size.reset();
+    co_return Result<>();
+  }
   const Result<> retained = co_await apply_retention(cx);
   ASPEN_CO_CHECK(co_await place(cx));
+  if (end_as_leader()) ASPEN_CO_CHECK(co_await host_.admission.report_size(cx, *this));
   co_return retained;
 }
 

@@ -55,7 +55,7 @@ rt::Task<Result<TimeNs>> Controller::reconcile(rt::Cx& cx) {
     dirty_ = false;
     co_return std::unexpected(done.error());
   }
-  if (!leads()) co_return kNever;
+  if (!leads() || group.is_revoked(services_.authors)) co_return kNever;
   if (term_ != term) co_return 0;  // members may have changed before this node listened
   if (std::exchange(built_for_, {term_, group.revision}) != std::pair(term_, group.revision))
     supervisor_.emplace(group, cx.env().random_u64(), cx.now());

@@ -5,9 +5,18 @@
 namespace aspen::daemon {
 namespace {
 
+std::optional<module::AuditEvent> group_removal(const kv::Op& change) {
+  if (change.kind != kv::Op::Kind::erase || change.key.contains('\0')) return std::nullopt;
+  return module::AuditEvent{"daemon-group-stop", change.key.substr(1)};
+}
+
 constexpr module::AreaRule kFleetAreas[] = {
-    {module::Area::daemon_group, module::by_name(crypto::Permission::daemon),
-     module::by_name(crypto::Permission::daemon), module::every_put<module::OnFullDisk::rewritten>},
+    {.area = module::Area::daemon_group,
+     .read = module::by_name(crypto::Permission::daemon),
+     .write = module::by_name(crypto::Permission::daemon),
+     .on_full_disk = module::every_put<module::OnFullDisk::rewritten>,
+     .use = {module::charge_row<kv::UseKind::daemons, kv::Refusal::beyond_reserve>},
+     .removal = group_removal},
 };
 
 constexpr module::Metric kFleetMetrics[] = {
@@ -24,7 +33,11 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kFleetModule{
-    .name = "fleet", .needs = "daemon", .make = make_module, .areas = kFleetAreas, .metrics = kFleetMetrics};
+extern constexpr module::Descriptor kFleetModule{.name = "fleet",
+                                                 .needs = "daemon",
+                                                 .make = make_module,
+                                                 .areas = kFleetAreas,
+                                                 .metrics = kFleetMetrics,
+                                                 .metrics_need = crypto::Permission::daemon};
 
 }  // namespace aspen::daemon

@@ -3,6 +3,7 @@
 #include <sstream>
 
 #include "core/base/utf8.h"
+#include "core/modules/fleet/attribution.h"
 #include "core/modules/fleet/groups.h"
 #include "core/modules/fleet/monitors.h"
 #include "core/modules/fleet/operator.h"
@@ -117,6 +118,26 @@ module::Counters Fleet::status() const {
   return counters;
 }
 
+Result<bool> Fleet::attribute(const crypto::Membership& writer, const Rows& rows,
+                              kv::Transaction& transaction) const {
+  return attribute_daemons(parts_->services.authors, writer, rows, transaction);
+}
+
+rt::Task<Result<std::vector<module::Belonging>>> Fleet::made_by(rt::Cx& cx, std::string ticket_id,
+                                                                size_t count_max) {
+  std::vector<module::Belonging> found;
+  for (std::string after; found.size() < count_max;) {
+    ASPEN_CO_TRY(const std::vector<Group> page, co_await parts_->groups.list(cx, after));
+    if (page.empty()) break;
+    for (const Group& one : page) {
+      if (one.authority && one.authority->depends_on(ticket_id) && found.size() < count_max)
+        found.push_back({"daemon group", one.name, "stopped"});
+    }
+    after = page.back().name;
+  }
+  co_return found;
+}
+
 Operator& Fleet::orders() {
   return parts_->orders;
 }
@@ -154,12 +175,15 @@ rt::Task<Result<GroupInfo>> Fleet::resize(rt::Cx& cx, std::string name, uint32_t
 }
 
 rt::Task<Result<GroupInfo>> Fleet::group(rt::Cx& cx, std::string name) {
-  ASPEN_CO_TRY(const Group found, co_await parts_->groups.read(cx, name));
-  co_return found.info();
+  ASPEN_CO_TRY(const Group found, co_await parts_->groups.inspect(cx, name));
+  co_return parts_->groups.describe(found);
 }
 
 rt::Task<Result<std::vector<GroupInfo>>> Fleet::groups(rt::Cx& cx, std::string after) {
-  return parts_->groups.list(cx, std::move(after));
+  ASPEN_CO_TRY(const std::vector<Group> page, co_await parts_->groups.list(cx, std::move(after)));
+  std::vector<GroupInfo> infos;
+  for (const Group& one : page) infos.push_back(parts_->groups.describe(one));
+  co_return infos;
 }
 
 rt::Task<Result<std::vector<MemberInfo>>> Fleet::members(rt::Cx& cx, std::string name) {

@@ -3,7 +3,8 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/module/module.h"
+#include "core/module/attribution.h"
+#include "core/module/belongings.h"
 #include "core/modules/daemon/placement/types.h"
 
 namespace aspen::daemon {
@@ -32,13 +33,17 @@ struct GroupOptions {
   std::string where = {};
 };
 
-class Fleet final : public module::Module {
+class Fleet final : public module::Module, public module::Attributor, public module::Belongings {
  public:
   explicit Fleet(Daemons& daemons);
   ~Fleet() override;
 
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
+  Result<bool> attribute(const crypto::Membership& writer, const Rows& rows,
+                         kv::Transaction& transaction) const override;
+  rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
+                                                           size_t count_max) override;
 
   // These return once the members run. Errors: ALREADY_EXISTS, REMOTE_ERROR, and those of placement.
   rt::Task<Result<GroupInfo>> supervise(rt::Cx& cx, std::string name, std::vector<std::string> children,

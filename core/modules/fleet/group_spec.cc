@@ -63,8 +63,16 @@ rt::Task<Result<Group>> read_group(rt::Cx& cx, module::SystemStore& store, std::
   if (!got.record)
     co_return fail(Code::NOT_FOUND, "{} does not exist; check the name or create it", group_label(name));
   ASPEN_CO_TRY(Group group, parse_group(name, *got.record));
+  ASPEN_CO_CHECK(co_await read_authority(cx, store, group));
   ASPEN_CO_CHECK(co_await read_members(cx, store, group));
   co_return group;
+}
+
+rt::Task<Result<>> read_authority(rt::Cx& cx, module::SystemStore& store, Group& group) {
+  ASPEN_CO_TRY(const kv::GetReply got, co_await store.get(cx, {authority_key(group.key())}));
+  if (got.record && got.record->mod_revision >= group.life)
+    group.authority = Authority::parse(got.record->value);
+  co_return Result<>();
 }
 
 rt::Task<Result<>> read_members(rt::Cx& cx, module::SystemStore& store, Group& group) {

@@ -52,12 +52,16 @@ struct Group {
   uint64_t life = 0;
   uint64_t revision = 0;
   std::vector<Stored> members = {};
+  std::optional<Authority> authority = {};
 
   Bytes key() const { return module::system_key(module::Area::daemon_group, name); }
   std::string member_name(size_t index) const;
   // False if the member is gone, even if another daemon has its name.
   bool has(size_t index) const {
     return members[index].exists() && members[index].record.policy.group == name;
+  }
+  bool is_revoked(const module::Authors& authors) const {
+    return authority && authority->is_revoked(authors);
   }
   Record new_record(size_t index) const;
   GroupInfo info() const;
@@ -67,6 +71,7 @@ struct Group {
 // `group "name"`, for messages.
 std::string group_label(std::string_view name);
 Result<Group> parse_group(std::string name, const kv::Record& row);
+rt::Task<Result<>> read_authority(rt::Cx& cx, module::SystemStore& store, Group& group);
 // Errors: NOT_FOUND.
 rt::Task<Result<Group>> read_group(rt::Cx& cx, module::SystemStore& store, std::string name);
 rt::Task<Result<>> read_members(rt::Cx& cx, module::SystemStore& store, Group& group);

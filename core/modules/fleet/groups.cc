@@ -6,6 +6,7 @@
 #include "core/modules/daemon/sender.h"
 #include "core/modules/daemon/snapshots.h"
 #include "core/modules/daemon/trouble.h"
+#include "core/modules/fleet/relations.h"
 
 namespace aspen::daemon {
 namespace {
@@ -57,6 +58,19 @@ rt::Task<Result<Group>> GroupClient::read(rt::Cx& cx, std::string name) {
   co_return co_await read_group(cx, store_, name);
 }
 
+rt::Task<Result<Group>> GroupClient::inspect(rt::Cx& cx, std::string name) {
+  ASPEN_CO_CHECK(module::check_name("group name", name));
+  ASPEN_CO_CHECK(check_daemon_or_admin(services_.node.identity.membership, name));
+  co_return co_await read_group(cx, store_, name);
+}
+
+GroupInfo GroupClient::describe(const Group& group) const {
+  GroupInfo info = group.info();
+  if (group.is_revoked(services_.authors))
+    info.failure = "the ticket that made it was revoked; resume it with another ticket, or stop it";
+  return info;
+}
+
 rt::Task<Result<>> GroupClient::add_members(rt::Cx& cx, Group& group, size_t first, Edit& edit) {
   ASPEN_CO_CHECK(group.check());
   ASPEN_CO_CHECK(co_await services_.mesh.sync(cx));
@@ -91,6 +105,7 @@ rt::Task<Result<>> GroupClient::store_new(rt::Cx& cx, Group& group) {
     if (found.error().code != Code::NOT_FOUND) co_return std::unexpected(found.error());
     Edit edit;
     ASPEN_CO_CHECK(co_await add_members(cx, group, 0, edit));
+    edit.put(authority_key(group.key()), codec::encode(services_.authority()));
     ASPEN_CO_TRY(written, co_await edit.commit(cx, store_));
   }
   forget_route(group.name);
@@ -147,6 +162,9 @@ rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, ui
     if (before.spec.type != GroupKind::replica && before.spec.type != GroupKind::standby)
       co_return fail(code::WRONG_KIND, "{} has the type {}; only replica and standby groups can be resized",
                      group_label(name), before.info().kind);
+    if (before.is_revoked(services_.authors))
+      co_return fail(Code::PERMISSION_DENIED, "{} cannot be resized: {}", group_label(name),
+                     describe(before).failure);
     Group after = before;
     ASPEN_CO_CHECK(set_size(after, size));
     Edit edit;
@@ -164,7 +182,7 @@ rt::Task<Result<GroupInfo>> GroupClient::resize(rt::Cx& cx, std::string name, ui
 
 rt::Task<Result<>> GroupClient::stop(rt::Cx& cx, std::string name) {
   for (;;) {
-    ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+    ASPEN_CO_TRY(const Group group, co_await inspect(cx, name));
     Edit edit;
     edit.expect(group.key(), group.revision).erase(group.key()).erase(group.key() + '\0');
     remove_members(group, 0, edit);
@@ -186,10 +204,16 @@ rt::Task<void> GroupClient::erase_members(rt::Cx& cx, const Group& group, size_t
 rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name) {
   for (uint64_t written = 0; written == 0;) {
     ASPEN_CO_TRY(Group group, co_await read(cx, name));
-    if (std::exchange(group.spec.failure, {}).empty()) break;
+    const bool gave_up = !std::exchange(group.spec.failure, {}).empty();
+    const bool revoked = group.is_revoked(services_.authors);
+    if (!gave_up && !revoked) break;
     Edit edit;
     edit.expect(group.key(), group.revision).put(group.key(), codec::encode(group.spec));
-    for (size_t i = 0; i < group.members.size(); ++i) {
+    if (revoked) edit.put(authority_key(group.key()), codec::encode(services_.authority()));
+    for (size_t i = 0; revoked && i < group.members.size(); ++i) {
+      if (group.has(i)) ASPEN_CO_CHECK(co_await replace_revoked_authors(cx, services_, group.member_name(i)));
+    }
+    for (size_t i = 0; gave_up && i < group.members.size(); ++i) {
       if (!group.has(i) || is_alive(group.members[i])) continue;
       Exit& exit = group.members[i].record.exit;
       exit = {exit.count, ExitKind::shutdown};
@@ -200,26 +224,26 @@ rt::Task<Result<>> GroupClient::resume(rt::Cx& cx, std::string name) {
   co_return Result<>();
 }
 
-rt::Task<Result<std::vector<GroupInfo>>> GroupClient::list(rt::Cx& cx, std::string after) {
-  const crypto::Membership& who = services_.node.identity.membership;
-  ASPEN_CO_CHECK(who.require_some(crypto::Permission::daemon));
-  std::vector<GroupInfo> infos;
-  for (const Bytes& prefix : who.prefixes(crypto::Permission::daemon)) {
+rt::Task<Result<std::vector<Group>>> GroupClient::list(rt::Cx& cx, std::string after) {
+  ASPEN_CO_TRY(const std::vector<Bytes> prefixes, listable_prefixes(services_.node.identity.membership));
+  std::vector<Group> groups;
+  for (const Bytes& prefix : prefixes) {
     const Span span = Span::prefix(module::Area::daemon_group, prefix);
     kv::RangeRequest range{std::max(span.start, Group{after}.key() + '\0'), span.end, kPageRows};
-    while (infos.empty() && range.start < range.end) {
+    while (groups.empty() && range.start < range.end) {
       ASPEN_CO_TRY(const kv::RangeReply page, co_await store_.range(cx, range));
       range.start = page.more ? page.continuation : range.end;
       for (const auto& [key, row] : page.entries) {
-        if (const Result<Group> group = parse_group(key.substr(1), row)) infos.push_back(group->info());
+        if (Result<Group> group = parse_group(key.substr(1), row)) groups.push_back(std::move(*group));
       }
     }
   }
-  co_return infos;
+  for (Group& group : groups) ASPEN_CO_CHECK(co_await read_authority(cx, store_, group));
+  co_return groups;
 }
 
 rt::Task<Result<std::vector<MemberInfo>>> GroupClient::members(rt::Cx& cx, std::string name) {
-  ASPEN_CO_TRY(const Group group, co_await read(cx, name));
+  ASPEN_CO_TRY(const Group group, co_await inspect(cx, name));
   std::vector<MemberInfo> infos;
   for (size_t i = 0; i < group.members.size(); ++i) infos.push_back(describe_member(group, i));
   if (group.spec.type != GroupKind::standby) co_return infos;

@@ -24,7 +24,11 @@ class GroupClient {
   rt::Task<Result<GroupInfo>> resize(rt::Cx& cx, std::string name, uint32_t size);
 
   rt::Task<Result<Group>> read(rt::Cx& cx, std::string name);
-  rt::Task<Result<std::vector<GroupInfo>>> list(rt::Cx& cx, std::string after);
+  // The same for `admin` too.
+  rt::Task<Result<Group>> inspect(rt::Cx& cx, std::string name);
+  GroupInfo describe(const Group& group) const;
+  // Without their members.
+  rt::Task<Result<std::vector<Group>>> list(rt::Cx& cx, std::string after);
   rt::Task<Result<std::vector<MemberInfo>>> members(rt::Cx& cx, std::string name);
   rt::Task<Result<>> resume(rt::Cx& cx, std::string name);
   rt::Task<Result<>> stop(rt::Cx& cx, std::string name);

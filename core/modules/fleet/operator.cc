@@ -120,8 +120,7 @@ rt::Task<Result<std::vector<std::string>>> Operator::affected(rt::Cx& cx, Order 
   if (!order.daemon.empty()) co_return std::vector{order.daemon};
   std::vector<std::string> names;
   for (std::string after;;) {
-    ASPEN_CO_TRY(const Listing page,
-                 co_await list_stored(cx, store_, services_.node.identity.membership, after));
+    ASPEN_CO_TRY(const Listing page, co_await list_stored(cx, store_, std::vector<Bytes>(1), after));
     if (page.empty()) co_return names;
     for (const auto& [name, stored] : page) {
       if (is_alive(stored)) names.push_back(name);

@@ -1,6 +1,7 @@
 #include "core/modules/fleet/relations.h"
 
 #include "core/base/crc32c.h"
+#include "core/modules/daemon/control.h"
 #include "core/modules/daemon/sender.h"
 
 namespace aspen::daemon {
@@ -92,8 +93,17 @@ rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name,
   co_return Result<>();
 }
 
+rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name) {
+  Control control(services, name);
+  co_return co_await control.become_author(cx, [&](const Stored& stored, const std::string& pattern) {
+    const auto found = stored.authorities.find(pattern);
+    return found != stored.authorities.end() && found->second.is_revoked(services.authors);
+  });
+}
+
 rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name) {
   ASPEN_CO_CHECK(check_daemon(services.node.identity.membership, name));
+  ASPEN_CO_CHECK(co_await replace_revoked_authors(cx, services, name));
   for (uint64_t written = 0; written == 0;) {
     ASPEN_CO_TRY(Stored stored, co_await services.storage(name).find(cx));
     if (is_alive(stored)) break;

@@ -16,7 +16,9 @@ rt::Task<Result<>> relate(rt::Cx& cx, Services& services, std::string name, std:
                           Relation::Kind kind, bool remove);
 // Ends the daemon with the reason `killed` and keeps its state. Does nothing if it has exited.
 rt::Task<Result<>> kill_daemon(rt::Cx& cx, Services& services, std::string name, std::string message);
-// Starts a daemon that has exited. Does nothing if it runs.
+// Makes this node's ticket the author of the daemon and its subscriptions, where the present one was revoked.
+rt::Task<Result<>> replace_revoked_authors(rt::Cx& cx, Services& services, std::string name);
+// Does that, and starts the daemon if it has exited.
 rt::Task<Result<>> resume_daemon(rt::Cx& cx, Services& services, std::string name);
 // Prepares the record of an exited daemon for a restart. Exits since its own no longer cascade to it.
 rt::Task<Result<>> revive(rt::Cx& cx, Services& services, Record& record);

@@ -65,6 +65,8 @@ void View::poll_for_a_while() {
 }
 
 void View::on_record(const std::string& name, const kv::Record* row) {
+  if (const std::optional<std::string> pattern = authority_pattern(name); pattern && row != nullptr)
+    host_.on_authority(name.substr(0, name.find('\0')), *pattern, Authority::parse(row->value));
   if (name.ends_with(kNotesMark)) return;  // they change only with their record
   const Stored stored = parse_record(row);
   const Phase phase = stored.record.phase;

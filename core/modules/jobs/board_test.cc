@@ -205,6 +205,55 @@ TEST_F(BoardTest, SettingAScheduleAgainKeepsItsTick) {
   EXPECT_THAT(take_ids(open()), ElementsAre(1));
 }
 
+TEST_F(BoardTest, ARevocationStopsWhatHasNotStartedUntilAnotherAuthorSetsIt) {
+  const auto run_as = [&](const char* ticket, std::vector<Operation> operations) {
+    Batch batch{std::move(operations), true};
+    batch.author.emplace(module::Author{{"ticket-root", ticket}});
+    EXPECT_TRUE(cluster_.run(make_step("k", batch)));
+  };
+  const SetSchedule schedule{.name = "s", .every = kSecond};
+  run_as("ticket-a", {Submit{{""}}, Submit{.payloads = {""}, .after = {{"k", 1}}},
+                      Submit{.payloads = {""}, .delay = kSecond}, schedule});
+  ASSERT_TRUE(cluster_.write({{.key = module::revoked_key("ticket-a")}}));
+  const ClaimId worker = open();
+  run(Finish{worker, take(worker).receipt});
+  cluster_.advance(3 * kSecond);
+  EXPECT_EQ(job(1).status, Status::succeeded);
+  EXPECT_EQ(job(2).error, "the ticket that submitted it was revoked");
+  EXPECT_EQ(job(3).status, Status::cancelled);
+  EXPECT_THAT(take_ids(worker), ElementsAre());
+  run_as("ticket-b", {schedule});
+  cluster_.advance(kSecond);
+  EXPECT_THAT(take_ids(worker), ElementsAre(4));
+}
+
+TEST_F(BoardTest, AnErasedKindLeavesOnlyItsLastId) {
+  const ClaimId worker = open();
+  for (int batch = 0; batch < 3; ++batch) {
+    Batch later{{Submit{.payloads = std::vector<Bytes>(kBatchJobsMax, "p"), .delay = batch * kSecond}}};
+    later.author.emplace(module::Author{{"ticket-a"}});
+    ASSERT_TRUE(cluster_.run(make_step("k", later)));
+  }
+  take(worker);
+  submit({}, {{"k", 1}}), submit({}, {{"k", 2}}, "other");
+  run(SetSchedule{.name = "s", .every = kSecond});
+  const Step erase{.kind = Kind::job_board, .name = object_name("k"), .action = Step::Action::erase};
+  size_t entries = 1;
+  while (cluster_.run(erase).value().data.empty()) ASSERT_LT(++entries, 100U);
+  EXPECT_GT(entries, 1U);
+  ASSERT_TRUE(cluster_.run({.name = erase.name, .claim = worker, .action = Step::Action::drop}));
+  ASSERT_TRUE(cluster_.run(erase));
+  EXPECT_EQ(job(1, "other").status, Status::failed);
+  const Bytes of_kind("k\0", 2);
+  EXPECT_EQ(std::ranges::count_if(cluster_.rows(),
+                                  [&](const auto& row) {
+                                    return row.key.substr(1, 3).contains(of_kind) ||
+                                           row.key == header_key(erase.name);
+                                  }),
+            1);
+  EXPECT_EQ(submit(), 3002U);
+}
+
 TEST_F(BoardTest, OtherKindsOfObjectsCannotUseItsNames) {
   EXPECT_FALSE(to_step(to_op({.kind = Kind::queue, .name = object_name("k")})));
   EXPECT_FALSE(to_step(to_op({.kind = Kind::job_board, .name = "k"})));

@@ -75,7 +75,7 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   for (board::Weight weight; !unsent_.empty(); unsent_.pop_front()) {
     Call& call = *unsent_.front();
     if (call.abandoned) continue;
-    if (!calls.empty() && calls.size() == separate_) break;
+    if (!calls.empty() && (calls.size() == separate_ || call.alone || calls.front()->alone)) break;
     if (!weight.add(call.operation) && !calls.empty()) break;
     call.sent = true;
     batch.operations.push_back(call.operation);
@@ -84,6 +84,11 @@ rt::Task<Result<>> Courier::send_batch(rt::Cx& cx) {
   const bool produces = std::ranges::any_of(batch.operations, board::is_producer);
   Result<board::Reply> reply = co_await exchange(cx, std::move(batch));
   pacer_.on_reply(cx.now(), reply ? calls.size() : 0);
+  if (!reply && reply.error().code == Code::QUOTA_EXCEEDED && !produces && calls.size() > 1) {
+    for (const CallPtr& call : calls) call->alone = true;
+    unsent_.insert(unsent_.begin(), calls.begin(), calls.end());
+    co_return cx.checkpoint();
+  }
   std::vector<CallPtr> again;
   for (size_t i = 0; i < calls.size(); ++i) {
     Call& call = *calls[i];

@@ -16,6 +16,7 @@ struct Call {
   board::Operation operation;  // may be changed until it is sent
   bool sent = false;
   bool abandoned = false;
+  bool alone = false;  // a quota has refused its step, perhaps for another operation
   std::optional<board::Outcome> outcome;
   rt::Notify answered;
   std::function<void(const board::Outcome&)> then;

@@ -1,9 +1,10 @@
+#include "core/base/utf8.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/watch_client.h"
 #include "core/module/steps/step_kind.h"
 #include "core/module/wiring.h"
 #include "core/modules/blob/blobs.h"
-#include "core/modules/jobs/board/protocol.h"
+#include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/board/rules.h"
 #include "core/modules/jobs/hooks.h"
 #include "core/modules/jobs/jobs.h"
@@ -24,6 +25,16 @@ class JobHookHost final : public HookHost {
     for (const raft::Member& member : node_.replica()->driver().core().committed_config().members)
       ids.insert(member.node);
     return ids;
+  }
+
+  Result<bool> is_stopped(const Bytes& hook) const override {
+    node::Replica& replica = *node_.replica();
+    if (replica.driver().replacing() || replica.driver().failure())
+      return fail(Code::UNAVAILABLE, "this member has stopped or is installing a snapshot");
+    return module::has_revoked_author(hook, [&replica](Bytes key) -> Result<std::optional<Bytes>> {
+      ASPEN_TRY(kv::GetReply got, replica.machine().get({std::move(key)}, kv::Keyspace::system));
+      return got.record ? std::optional(std::move(got.record->value)) : std::nullopt;
+    });
   }
 
   rt::Task<Result<Changes>> watch(rt::Cx& cx, Bytes prefix, uint64_t first_revision) override {
@@ -52,17 +63,40 @@ using ReleasedSteps =
     coord::Since<3, board::Open, board::Batch, board::Submit, board::Take, board::Withdraw, board::Report,
                  board::Record, board::Finish, board::Cancel, board::SetSchedule, board::RemoveSchedule>;
 
+std::optional<Bytes> outline_job(BytesView key, BytesView value) {
+  if (!key.starts_with(board::row_key(kind_in(key), board::Table::job))) return std::nullopt;
+  Result<board::JobRow> job = codec::decode<board::JobRow>(value, "job");
+  if (!job) return std::nullopt;
+  job->result = {};
+  job->dedup_id = job->progress.note = job->error = job->blob = "";
+  return codec::encode(*job);
+}
+
+std::optional<Bytes> outline_schedule(BytesView /*key*/, BytesView value) {
+  Result<board::ScheduleRow> schedule = codec::decode<board::ScheduleRow>(value, "schedule");
+  if (!schedule) return std::nullopt;
+  schedule->plan.payload = {};
+  return codec::encode(*schedule);
+}
+
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::job, module::by_name(crypto::Permission::job), module::kOnlyLeader},
-    {module::Area::job_schedule, module::by_name(crypto::Permission::job), module::kOnlyLeader},
+    {.area = module::Area::job,
+     .read = module::by_name(crypto::Permission::job),
+     .write = module::kOnlyLeader,
+     .outline = outline_job},
+    {.area = module::Area::job_schedule,
+     .read = module::by_name(crypto::Permission::job),
+     .write = module::kOnlyLeader,
+     .outline = outline_schedule},
 };
 
 constexpr coord::StepKind kSteps[] = {
-    {coord::Kind::job_board,
-     coord::kJobBoardRules,
-     coord::versions<board::Request, ReleasedSteps>,
-     {},
-     coord::is_idle_worker_step},
+    {.kind = coord::Kind::job_board,
+     .rules = coord::kJobBoardRules,
+     .versions = coord::versions<board::Request, ReleasedSteps>,
+     .can_linger = coord::is_idle_worker_step,
+     .authorize = coord::authorize_dependencies,
+     .with_author = coord::job_step_with_author},
 };
 
 constexpr module::Metric kMetrics[] = {
@@ -86,8 +120,23 @@ module::Made make_jobs_module(const module::Wiring& wiring) {
                                 Jobs::Options{wiring.node.options().tags, wiring.node.is_member()});
 }
 
+std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {
+  const std::string name = aspen::quoted(name_in(change.key), board::kLabelBytesMax);
+  if (change.kind != kv::Op::Kind::put) return module::AuditEvent{"hook-remove", kind_in(change.key), name};
+  const Result<HookRow> hook = codec::decode<HookRow>(change.value, "hook");
+  if (!hook) return std::nullopt;
+  return module::AuditEvent{
+      "hook-set", kind_in(change.key),
+      name + (hook->members ? " for the members"
+                            : " for the prefix " + aspen::quoted(hook->prefix, board::kLabelBytesMax))};
+}
+
 constexpr module::AreaRule kHooksAreas[] = {
-    {module::Area::job_hook, module::kOnlyAdmin, module::kOnlyAdmin},
+    {.area = module::Area::job_hook,
+     .read = module::kOnlyAdmin,
+     .write = module::kOnlyAdmin,
+     .audit = audit_hook,
+     .authored = true},
 };
 
 constexpr module::Metric kHooksMetrics[] = {

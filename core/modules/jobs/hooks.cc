@@ -3,6 +3,7 @@
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/base/utf8.h"
+#include "core/modules/jobs/limits.h"
 
 namespace aspen::jobs {
 namespace {
@@ -102,8 +103,11 @@ class Hook {
   }
 
   rt::Task<Result<>> commit(rt::Cx& cx) {
+    ASPEN_CO_TRY(const bool stopped, host_.is_stopped(key_));
+    if (stopped) co_return fail(Code::UNAVAILABLE, "the hook's author is revoked");
     const size_t count = payloads_.size();
-    kv::Transaction transaction{{kv::mod_revision_is(key_, version_)},
+    // The second compare marks it as progress (AreaRule::authored).
+    kv::Transaction transaction{{kv::mod_revision_is(key_, version_), kv::key_present(key_)},
                                 {{.key = key_, .value = codec::encode(row_)}}};
     if (count > 0) {
       board::Batch batch{{board::Submit{std::exchange(payloads_, {}), true, row_.policy}}, true};
@@ -112,8 +116,9 @@ class Hook {
     }
     bytes_ = 0;
     writing_ = true;
-    ASPEN_CO_TRY(const kv::WriteReply reply, co_await store_.write(cx, std::move(transaction)));
+    Result<kv::WriteReply> written = co_await store_.write(cx, std::move(transaction));
     writing_ = false;
+    ASPEN_CO_TRY(const kv::WriteReply reply, std::move(written));
     if (!reply.succeeded) co_return fail(Code::UNAVAILABLE, "the hook has changed");
     version_ = reply.revision;
     submitted_ += count;
@@ -184,7 +189,8 @@ class HookRunner final : public module::Module {
       if (known != before.end() && !known->second.task.done() &&
           (known->second.hook->writing() || known->second.hook->version() >= stored.mod_revision)) {
         running_.insert(before.extract(known));
-      } else if (Result<HookRow> row = codec::decode<HookRow>(stored.value, "hook")) {
+      } else if (Result<HookRow> row = codec::decode<HookRow>(stored.value, "hook");
+                 row && !host_->is_stopped(key).value_or(true)) {
         auto hook = std::make_shared<Hook>(*context_.store, *host_, submitted_, key, stored.mod_revision,
                                            *std::move(row));
         auto task =
@@ -194,6 +200,8 @@ class HookRunner final : public module::Module {
                   errors_++ % kErrorsPerWarning == 0)
                 log(LogLevel::warn, "a hook of job kind {} will try again: {}", kind,
                     ended.error().to_string());
+              if (!ended && ended.error().code == Code::QUOTA_EXCEEDED)
+                co_return co_await cx.sleep(kQuotaPauseMax);
               co_return Result<>();
             });
         running_[key] = {std::move(hook), std::move(task)};
@@ -224,6 +232,10 @@ module::Span all_hooks() {
 
 std::string kind_in(BytesView key) {
   return std::string(key.substr(1, key.find('\0') - 1));
+}
+
+std::string name_in(BytesView key) {
+  return std::string(key.substr(key.find('\0') + 1));
 }
 
 std::unique_ptr<module::Module> make_hook_runner(const module::Context& context,

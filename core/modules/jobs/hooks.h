@@ -36,6 +36,7 @@ Bytes hook_key(std::string_view kind, std::string_view name);
 module::Span all_hooks();
 // Of a hook's or a schedule's key.
 std::string kind_in(BytesView key);
+std::string name_in(BytesView key);
 
 // What hooks need of a member.
 class HookHost {
@@ -47,6 +48,9 @@ class HookHost {
   virtual bool leads() const = 0;
   // As committed.
   virtual std::set<NodeId> members() const = 0;
+  // Whether the author of the hook with that key is revoked. It knows all that preceded a change from
+  // watch().
+  virtual Result<bool> is_stopped(const Bytes& hook) const = 0;
   virtual rt::Task<Result<Changes>> watch(rt::Cx& cx, Bytes prefix, uint64_t first_revision) = 0;
 };
 

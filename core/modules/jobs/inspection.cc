@@ -1,5 +1,6 @@
 // The operator's part of Jobs: lists, logs and metrics.
 #include "core/base/utf8.h"
+#include "core/module/access.h"
 #include "core/module/mirror.h"
 #include "core/module/object_name.h"
 #include "core/module/series.h"
@@ -65,8 +66,8 @@ rt::Task<Result<std::vector<Info>>> list_kind(rt::Cx& cx, module::SystemStore& s
 
 rt::Task<Result<std::vector<kv::KeyRecord>>> Jobs::page(rt::Cx& cx, Bytes area, Bytes start) {
   const crypto::Membership& own = context_.identity.membership;
-  ASPEN_CO_CHECK(own.require_some(crypto::Permission::job));
-  for (const Bytes& prefix : own.prefixes(crypto::Permission::job)) {
+  ASPEN_CO_TRY(const std::vector<Bytes> prefixes, module::listed_prefixes(own, crypto::Permission::job));
+  for (const Bytes& prefix : prefixes) {
     kv::RangeRequest rest{area + std::max(prefix, start), prefix_end(area + prefix), kPageRows};
     while (rest.start < rest.end) {
       ASPEN_CO_TRY(kv::RangeReply rows, co_await context_.store->range(cx, rest));
@@ -122,6 +123,8 @@ rt::Task<Result<std::vector<Info>>> Jobs::list(rt::Cx& cx, std::string kind, std
 
 rt::Task<Result<std::vector<LogLine>>> Jobs::logs(rt::Cx& cx, std::string id, uint64_t after) {
   ASPEN_CO_TRY(const board::JobRef job, check_id(id));
+  // To `admin`, the range would look empty.
+  ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::job, job.kind));
   const Bytes prefix = board::row_key(job.kind, board::Table::log, coord::sortable(job.id));
   kv::RangeRequest rest{prefix + coord::sortable(after) + '\0', prefix_end(prefix)};
   std::vector<LogLine> lines;

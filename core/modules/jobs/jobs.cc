@@ -19,7 +19,8 @@ constexpr DurationNs kJobsDrainTime = 2 * kSecond;  // for unsent results, when 
 Error failure_of(const board::JobRef& reference, const board::JobRow& job) {
   const std::string id = reference.to_string();
   if (job.status == board::Status::cancelled)
-    return {Code::CANCELLED, fmt::format("job {} was cancelled", id)};
+    return {Code::CANCELLED,
+            fmt::format("job {} was cancelled{}", id, job.cancelling ? "" : ": " + job.error)};
   const std::string attempts = job.attempt > 1 ? fmt::format(" after {} attempts", job.attempt) : "";
   return {code::REMOTE_ERROR, fmt::format("job {} failed{}: {}", id, attempts, job.error)};
 }
@@ -88,7 +89,7 @@ module::Counters Jobs::status() const {
 }
 
 Result<> Jobs::check_kind(std::string_view kind) const {
-  return client_.check(coord::Kind::job_board, board::object_name(kind));
+  return client_.check_or_admin(coord::Kind::job_board, board::object_name(kind));
 }
 
 Result<board::JobRef> Jobs::check_id(std::string_view id) const {
@@ -160,6 +161,16 @@ module::Ordered<std::vector<Submitted>> Jobs::submit(const std::string& kind, st
       };
 }
 
+// The worker names the digest. Without the check it could have a reader with a wider ticket fetch any blob.
+rt::Task<Result<Bytes>> Jobs::read_result_blob(rt::Cx& cx, board::JobRef job, std::string digest) {
+  ASPEN_CO_TRY(const blob::Info stored, co_await blobs_.stat(cx, digest));
+  if (std::ranges::count(stored.pins, job.kind) > 0)
+    co_return co_await blobs_.get(cx, std::move(digest), 0, 0);
+  co_return aspen::fail(Code::NOT_FOUND,
+                        "the result of job {} is blob {}, which has no pin {}; submit the job again",
+                        job.to_string(), digest, job.kind);
+}
+
 rt::Task<Result<Value>> Jobs::result(rt::Cx& cx, std::string id) {
   ASPEN_CO_TRY(const board::JobRef reference, check_id(id));
   const Bytes key = board::row_key(reference.kind, board::Table::job, coord::sortable(reference.id));
@@ -169,7 +180,7 @@ rt::Task<Result<Value>> Jobs::result(rt::Cx& cx, std::string id) {
     ASPEN_CO_TRY(board::JobRow job, codec::decode<board::JobRow>(got.record->value, "job"));
     if (job.status == board::Status::succeeded) {
       if (job.blob.empty()) co_return std::move(job.result);
-      ASPEN_CO_TRY(job.result.data, co_await blobs_.get(cx, job.blob, 0, 0));
+      ASPEN_CO_TRY(job.result.data, co_await read_result_blob(cx, reference, job.blob));
       co_return std::move(job.result);
     }
     if (job.ended()) co_return std::unexpected(failure_of(reference, job));

@@ -4,6 +4,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/belongings.h"
 #include "core/modules/coord/client.h"
 #include "core/modules/jobs/types.h"
 
@@ -16,7 +17,7 @@ namespace aspen::jobs {
 class Courier;
 class Worker;
 
-class Jobs final : public module::Module {
+class Jobs final : public module::Module, public module::Belongings {
  public:
   struct Options {
     std::vector<std::string> tags;  // of the node, which all its workers have
@@ -69,14 +70,18 @@ class Jobs final : public module::Module {
                               HookOptions options);
   rt::Task<Result<>> remove_hook(rt::Cx& cx, std::string kind, std::string name);
   rt::Task<Result<std::vector<HookInfo>>> hooks(rt::Cx& cx);
+  rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
+                                                           size_t count_max) override;
 
  private:
   struct State;
 
+  // Both let `admin` pass, as coord::Client::check_or_admin does.
   Result<> check_kind(std::string_view kind) const;
   Result<board::JobRef> check_id(std::string_view id) const;
   Result<std::shared_ptr<Courier>> courier(const std::string& kind);
   rt::Task<Result<board::Outcome>> run(rt::Cx& cx, std::string kind, board::Operation operation);
+  rt::Task<Result<Bytes>> read_result_blob(rt::Cx& cx, board::JobRef job, std::string digest);
   Worker* find_worker(uint64_t worker) const;
   // The first rows of `area` from `area + start` on that this node may read. Empty at the end.
   rt::Task<Result<std::vector<kv::KeyRecord>>> page(rt::Cx& cx, Bytes area, Bytes start);

@@ -15,5 +15,7 @@ inline constexpr size_t kHooksMax = 256;         // of the cluster
 inline constexpr uint32_t kPageRows = 200;       // of a list
 inline constexpr uint32_t kPreviewTicksMax = 1000;
 inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
+// Where the pause stops doubling while a quota refuses. Each refusal costs a log entry.
+inline constexpr DurationNs kQuotaPauseMax = 2 * kSecond;
 
 }  // namespace aspen::jobs

@@ -26,6 +26,14 @@ Result<> check_hook_access(const crypto::Membership& own) {
               "hooks need the permission admin, because members watch on their behalf");
 }
 
+module::Belonging belonging_of(module::Area area, BytesView key) {
+  if (area != module::Area::job)
+    return {area == module::Area::job_hook ? "hook" : "schedule", kind_in(key) + ' ' + name_in(key),
+            "stopped"};
+  const uint64_t id = coord::from_sortable(key.substr(key.size() - sizeof(uint64_t)));
+  return {"job", board::JobRef{kind_in(key), id}.to_string(), "cancelled"};
+}
+
 }  // namespace
 
 rt::Task<Result<>> Jobs::set_schedule(rt::Cx& cx, std::string kind, std::string name, Bytes payload,
@@ -97,7 +105,7 @@ rt::Task<Result<std::vector<Tick>>> Jobs::preview(rt::Cx& cx, std::string cron, 
 rt::Task<Result<>> Jobs::set_hook(rt::Cx& cx, std::string kind, std::string name, Bytes prefix, bool members,
                                   HookOptions options) {
   ASPEN_CO_CHECK(check_hook_access(context_.identity.membership));
-  ASPEN_CO_CHECK(check_kind(kind));
+  ASPEN_CO_CHECK(module::check_name("job kind name", kind));
   ASPEN_CO_CHECK(module::check_name("hook name", name));
   if (members && !prefix.empty())
     co_return aspen::fail(Code::INVALID_ARGUMENT, "a hook watches either a prefix or the members");
@@ -145,7 +153,26 @@ rt::Task<Result<std::vector<HookInfo>>> Jobs::hooks(rt::Cx& cx) {
   ASPEN_CO_TRY(const kv::RangeReply rows, co_await module::read_span(cx, *context_.store, all_hooks()));
   for (const auto& [key, row] : rows.entries) {
     ASPEN_CO_TRY(HookRow hook, codec::decode<HookRow>(row.value, "hook"));
-    all.push_back({kind_in(key), key.substr(key.find('\0') + 1), hook.members, std::move(hook.prefix)});
+    all.push_back({kind_in(key), name_in(key), hook.members, std::move(hook.prefix)});
+  }
+  co_return all;
+}
+
+// Jobs come last, because they may be many.
+rt::Task<Result<std::vector<module::Belonging>>> Jobs::made_by(rt::Cx& cx, std::string ticket_id,
+                                                               size_t count_max) {
+  std::vector<module::Belonging> all;
+  for (const module::Area area : {module::Area::job_schedule, module::Area::job_hook, module::Area::job}) {
+    const Bytes first = module::author_key(module::system_key(area, {}));
+    for (kv::RangeRequest rest{first, prefix_end(first)}; all.size() < count_max && rest.start < rest.end;) {
+      ASPEN_CO_TRY(const kv::RangeReply page, co_await context_.store->range(cx, rest));
+      for (const kv::KeyRecord& row : page.entries) {
+        ASPEN_CO_TRY(const auto author, codec::decode<module::AuthorRow>(row.record.value, "author"));
+        if (all.size() < count_max && std::ranges::count(author.tickets, ticket_id) > 0)
+          all.push_back(belonging_of(area, BytesView(row.key).substr(1)));
+      }
+      rest.start = page.more ? page.continuation : rest.end;
+    }
   }
   co_return all;
 }

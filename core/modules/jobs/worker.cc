@@ -5,6 +5,7 @@
 #include "core/modules/blob/blobs.h"
 #include "core/modules/jobs/board/rows.h"
 #include "core/modules/jobs/limits.h"
+#include "core/rt/backoff.h"
 #include "core/rt/race.h"
 
 namespace aspen::jobs {
@@ -12,10 +13,16 @@ namespace {
 
 constexpr DurationNs kBlobMargin = 3600 * kSecond;  // by which a result's pin outlasts its job
 constexpr uint32_t kUploadAttempts = 25;
+constexpr DurationNs kQuotaWarningPeriod = 60 * kSecond;
+
+template <typename T>
+bool is_over_quota(const Result<T>& result) {
+  return !result && result.error().code == Code::QUOTA_EXCEEDED;
+}
 
 bool is_curable(const Error& error) {
   return error.retryable() || error.code == code::FENCED || error.code == Code::LIMIT_EXCEEDED ||
-         error.applied == Applied::MAYBE;
+         error.code == Code::QUOTA_EXCEEDED || error.applied == Applied::MAYBE;
 }
 
 // The size of the first line, or of as many of its characters as fit in a log line.
@@ -54,6 +61,7 @@ rt::Task<Result<>> Worker::run(rt::Cx& cx) {
     } else {
       result = co_await cx.sleep(kRetryPause);
       if (result) result = co_await open(cx);
+      if (is_over_quota(result)) result = co_await pause_for_quota(cx, result.error(), kQuotaPauseMax);
     }
     if (cx.cancelled() || (!result && !is_curable(result.error()))) break;
     result = {};
@@ -89,8 +97,8 @@ rt::Task<Result<>> Worker::run_session(rt::Cx& cx) {
 // Called as soon as a slot is free, so that the Take shares a step with the Finish.
 void Worker::refill() {
   changed_.notify_all();
-  if (closed_ || hold_ == nullptr || running() >= options_.concurrency) return;
-  const auto free = static_cast<uint32_t>(options_.concurrency - running());
+  if (closed_ || hold_ == nullptr || running() + refused_ >= options_.concurrency) return;
+  const auto free = static_cast<uint32_t>(options_.concurrency - running() - refused_);
   if (take_ == nullptr) {
     take_ = courier_->send(board::Take{hold_->id(), free, services_.client.new_claim_number()});
   } else if (auto* take = std::get_if<board::Take>(&take_->operation); take != nullptr && !take_->sent) {
@@ -103,11 +111,35 @@ void Worker::withdraw() {
   if (take != nullptr) courier_->send(board::Withdraw{take->worker, take->waiter});
 }
 
+rt::Task<Result<>> Worker::pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause) {
+  if (cx.now() >= warn_at_) {
+    warn_at_ = cx.after(kQuotaWarningPeriod);
+    aspen::log(LogLevel::warn, "a worker of job kind {} waits: {}", kind_, refusal.message);
+  }
+  co_return co_await cx.sleep(pause);
+}
+
+// It ends with FENCED once the attempt is over, because a refused operation adds nothing.
+rt::Task<Result<>> Worker::await_recorded(rt::Cx& cx, CallPtr call) {
+  for (rt::Backoff backoff(kRetryPause, kQuotaPauseMax);;) {
+    const Result<board::Outcome> outcome = co_await call->wait(cx);
+    if (outcome) co_return Result<>();
+    if (!is_over_quota(outcome)) co_return std::unexpected(outcome.error());
+    ASPEN_CO_CHECK(co_await pause_for_quota(cx, outcome.error(), backoff.next()));
+    call = courier_->send(std::move(call->operation));
+  }
+}
+
 // Empty if it has to take again.
 rt::Task<Result<std::vector<board::Delivery>>> Worker::await_take(rt::Cx& cx) {
   const CallPtr call = take_;
   const uint64_t waiter = std::get<board::Take>(call->operation).waiter;
-  ASPEN_CO_TRY(board::Outcome outcome, co_await call->wait(cx));
+  Result<board::Outcome> taken = co_await call->wait(cx);
+  if (is_over_quota(taken)) {
+    ASPEN_CO_CHECK(co_await pause_for_quota(cx, taken.error(), kQuotaPauseMax));
+    co_return std::vector<board::Delivery>();
+  }
+  ASPEN_CO_TRY(board::Outcome outcome, std::move(taken));
   if (outcome.position == 0) co_return std::move(outcome.deliveries);
   const auto grant = co_await services_.client.outcome(cx, board::object_name(kind_),
                                                        {hold_->id().lease, waiter}, outcome.position);
@@ -200,16 +232,32 @@ void Worker::finish(uint64_t token, board::Finish how) {
   how.worker = attempt.mapped().worker;
   how.receipt = attempt.mapped().delivery.receipt;
   ++unrecorded_;
-  courier_->send(std::move(how))->then = [weak = weak_from_this()](const board::Outcome& outcome) {
+  const CallPtr call = courier_->send(std::move(how));
+  call->then = [weak = weak_from_this(), sent = std::weak_ptr(call)](const board::Outcome& outcome) {
     const std::shared_ptr<Worker> self = weak.lock();
     if (self == nullptr) return;
-    --self->unrecorded_;
-    self->changed_.notify_all();
-    if (!outcome.refusal || outcome.refusal->code == code::FENCED || self->hold_ == nullptr) return;
-    self->doubt_ = outcome.refusal;
-    self->withdraw();
+    if (!outcome.refusal) return self->on_finished({});
+    if (outcome.refusal->code != Code::QUOTA_EXCEEDED)
+      return self->on_finished(std::unexpected(*outcome.refusal));
+    ++self->refused_;
+    self->services_.context.background.spawn(
+        "job result", [self, refused = sent.lock()](rt::Cx& cx) -> rt::Task<Result<>> {
+          const Result<> recorded = co_await self->await_recorded(cx, refused);
+          ASPEN_CO_CHECK(cx.checkpoint());
+          --self->refused_;
+          self->on_finished(recorded);
+          co_return Result<>();
+        });
   };
   refill();
+}
+
+void Worker::on_finished(const Result<>& recorded) {
+  --unrecorded_;
+  changed_.notify_all();
+  if (recorded || recorded.error().code == code::FENCED || hold_ == nullptr) return;
+  doubt_ = recorded.error();
+  withdraw();
 }
 
 void Worker::fail(uint64_t token, std::string error, bool permanent) {
@@ -233,26 +281,34 @@ void Worker::succeed(uint64_t token, Value result) {
       "job result",
       [self = shared_from_this(), token, result = std::move(result),
        retention = attempt->delivery.retention](rt::Cx& cx) mutable -> rt::Task<Result<>> {
-        const Result<std::string> digest = co_await self->upload(cx, std::move(result.data), retention);
+        const Result<std::string> digest =
+            co_await self->upload(cx, token, std::move(result.data), retention);
         ASPEN_CO_CHECK(cx.checkpoint());
         if (digest) {
           self->finish(token, {.result = {.json = result.json}, .text = *digest});
         } else {
           self->finish(
               token,
-              {.ending = digest.error().retryable() ? board::Ending::failure : board::Ending::rejection,
+              {.ending = digest.error().retryable() || is_over_quota(digest) ? board::Ending::failure
+                                                                             : board::Ending::rejection,
                .text = "its result could not be stored as a blob: " + digest.error().message});
         }
         co_return Result<>();
       });
 }
 
-rt::Task<Result<std::string>> Worker::upload(rt::Cx& cx, Bytes data, DurationNs retention) {
-  for (uint32_t left = kUploadAttempts;; --left) {
+rt::Task<Result<std::string>> Worker::upload(rt::Cx& cx, uint64_t token, Bytes data, DurationNs retention) {
+  for (uint32_t left = kUploadAttempts;;) {
     Result<blob::Info> stored =
         co_await services_.blobs.put(cx, data, {.pin = kind_, .ttl = retention + kBlobMargin});
     if (stored) co_return std::move(stored->digest);
-    if (left == 1 || !stored.error().retryable()) co_return forward_error(std::move(stored));
+    const bool held = hold_ != nullptr && attempts_.contains(token) &&
+                      attempts_.at(token).worker == hold_->id() && !revoked_.contains(token);
+    if (held && is_over_quota(stored)) {
+      ASPEN_CO_CHECK(co_await pause_for_quota(cx, stored.error(), kQuotaPauseMax));
+      continue;
+    }
+    if (--left == 0 || !stored.error().retryable()) co_return forward_error(std::move(stored));
     ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));
   }
 }

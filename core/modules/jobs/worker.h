@@ -78,7 +78,11 @@ class Worker : public std::enable_shared_from_this<Worker> {
   void revoke(uint64_t token);
   Attempt* find(uint64_t token);
   void finish(uint64_t token, board::Finish how);
-  rt::Task<Result<std::string>> upload(rt::Cx& cx, Bytes data, DurationNs retention);
+  void on_finished(const Result<>& recorded);
+  // Waits for a Finish or a Record, and sends it again while a quota refuses it.
+  rt::Task<Result<>> await_recorded(rt::Cx& cx, CallPtr call);
+  rt::Task<Result<>> pause_for_quota(rt::Cx& cx, Error refusal, DurationNs pause);
+  rt::Task<Result<std::string>> upload(rt::Cx& cx, uint64_t token, Bytes data, DurationNs retention);
   board::Report* pending_report(uint64_t token);
   rt::Task<Result<StepState>> look_up_step(rt::Cx& cx, uint64_t token, std::string key, board::StepRole role);
 
@@ -92,6 +96,8 @@ class Worker : public std::enable_shared_from_this<Worker> {
   std::set<uint64_t> revoked_;            // as last read; may name jobs that have not arrived yet
   std::vector<Request> requests_;
   size_t unrecorded_ = 0;       // attempts whose Finish has no reply yet
+  size_t refused_ = 0;          // those of them that wait for a quota, and keep their slots meanwhile
+  TimeNs warn_at_ = 0;          // about a quota, at the earliest
   std::optional<Error> doubt_;  // a Finish failed, so the session may hold a job that nobody runs
   std::optional<Result<>> ended_;
   bool closed_ = false;

@@ -65,10 +65,7 @@ module::Ordered<> Worker::record_step(uint64_t token, const std::string& key, Va
   }
   if (*role == board::StepRole::compensation) value = {};
   const CallPtr call = courier_->send(board::Record{attempt->delivery.receipt, key, *role, std::move(value)});
-  return [call](rt::Cx& cx) -> rt::Task<Result<>> {
-    ASPEN_CO_CHECK(co_await call->wait(cx));
-    co_return Result<>();
-  };
+  return [self = shared_from_this(), call](rt::Cx& cx) { return self->await_recorded(cx, call); };
 }
 
 module::Ordered<StepState> Worker::sleep(uint64_t token, DurationNs duration) {

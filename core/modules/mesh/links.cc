@@ -34,6 +34,8 @@ Result<> Links::send_on(net::Connection& connection, Bytes frame) {
   link->second.used_at = now_;
   if (link->second.stream->buffered() > kQueuedBytesMax)
     return fail(Code::OVERLOADED, "the peer does not read");
+  if (frame.size() > limits::kSmallFrameBytes && connection.short_of_buffers())
+    return fail(Code::OVERLOADED, "the peer's ticket is short of buffers");
   return link->second.stream->send(std::move(frame));
 }
 

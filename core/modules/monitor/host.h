@@ -1,6 +1,7 @@
 // What monitoring needs from the node that it runs on.
 #pragma once
 
+#include "core/kv/quotas.h"
 #include "core/module/custodian.h"
 #include "core/module/module_set.h"
 #include "core/modules/monitor/protocol.h"
@@ -18,6 +19,8 @@ class Host {
   virtual std::optional<Vitals> vitals() const = 0;
   // As copies::Copies says.
   virtual rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) = 0;
+  // Those that this node's ticket may see.
+  virtual rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) = 0;
   virtual const module::ModuleSet& modules() const = 0;
 
   // The rest requires a replica. False on a member that has stopped.

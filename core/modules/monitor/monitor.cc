@@ -4,6 +4,7 @@
 #include "core/module/exchange.h"
 #include "core/module/peer_table.h"
 #include "core/modules/monitor/checks.h"
+#include "core/modules/monitor/quota_check.h"
 #include "core/modules/monitor/samples.h"
 #include "core/modules/monitor/surveyor.h"
 #include "core/rt/timeout.h"
@@ -55,6 +56,11 @@ class MonitorDriver final : public Monitor {
       std::ranges::move(co_await one->find_problems(cx, has_quorum(survey) ? 2 * round_time(cx) : 0),
                         std::back_inserter(survey.diagnoses));
     }
+    if (has_quorum(survey)) {
+      const auto quotas =
+          co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return host_->quotas(task); });
+      if (quotas && !quotas->empty()) survey.diagnoses.push_back(diagnose_quotas(*quotas));
+    }
     co_return run_checks(survey);
   }
   rt::Task<Result<std::vector<Sample>>> samples(rt::Cx& cx, std::string of) override;
@@ -83,7 +89,16 @@ rt::Task<Result<Bytes>> MonitorDriver::answer(rt::Cx& cx, module::Caller caller,
   if (stopped_) co_return fail(Code::SHUTDOWN, "the node is closing");
   ASPEN_CO_TRY(const Ask ask, codec::decode<Ask>(request, "monitor request"));
   const bool with_names = caller.ticket.allows(crypto::Permission::admin, "");
-  ASPEN_CO_TRY(const Report report, co_await reporter_.report(cx, ask, with_names));
+  ASPEN_CO_TRY(Report report, co_await reporter_.report(cx, ask, with_names));
+  for (const module::Descriptor* one : host_->modules().schema().modules()) {
+    if (with_names || !one->metrics_need) continue;
+    const auto covered = [&](const Bytes& prefix) {
+      return caller.ticket.allows(*one->metrics_need, prefix);
+    };
+    if (std::ranges::all_of(context_.identity.membership.prefixes(*one->metrics_need), covered)) continue;
+    const std::string prefix = std::string(one->name) + '_';
+    std::erase_if(report.samples, [&](const Sample& sample) { return sample.name.starts_with(prefix); });
+  }
   co_return codec::encode(report);
 }
 

@@ -22,6 +22,10 @@ class MonitorHost final : public monitor::Host {
   rt::Task<Result<module::Shortfalls>> check_copies(rt::Cx& cx, DurationNs patience) override {
     return node_.modules().get<copies::Copies>().check(cx, patience);
   }
+  rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) override {
+    ASPEN_CO_TRY(QuotaList list, co_await node_.router().quotas(cx));
+    co_return std::move(list.quotas);
+  }
   const module::ModuleSet& modules() const override { return node_.modules(); }
   bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
   std::optional<uint64_t> degraded_logs() const override {

@@ -5,8 +5,13 @@ namespace aspen::projection {
 namespace {
 
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::fold, module::by_name(crypto::Permission::log_read),
-     module::by_name(crypto::Permission::log_write)},
+    {module::Area::fold,
+     module::by_name(crypto::Permission::log_read),
+     module::by_name(crypto::Permission::log_write),
+     module::every_put<module::OnFullDisk::refused>,
+     nullptr,
+     nullptr,
+     {module::charge_row<kv::UseKind::logs, kv::Refusal::beyond_reserve>}},
 };
 
 constexpr module::Metric kMetrics[] = {

@@ -1,4 +1,5 @@
 // The operator's part of Queues: counts, dead letters and deletion.
+#include "core/module/access.h"
 #include "core/module/mirror.h"
 #include "core/module/series.h"
 #include "core/modules/queue/pipeline.h"
@@ -45,9 +46,10 @@ rt::Task<Result<queue::Info>> Queues::info(rt::Cx& cx, std::string name) {
 
 rt::Task<Result<std::vector<queue::Info>>> Queues::list(rt::Cx& cx, std::string after) {
   const crypto::Membership& own = context_.identity.membership;
-  ASPEN_CO_CHECK(own.require_some(crypto::Permission::coordinate));
+  ASPEN_CO_TRY(const std::vector<Bytes> prefixes,
+               module::listed_prefixes(own, crypto::Permission::coordinate));
   std::vector<queue::Info> queues;
-  for (const Bytes& prefix : own.prefixes(crypto::Permission::coordinate)) {
+  for (const Bytes& prefix : prefixes) {
     kv::RangeRequest rest{header_key(std::max(prefix, after + '\0')), prefix_end(header_key(prefix)),
                           kHeadersPerPage};
     while (queues.empty() && rest.start < rest.end) {
@@ -142,6 +144,7 @@ rt::Task<Result<queue::Change>> Queues::discard(rt::Cx& cx, std::string name, ui
 
 rt::Task<Result<>> Queues::erase(rt::Cx& cx, std::string name) {
   ASPEN_CO_CHECK(co_await client_.run(cx, queue::make_step(name, queue::Delete{})));
+  if (!client_.check(Kind::queue, name)) co_return Result<>();  // an administrator has no takers
   ASPEN_CO_TRY(const PipelinePtr line, pipeline(name, Side::consumer));
   line->close_takers();  // their claims would keep the name in use
   co_return co_await line->drain(cx);

@@ -64,8 +64,9 @@ rt::Task<Result<Outcome>> Pipeline::await(rt::Cx& cx, CallPtr call) {
   Outcome outcome = std::exchange(*call->outcome, {});
   if (!outcome.refusal) co_return outcome;
   if (outcome.refusal->code == Code::DEADLINE_EXCEEDED) {
-    std::string& message = outcome.refusal->message;  // rt::timeout's words, a comma and the diagnosis
-    if (message.starts_with("it took")) message.replace(0, message.find(','), "the deadline passed");
+    std::string& message = outcome.refusal->message;  // rt::timeout's words, then the diagnosis
+    if (message.starts_with("it took"))
+      message.replace(0, message.find_first_of(",;"), "the deadline passed");
     std::ignore = co_await cx.sleep(kDiagnosisTime);
   }
   co_return std::unexpected(*outcome.refusal);
@@ -145,6 +146,7 @@ std::vector<Pipeline::CallPtr> Pipeline::next_calls() {
   remove_served();
   std::vector<CallPtr> calls;
   for (Weight weight; has_calls() && weight.add(unsent_.front()->operation); unsent_.pop_front()) {
+    if (!calls.empty() && (calls.front()->alone || unsent_.front()->alone)) break;
     unsent_.front()->sent = true;
     calls.push_back(unsent_.front());
   }
@@ -221,11 +223,32 @@ bool Pipeline::on_failure(Call& call, const Error& error) {
          (std::holds_alternative<Settle>(call.operation) || std::holds_alternative<Leave>(call.operation));
 }
 
+// Acks shrink the queue, so they pass when they are sent alone. An answer that nobody awaits must not be
+// lost: this node would hold its items for ever.
+rt::Task<Result<>> Pipeline::on_quota_refusal(rt::Cx& cx, std::vector<CallPtr> calls, Error error) {
+  pacer_->on_reply(cx.now(), 0);
+  for (const CallPtr& call : calls) call->alone = true;
+  Call& first = *calls.front();
+  if (calls.size() > 1) {
+    unsent_.insert(unsent_.begin(), calls.begin(), calls.end());
+  } else if (std::holds_alternative<Leave>(first.operation) ||
+             (std::holds_alternative<Settle>(first.operation) && (first.abandoned || !first.deadline))) {
+    unsent_.push_back(calls.front());
+    co_return co_await cx.sleep(kQuotaPause);
+  } else {
+    on_outcome(first, {.refusal = std::move(error)});
+  }
+  co_return Result<>();
+}
+
 rt::Task<Result<>> Pipeline::send(rt::Cx& cx) {
   ASPEN_CO_CHECK(co_await pacer_->wait(cx));
   const std::vector<CallPtr> calls = next_calls();
   Result<Reply> reply;
   if (!calls.empty()) reply = co_await exchange(cx, calls);  // their callers may have given up meanwhile
+  if (!reply && reply.error().code == Code::QUOTA_EXCEEDED &&
+      !std::holds_alternative<Put>(calls.front()->operation))
+    co_return co_await on_quota_refusal(cx, calls, reply.error());
   std::vector<CallPtr> again;
   size_t answered = 0;
   for (size_t i = 0; i < calls.size(); ++i) {

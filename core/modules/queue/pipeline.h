@@ -17,6 +17,7 @@
 namespace aspen::coord::queue {
 
 inline constexpr DurationNs kRetryPause = 200 * kMillisecond;
+inline constexpr DurationNs kQuotaPause = kSecond;  // each refusal costs a log entry
 
 class Pipeline : public std::enable_shared_from_this<Pipeline> {
  public:
@@ -45,6 +46,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
     std::optional<TimeNs> deadline;  // none until the caller's task starts
     bool sent = false;
     bool abandoned = false;
+    bool alone = false;  // a quota has refused its step, perhaps for another operation
     std::optional<Outcome> outcome;
     rt::Notify answered;
   };
@@ -62,6 +64,8 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   bool has_calls();
   std::vector<CallPtr> next_calls();
   rt::Task<Result<>> send(rt::Cx& cx);
+  // For a consumer's step that a quota has refused.
+  rt::Task<Result<>> on_quota_refusal(rt::Cx& cx, std::vector<CallPtr> calls, Error error);
   rt::Task<Result<ClaimId>> open_taker(rt::Cx& cx, DurationNs visibility);
   rt::Task<Result<Reply>> exchange(rt::Cx& cx, const std::vector<CallPtr>& calls);
   // Both return whether the call is to be sent again.

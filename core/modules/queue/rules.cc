@@ -231,6 +231,18 @@ Result<> on_due(Object& object) {
   return update.save();
 }
 
+bool is_delete(const Step& step) {
+  return codec::decode<Delete>(step.body, "queue step").has_value();
+}
+
+// Ticks delete its rows.
+Result<bool> erase_queue(Object& object) {
+  Update update(object);
+  std::ignore = update.apply(Delete{}, {});  // it may be deleted already
+  ASPEN_CHECK(update.save());
+  return true;
+}
+
 bool has_put(const Step& step) {
   const Result<Batch> batch = codec::decode<Batch>(step.body, "queue step");
   return batch && std::ranges::any_of(batch->operations,
@@ -242,6 +254,7 @@ bool has_put(const Step& step) {
 
 namespace aspen::coord {
 
-const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due, queue::has_put};
+const Rules kQueueRules{queue::apply_request, queue::on_abandoned, queue::on_due,
+                        queue::has_put,       queue::is_delete,    queue::erase_queue};
 
 }  // namespace aspen::coord

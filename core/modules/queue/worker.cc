@@ -1,5 +1,6 @@
 #include "core/modules/queue/worker.h"
 
+#include "core/base/log.h"
 #include "core/modules/queue/pipeline.h"
 
 namespace aspen::coord::queue {
@@ -17,6 +18,13 @@ rt::Task<Result<std::vector<Item>>> Worker::next(rt::Cx& cx) {
       if (closed_) answer(item.token, Action::release, {});
     }
     if (closed_) continue;
+    if (!items && items.error().code == Code::QUOTA_EXCEEDED) {
+      if (!std::exchange(over_quota_, true))
+        log(LogLevel::warn, "a worker of queue {} waits: {}", name_, items.error().message);
+      ASPEN_CO_CHECK(co_await cx.sleep(kQuotaPause));
+      continue;
+    }
+    over_quota_ = false;
     // The limit is that of held items, which running handlers will acknowledge.
     if (items || (!items.error().retryable() && items.error().code != Code::LIMIT_EXCEEDED)) co_return items;
     ASPEN_CO_CHECK(co_await cx.sleep(kRetryPause));

@@ -33,6 +33,7 @@ class Worker {
   rt::Region* taking_ = nullptr;
   rt::Notify changed_;
   bool closed_ = false;
+  bool over_quota_ = false;  // and it has said so
 };
 
 }  // namespace aspen::coord::queue

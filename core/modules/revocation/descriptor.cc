@@ -7,6 +7,8 @@ namespace {
 
 constexpr module::AreaRule kAreas[] = {
     {module::Area::revocation, module::kOnlyLeader, module::kOnlyLeader},
+    {module::Area::author, module::kOnlyAdmin, module::kOnlyLeader,
+     module::every_put<module::OnFullDisk::accepted>},
 };
 
 constexpr module::Metric kMetrics[] = {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "core/base/node_id.h"
+#include "core/module/belongings.h"
 #include "core/module/exchange.h"
 #include "core/module/system_store.h"
 
@@ -24,6 +25,8 @@ class Host {
   virtual rt::Task<Result<bool>> remove_member(rt::Cx& cx, NodeId node) = 0;
   // Ends the program's pending operations, because Revocations::check() has begun to fail.
   virtual void cut_off() = 0;
+  // The modules with that role.
+  virtual std::vector<module::Belongings*> belongings() = 0;
 
   // The rest requires it.
   virtual bool has_replica() const = 0;

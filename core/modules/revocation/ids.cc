@@ -32,13 +32,18 @@ std::string ticket_id(const crypto::Ticket& ticket) {
   return ticket_id(keys);
 }
 
-Ids ids_of(const NodeId& node, const crypto::Membership& membership) {
+module::Author author_of(const crypto::Membership& membership) {
   Ids ids;
   std::vector<NodeId> keys;
   for (size_t i = 0; i + 1 < membership.links.size(); ++i) {
     keys.push_back(membership.links[i].subject);
     ids.push_back(ticket_id(keys));
   }
+  return {std::move(ids)};
+}
+
+Ids ids_of(const NodeId& node, const crypto::Membership& membership) {
+  Ids ids = author_of(membership).tickets;
   ids.push_back(node.to_string());
   return ids;
 }

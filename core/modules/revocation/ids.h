@@ -8,12 +8,15 @@
 #include <span>
 
 #include "core/crypto/ticket.h"
+#include "core/module/author.h"
 
 namespace aspen::revocation {
 
 // The ids whose revocation cuts a node off: those of its tickets, outermost first, and then its own.
 using Ids = std::vector<std::string>;
 Ids ids_of(const NodeId& node, const crypto::Membership& membership);
+// The same without the node's.
+module::Author author_of(const crypto::Membership& membership);
 
 // "ticket-" and 32 characters, which include a checksum.
 std::string ticket_id(std::span<const NodeId> keys);

@@ -177,6 +177,7 @@ rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
   kv::Transaction write{
       .compares = {kv::mod_revision_is(area_key(), judged_at)},
       .then = {{.key = area_key()}, {.key = area_key(id), .value = codec::encode(StoredEntry{entry})}}};
+  if (is_ticket_id(id)) write.then.push_back({.key = module::revoked_key(id)});
   ASPEN_CO_CHECK(host_.audit(caller, id, write));
   ASPEN_CO_TRY(const kv::WriteReply reply, co_await host_.propose(cx, std::move(write)));
   if (!reply.succeeded) co_return fail(Code::UNAVAILABLE, "another revocation came first");

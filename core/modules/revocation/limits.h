@@ -10,6 +10,7 @@ namespace aspen::revocation {
 inline constexpr size_t kEntriesMax = 10'000;     // further revocations fail with LIMIT_EXCEEDED
 inline constexpr size_t kStreamsPerPeerMax = 16;  // further requests are reset with OVERLOADED
 inline constexpr size_t kWarningBytesMax = 1024;
+inline constexpr size_t kBelongingsMax = 1000;  // that each module lists
 
 inline constexpr DurationNs kTickPeriod = 100 * kMillisecond;
 inline constexpr DurationNs kRepairPeriod = 500 * kMillisecond;  // between exchanges with a peer that differs

@@ -18,6 +18,13 @@ class RevocationHost final : public revocation::Host {
     return node_.modules().get<module::CopyKeeper>().retire(cx, node);
   }
   void cut_off() override { node_.cancel_operations(); }
+  std::vector<module::Belongings*> belongings() override {
+    std::vector<module::Belongings*> all;
+    for (const auto& one : node_.modules().all()) {
+      if (auto* role = dynamic_cast<module::Belongings*>(one.get())) all.push_back(role);
+    }
+    return all;
+  }
 
   bool has_replica() const override { return node_.replica() != nullptr; }
   revocation::Roster roster() const override {

@@ -3,6 +3,7 @@
 #include "core/modules/revocation/expiry.h"
 #include "core/modules/revocation/ledger.h"
 #include "core/modules/revocation/list.h"
+#include "core/rt/notify.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::revocation {
@@ -55,6 +56,18 @@ class RevocationDriver final : public Revocations {
     ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Query{.with_entries = true}));
     co_return std::move(outcome.entries);
   }
+  rt::Task<Result<std::vector<module::Belonging>>> belongings(rt::Cx& cx, std::string target) override;
+  rt::Task<Result<>> await_revocation(rt::Cx& cx) override {
+    for (rt::Notify never;;) ASPEN_CO_CHECK(co_await never.wait(cx));
+  }
+
+  module::Author author_of(const crypto::Membership& ticket) const override {
+    return revocation::author_of(ticket);
+  }
+  bool is_revoked(const module::Author& author) const override {
+    return list_.find(author.tickets).has_value();
+  }
+  size_t revocation_count() const override { return list_.size(); }
 
   Result<> activate() override {
     context_.background.spawn("revocations", [this](rt::Cx& cx) { return run(cx); });
@@ -283,6 +296,19 @@ rt::Task<Result<Entry>> RevocationDriver::revoke(rt::Cx& cx, std::string target)
   ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, Revoke{std::move(id)}));
   if (outcome.entries.empty()) co_return fail(Code::PROTOCOL, "the leader's reply names no revocation");
   co_return std::move(outcome.entries.front());
+}
+
+rt::Task<Result<std::vector<module::Belonging>>> RevocationDriver::belongings(rt::Cx& cx,
+                                                                              std::string target) {
+  ASPEN_CO_CHECK(context_.identity.membership.require(crypto::Permission::admin, {}));
+  ASPEN_CO_TRY(const std::string id, parse_target(target, context_.identity.network));
+  std::vector<module::Belonging> all;
+  if (!is_ticket_id(id)) co_return all;
+  for (module::Belongings* one : host_->belongings()) {
+    ASPEN_CO_TRY(std::vector<module::Belonging> found, co_await one->made_by(cx, id, kBelongingsMax));
+    std::ranges::move(found, std::back_inserter(all));
+  }
+  co_return all;
 }
 
 rt::Task<Result<RevokedMember>> RevocationDriver::revoke_member(rt::Cx& cx, std::optional<NodeId> node) {

@@ -6,6 +6,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/module/belongings.h"
 #include "core/module/roles.h"
 #include "core/modules/revocation/types.h"
 
@@ -13,7 +14,7 @@ namespace aspen::revocation {
 
 class Host;
 
-class Revocations : public module::Module, public module::Gate {
+class Revocations : public module::Module, public module::Gate, public module::Authors {
  public:
   static std::unique_ptr<Revocations> make(const module::Context& context, std::unique_ptr<Host> host);
 
@@ -24,6 +25,11 @@ class Revocations : public module::Module, public module::Gate {
   virtual rt::Task<Result<RevokedMember>> revoke_member(rt::Cx& cx, std::optional<NodeId> node) = 0;
   // Oldest first.
   virtual rt::Task<Result<std::vector<Entry>>> list(rt::Cx& cx) = 0;
+  // Of a ticket and those made from it, revoked or not. A node has none.
+  virtual rt::Task<Result<std::vector<module::Belonging>>> belongings(rt::Cx& cx, std::string target) = 0;
+
+  // Needs no permission, and never succeeds: the node ends all operations when it loses its access.
+  virtual rt::Task<Result<>> await_revocation(rt::Cx& cx) = 0;
 };
 
 }  // namespace aspen::revocation

@@ -32,6 +32,7 @@ void FrameStream::send(const Frame& frame) {
   if (try_send(frame)) return;
   // The stream consumes a frame that it refuses. Encoding again here spares the usual path a copy.
   backlog_bytes_ += sizeof(Bytes) + backlog_.emplace_back(codec::encode(frame)).size();
+  stream_.set_queued(backlog_bytes_);
   if (backlog_bytes_ > kBacklogPauseBytes) stream_.pause();
 }
 
@@ -41,6 +42,7 @@ void FrameStream::drain() {
     backlog_bytes_ -= sizeof(Bytes) + backlog_.front().size();
     backlog_.pop_front();
   }
+  stream_.set_queued(backlog_bytes_);
   if (backlog_bytes_ <= kBacklogPauseBytes) stream_.resume();
   blocked_ = !backlog_.empty();
   if (!blocked_ && callbacks_.writable) callbacks_.writable();

@@ -37,6 +37,18 @@ rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store) {
     ASPEN_CO_TRY(catalog.deployments[key.substr(1)], decode_deployment(row.value));
     catalog.changed_at[key.substr(1)] = row.mod_revision;
   }
+  if (catalog.deployments.empty()) co_return catalog;
+  Result<kv::RangeReply> authors =
+      co_await module::read_span(cx, store, module::Span::prefix(module::Area::author, deployment_key({})));
+  // A member of an earlier release denies the area.
+  if (!authors && authors.error().code == Code::PERMISSION_DENIED) co_return catalog;
+  ASPEN_CO_CHECK(authors);
+  for (const auto& [key, row] : authors->entries) {
+    const auto changed = catalog.changed_at.find(key.substr(2));
+    if (changed == catalog.changed_at.end() || changed->second > row.mod_revision) continue;
+    ASPEN_CO_TRY(catalog.authors[changed->first],
+                 codec::decode<module::AuthorRow>(row.value, "author of a deployment"));
+  }
   co_return catalog;
 }
 

@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "core/module/belongings.h"
 #include "core/module/mirror.h"
 #include "core/modules/mesh/mesh.h"
 #include "core/modules/wasm/protocol.h"
@@ -28,6 +29,11 @@ struct Catalog {
   std::map<std::string, Deployment> deployments = {};
   std::map<std::string, uint64_t> changed_at = {};  // revisions, by name
   uint64_t revision = 0;
+  std::map<std::string, module::Author> authors = {};  // by name; none for those of earlier releases
+
+  bool is_revoked(const std::string& name, const module::Authors& known) const {
+    return authors.contains(name) && known.is_revoked(authors.at(name));
+  }
 };
 
 rt::Task<Result<Catalog>> read_catalog(rt::Cx& cx, module::SystemStore& store);

@@ -71,7 +71,7 @@ class Resident {
     ASPEN_CO_TRY(grant_, parse_grant(kind_.deployment.terms));
     ASPEN_CO_TRY(grant_, narrow(std::move(grant_), kind_.facilities.ceiling, "the host"));
     ASPEN_CO_TRY(auto code, co_await sandbox_.compile(cx, kind_.deployment.digest));
-    ASPEN_CO_TRY(guest_, sandbox_.admit(std::move(code), grant_.memory_bytes, true));
+    ASPEN_CO_TRY(guest_, sandbox_.admit(std::move(code), grant_.memory_bytes, true, work_.share));
     Result<Bytes> started = co_await call(cx, "");
     if (!started) guest_.reset();
     co_return started;

@@ -1,6 +1,9 @@
+#include <fmt/ranges.h>
+
 #include "core/group/platform.h"
 #include "core/kv_service/router.h"
 #include "core/module/wiring.h"
+#include "core/modules/wasm/catalog.h"
 #include "core/modules/wasm/wasm.h"
 
 namespace aspen::wasm {
@@ -18,8 +21,22 @@ UserStore make_user_store(node::Router& router) {
   return {get, write};
 }
 
+std::optional<module::AuditEvent> audit_deployment(const kv::Op& change) {
+  const Bytes name = change.key.substr(1);
+  if (change.kind != kv::Op::Kind::put) return module::AuditEvent{"wasm-remove", name};
+  const Result<Deployment> deployment = decode_deployment(change.value);
+  if (!deployment) return std::nullopt;
+  return module::AuditEvent{"wasm-deploy", name,
+                            fmt::format("module {} in pool {}, allowing [{}]", deployment->digest,
+                                        deployment->pool, fmt::join(deployment->terms.allow, ", "))};
+}
+
 constexpr module::AreaRule kAreas[] = {
-    {module::Area::wasm, module::kAnyTicket, module::kOnlyAdmin},
+    {.area = module::Area::wasm,
+     .read = module::kAnyTicket,
+     .write = module::kOnlyAdmin,
+     .audit = audit_deployment,
+     .authored = true},
 };
 
 constexpr module::Metric kMetrics[] = {
@@ -39,9 +56,10 @@ module::Made make_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "wasm",
-                                            .needs = "mesh channels rpc blobs coord jobs daemon",
+                                            .needs = "revocation mesh channels rpc blobs coord jobs daemon",
                                             .make = make_module,
                                             .areas = kAreas,
-                                            .metrics = kMetrics};
+                                            .metrics = kMetrics,
+                                            .metrics_need = crypto::Permission::job};
 
 }  // namespace aspen::wasm

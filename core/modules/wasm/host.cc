@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/base/log.h"
+#include "core/module/tasks.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/modules/rpc/rpc.h"
@@ -30,7 +31,8 @@ Host::Host(const module::Context& context, module::ModuleSet& modules, const Use
                   {machine, modules.get<blob::Blobs>(), options.library, options.instances},
                   std::move(ceiling)},
       pool_(options.pool),
-      concurrency_(options.concurrency) {}
+      concurrency_(options.concurrency),
+      names_(options.names) {}
 
 rt::Task<Result<>> Host::run(rt::Cx& cx) {
   if (const auto loaded = co_await facilities_.sandbox.runtime(cx); !loaded && !cx.cancelled())
@@ -80,13 +82,25 @@ rt::Task<Result<>> Host::follow(rt::Cx& cx, rt::Region& region) {
 }
 
 rt::Task<Result<>> Host::follow_once(rt::Cx& cx, rt::Region& region) {
+  const module::Authors& authors = facilities_.modules.get<module::Authors>();
   for (;;) {
-    ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
+    ASPEN_CO_TRY(Catalog catalog, co_await read_catalog(cx, *context_.store));
+    const size_t revocations = authors.revocation_count();
+    std::erase_if(catalog.deployments,
+                  [&](const auto& entry) { return catalog.is_revoked(entry.first, authors); });
     const bool complete = co_await reconcile(cx, region, catalog);
     ASPEN_CO_CHECK(cx.checkpoint());
     announce(catalog.revision);
     if (!complete) co_return Result<>();
-    ASPEN_CO_CHECK(co_await module::await_change(cx, *context_.store, all_deployments(), catalog.revision));
+    const auto changed = [&](rt::Cx& task) {
+      return module::await_change(task, *context_.store, all_deployments(), catalog.revision);
+    };
+    const auto revoked = [&](rt::Cx& task) -> rt::Task<Result<>> {
+      while (authors.revocation_count() == revocations)
+        ASPEN_CO_CHECK(co_await task.sleep(kRevocationCheckPeriod));
+      co_return Result<>();
+    };
+    ASPEN_CO_CHECK(co_await module::first_of(cx, changed, revoked));
   }
 }
 
@@ -124,8 +138,11 @@ rt::Task<Result<>> Host::provide(rt::Cx& cx, rt::Region& region, const std::stri
     withdraw = [&rpc, service] { rpc.close_service(service); };
   } else {
     daemon::Daemons& daemons = facilities_.modules.get<daemon::Daemons>();
-    ASPEN_CO_TRY(const uint64_t registration,
-                 co_await daemons.register_host(cx, name, false, deployment.version));
+    const daemon::KindOptions options{.version = deployment.version,
+                                      .names = names_,
+                                      .pool = pool_,
+                                      .grant = parse_grant(deployment.terms).value_or(Grant{}).allow};
+    ASPEN_CO_TRY(const uint64_t registration, co_await daemons.register_host(cx, name, options));
     region.spawn("wasm daemons", [=, this](rt::Cx& own) {
       return serve_daemons(own, facilities_, registration, name, deployment);
     });

@@ -52,6 +52,7 @@ class Host {
   Facilities facilities_;
   const std::string pool_;
   const uint32_t concurrency_;
+  const std::vector<std::string> names_;
   std::map<std::string, Provided> provided_;
   std::optional<mesh::Offer> offer_;
   bool closed_ = false;

@@ -60,6 +60,7 @@ inline constexpr size_t kDeploymentsMax = 256;
 inline constexpr size_t kMethodsMax = 64;
 inline constexpr size_t kPoolNameBytesMax = 200;
 inline constexpr DurationNs kRolloutTimeMax = 5 * kSecond;  // that a deployment waits for the hosts
+inline constexpr DurationNs kRevocationCheckPeriod = 500 * kMillisecond;  // of a host
 inline constexpr DurationNs kRunRetention = 3600 * kSecond;
 inline constexpr DurationNs kRunPinTime = 86'400 * kSecond;
 

@@ -28,7 +28,12 @@ rt::Task<Result<HostReply>> Process::use_cluster(rt::Cx& cx, HostCall call) {
       co_return HostReply{static_cast<int64_t>(written.revision)};
     }
     case Import::publish: {
-      auto published = modules.get<channel::Channels>().publish(std::move(name), {std::move(data)});
+      // A permission that the channel's policy asks for must be in the grant, not only in the host's ticket.
+      channel::Channels& channels = modules.get<channel::Channels>();
+      const crypto::Membership guest{.roles = crypto::kRoleClient, .scope = {}, .allow = grant_.allow};
+      ASPEN_CO_CHECK(co_await channels.await_policies(cx));
+      ASPEN_CO_CHECK(channels.authorize_for(guest, nullptr, module::Action::publish, name, nullptr));
+      auto published = channels.publish(std::move(name), {std::move(data)});
       ASPEN_CO_CHECK(co_await published(cx));
       co_return HostReply{};
     }

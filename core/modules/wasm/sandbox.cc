@@ -12,7 +12,7 @@ Machine::Machine(rt::Loop& loop, rt::Region& region)
       cleaner(loop) {}
 
 void Sandbox::Dispose::operator()(Instance* instance) const {
-  --sandbox->instances_;
+  sandbox->instances_.remove(share);
   --sandbox->machine_.instances;
   std::unique_ptr<Instance> owned(instance);
   if (owned->released()) return;
@@ -58,15 +58,16 @@ void Sandbox::trim_cache() {
   }
 }
 
-Result<Sandbox::Guest> Sandbox::admit(std::shared_ptr<const Compiled> code, uint64_t memory_max,
-                                      bool lasting) {
-  if (instances_ >= instances_max_) {
+Result<Sandbox::Guest> Sandbox::admit(std::shared_ptr<const Compiled> code, uint64_t memory_max, bool lasting,
+                                      Share share) {
+  if (instances_.total() >= instances_max_) {
     return fail(Code::OVERLOADED, "the host runs {} instances, which is its limit; raise `instances`",
                 instances_max_);
   }
-  ++instances_;
+  ASPEN_CHECK(check_share(share, instances_.use(share, instances_max_), "the host's instances"));
+  instances_.add(share);
   ++machine_.instances;
-  return Guest(new Instance(std::move(code), memory_max, lasting), Dispose{this});
+  return Guest(new Instance(std::move(code), memory_max, lasting), Dispose{this, share});
 }
 
 rt::Task<Result<Output>> Sandbox::drive(rt::Cx& cx, Instance& guest, Tank& tank, const Answer& answer) {

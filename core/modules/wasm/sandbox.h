@@ -7,6 +7,7 @@
 
 #include <map>
 
+#include "core/base/share.h"
 #include "core/module/series.h"
 #include "core/modules/wasm/instance.h"
 #include "core/rt/blocking.h"
@@ -40,6 +41,7 @@ class Sandbox {
   // Gives the instance's place back, and frees it off the engine thread.
   struct Dispose {
     Sandbox* sandbox;
+    Share share = kMembersShare;
     void operator()(Instance* instance) const;
   };
   using Guest = std::unique_ptr<Instance, Dispose>;
@@ -62,7 +64,8 @@ class Sandbox {
   // Fetches and compiles it, once. Errors: those of runtime(), blobs and Compiled::make.
   rt::Task<Result<std::shared_ptr<const Compiled>>> compile(rt::Cx& cx, std::string digest);
   // Errors: OVERLOADED.
-  Result<Guest> admit(std::shared_ptr<const Compiled> code, uint64_t memory_max, bool lasting);
+  Result<Guest> admit(std::shared_ptr<const Compiled> code, uint64_t memory_max, bool lasting,
+                      Share share = kMembersShare);
   // Runs the call that `guest` has begun. After a cancel, the guest can only be disposed of.
   rt::Task<Result<Output>> drive(rt::Cx& cx, Instance& guest, Tank& tank, const Answer& answer);
 
@@ -91,7 +94,7 @@ class Sandbox {
   const std::string library_;
   const size_t instances_max_;
   rt::ThreadLane compiler_;  // its own, so that one pool cannot hold up another
-  size_t instances_ = 0;
+  ShareCounts instances_;
   std::map<std::string, std::shared_ptr<Cached>> cache_;  // by digest
   uint64_t uses_ = 0;
 };

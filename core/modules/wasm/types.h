@@ -19,6 +19,7 @@ struct HostOptions {
   uint32_t concurrency = 0;
   uint32_t instances = 0;
   std::string library = {};
+  std::vector<std::string> names = {};
 };
 
 struct RunOptions {

@@ -93,6 +93,7 @@ class WasmModule final : public Wasm {
         modules_(modules),
         blobs_(modules.get<blob::Blobs>()),
         mesh_(modules.get<mesh::Mesh>()),
+        authors_(modules.get<module::Authors>()),
         store_(std::move(store)),
         loop_(loop) {}
 
@@ -113,6 +114,35 @@ class WasmModule final : public Wasm {
     machine_->failures.report(counters, "failures_total", "name");
     machine_->fuel.report(counters, "fuel_total", "name");
     return counters;
+  }
+
+  rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
+                                                           size_t count_max) override {
+    ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
+    std::vector<module::Belonging> found;
+    for (const auto& [name, author] : catalog.authors) {
+      if (std::ranges::count(author.tickets, ticket_id) > 0 && found.size() < count_max)
+        found.push_back({"deployment", name, "stopped"});
+    }
+    co_return found;
+  }
+
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override {
+    if (patience == 0 || authors_.revocation_count() == 0) co_return std::vector<module::Diagnosis>();
+    const Result<Catalog> catalog = co_await rt::timeout(
+        cx, patience, [this](rt::Cx& task) { return read_catalog(task, *context_.store); });
+    if (!catalog) co_return std::vector<module::Diagnosis>();
+    module::Diagnosis found{"deployments", {}};
+    const crypto::Membership& who = context_.identity.membership;
+    for (const auto& [name, deployment] : catalog->deployments) {
+      const bool concerns =
+          who.allows(crypto::Permission::admin, {}) || who.allows(crypto::Permission::job, deployment.pool);
+      if (!concerns || !catalog->is_revoked(name, authors_)) continue;
+      found.problems.push_back(
+          {false, fmt::format("no host provides {}, because the ticket that deployed it was revoked", name),
+           "deploy it again, or run `aspen wasm remove`"});
+    }
+    co_return found.problems.empty() ? std::vector<module::Diagnosis>() : std::vector{found};
   }
 
   rt::Task<Result<uint64_t>> host(rt::Cx& cx, HostOptions options) override {
@@ -215,9 +245,10 @@ class WasmModule final : public Wasm {
     ASPEN_CO_TRY(const Catalog catalog, co_await read_catalog(cx, *context_.store));
     ASPEN_CO_CHECK(co_await mesh_.sync(cx));
     std::vector<DeploymentInfo> all;
-    for (const auto& [name, deployment] : catalog.deployments)
-      all.push_back(
-          describe(name, deployment, rollout(mesh_, deployment, catalog.changed_at.at(name)).current));
+    for (const auto& [name, deployment] : catalog.deployments) {
+      const uint32_t hosts = rollout(mesh_, deployment, catalog.changed_at.at(name)).current;
+      all.push_back(describe(name, deployment, catalog.is_revoked(name, authors_) ? 0 : hosts));
+    }
     co_return all;
   }
 
@@ -259,6 +290,7 @@ class WasmModule final : public Wasm {
   Result<Grant> check_host(HostOptions& options) const {
     ASPEN_CHECK(check_pool(options.pool));
     ASPEN_CHECK(context_.identity.membership.require(crypto::Permission::job, options.pool));
+    ASPEN_CHECK(daemon::check_kind_names(options.names));
     ASPEN_TRY(Grant ceiling, parse_grant(terms_of(options)));
     const auto or_default = []<typename T>(T& value, T usual) { value = value != 0 ? value : usual; };
     or_default(ceiling.memory_bytes, kHostMemoryBytesDefault);
@@ -366,6 +398,7 @@ class WasmModule final : public Wasm {
   module::ModuleSet& modules_;
   blob::Blobs& blobs_;
   mesh::Mesh& mesh_;
+  const module::Authors& authors_;
   const UserStore store_;
   rt::Loop* const loop_;
   std::optional<Machine> machine_;  // from the first host on

@@ -8,6 +8,7 @@
 
 #include "core/kv/reply.h"
 #include "core/kv/transaction.h"
+#include "core/module/belongings.h"
 #include "core/module/module_set.h"
 #include "core/modules/wasm/types.h"
 
@@ -23,7 +24,7 @@ struct UserStore {
   std::function<rt::Task<Result<kv::WriteReply>>(rt::Cx&, kv::Transaction)> write;
 };
 
-class Wasm : public module::Module {
+class Wasm : public module::Module, public module::Belongings {
  public:
   // `loop` is null in simulations, which cannot host. Requires: `modules` has those that guests use.
   static std::unique_ptr<Wasm> make(const module::Context& context, module::ModuleSet& modules,

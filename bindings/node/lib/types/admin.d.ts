@@ -40,6 +40,16 @@ export interface ForcedAction {
   readonly applied: boolean;
 }
 
+/** A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object. */
+export interface ObjectInfo {
+  /** Such as lock, queue, map, service or job-kind. */
+  readonly kind: string;
+  readonly name: string;
+  readonly storedBytes: number;
+  /** Its holders, waiters, workers or endpoints. */
+  readonly claims: number;
+}
+
 /** An administrative action that was carried out. */
 export interface AuditEntry {
   readonly revision: bigint;
@@ -73,4 +83,8 @@ export interface Admin {
   operators(options?: CallOptions): Promise<{ readonly required: number; readonly keys: readonly string[] }>;
   /** The administrative actions, oldest first: the latest 1,000 of each kind. */
   audit(options?: CallOptions): Promise<AuditEntry[]>;
+  /** Everybody's objects whose names start with `prefix`: first job kinds, then the others, each by name. */
+  objects(prefix?: string, options?: CallOptions): Promise<ObjectInfo[]>;
+  /** Deletes an object with all that it stores, and ends its claims. Fails with NOT_FOUND or WRONG_KIND. */
+  removeObject(kind: string, name: string, options?: CallOptions): Promise<void>;
 }

@@ -75,6 +75,8 @@ export interface RegisterOptions extends CallOptions {
    * reply or an output. With 0, the default, it stops only if one of them throws and the other does not.
    */
   version?: number | undefined;
+  /** Hosts only the daemons whose names start with one of these prefixes; by default any. */
+  names?: readonly string[] | undefined;
 }
 
 export interface SpawnOptions extends CallOptions {

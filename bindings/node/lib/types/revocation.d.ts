@@ -17,7 +17,17 @@ export interface RevokedMember {
   readonly warning: string;
 }
 
-/** All of these need the admin permission. */
+/** Something that a ticket has left in the cluster, and that acts without its node. */
+export interface Belonging {
+  /** Such as schedule, hook or job. */
+  readonly kind: string;
+  /** Of a schedule or a hook: the job kind, a space and its own name. */
+  readonly name: string;
+  /** What a revocation does to it: stopped, cancelled or kept. */
+  readonly fate: string;
+}
+
+/** All of these but `waitRevoked` need the admin permission. */
 export interface RevocationMethods {
   /**
    * Revokes a ticket, with everything made from it, or one node, for good. `target` is a ticket, a ticket id or a node
@@ -28,4 +38,11 @@ export interface RevocationMethods {
   revokeMember(nodeId: string, options?: CallOptions): Promise<RevokedMember>;
   /** The revoked tickets and nodes, oldest first. */
   revocations(options?: CallOptions): Promise<Revocation[]>;
+  /**
+   * What a ticket, or one made from it, has left in the cluster: at most 1,000 entries for jobs, and as many for
+   * daemons. `target` is a ticket or its id, revoked or not.
+   */
+  belongings(target: string, options?: CallOptions): Promise<Belonging[]>;
+  /** Waits until this node loses its access, and then fails with PERMISSION_DENIED or GRANT_EXPIRED. */
+  waitRevoked(options?: CallOptions): Promise<void>;
 }

@@ -24,6 +24,8 @@ export interface WasmHostOptions extends WasmGrant {
   instances?: number | undefined;
   /** The path of Wasmtime's C library; by default ASPEN_WASMTIME, or libwasmtime.so. */
   library?: string | undefined;
+  /** Hosts only the daemons whose names start with one of these prefixes; by default any. */
+  names?: readonly string[] | undefined;
 }
 
 export interface WasmRunOptions extends WasmGrant {

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._lifetime import NodeBase
-from .._base._run import run
+from .._base._run import run, walk
 from . import _admin_calls
-from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
+from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 
 
 class Admin:
@@ -52,3 +52,11 @@ class Admin:
     def audit(self, *, timeout: float | None = None) -> list[AuditEntry]:
         """The administrative actions, oldest first: the latest 1,000 of each kind."""
         return run(_admin_calls.audit(self._node, timeout))
+
+    def objects(self, prefix: str = "", *, timeout: float | None = None) -> list[ObjectInfo]:
+        """Everybody's objects whose names start with `prefix`: first job kinds, then the others, each by name."""
+        return [*walk(_admin_calls.objects(self._node, prefix, timeout))]
+
+    def remove_object(self, kind: str, name: str, *, timeout: float | None = None) -> None:
+        """Deletes an object with all that it stores, and ends its claims. Errors: NotFound, WrongKind."""
+        run(_admin_calls.remove_object(self._node, kind, name, timeout))

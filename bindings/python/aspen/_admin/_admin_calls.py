@@ -9,10 +9,11 @@ from typing import Literal, TypedDict
 
 from .. import _native
 from .._base._arguments import require_list, to_name
-from .._base._calls import Call, to_nanoseconds
+from .._base._calls import Call, Pages, to_nanoseconds
 from .._base._lifetime import NodeBase
 from .._coord._coord_calls import to_integer
 from .._daemons._daemon_event import refuse_in_daemon
+from .._jobs._job_calls import _Listing
 
 Action = Literal["evict", "restart", "cutover", "abort", "accept", "freeze", "thaw", "operators"]
 
@@ -90,6 +91,18 @@ class AuditEntry:
     signers: list[str]
 
 
+@dataclass(frozen=True, slots=True)
+class ObjectInfo:
+    """A queue, a collection, a job kind, a service of the registry, or a lock or another coordination object."""
+
+    kind: str
+    """Such as lock, queue, map, service or job-kind."""
+    name: str
+    stored_bytes: int
+    claims: int
+    """Its holders, waiters, workers or endpoints."""
+
+
 def _forced(op: _native.Op) -> ForcedAction:
     row = _native.read_forced_action(op)
     request, network, action, target, arguments, expires_ms = row[:6]
@@ -157,3 +170,17 @@ def operators(node: NodeBase, timeout: float | None) -> Call[Operators]:
 
 def audit(node: NodeBase, timeout: float | None) -> Call[list[AuditEntry]]:
     return Call(_submit(_native.audit_list, node, timeout), _audit_entries)
+
+
+def objects(node: NodeBase, prefix: str, timeout: float | None) -> Pages[ObjectInfo]:
+    def start(last: ObjectInfo | None) -> Callable[..., _native.Op]:
+        after = (last.kind, last.name) if last else ("", "")
+        return _submit(_native.object_list, node, timeout, to_name(prefix, "prefix"), *after)
+
+    return _Listing(start, lambda op: [ObjectInfo(*row) for row in _native.read_object_info_list(op)])
+
+
+def remove_object(node: NodeBase, kind: str, name: str, timeout: float | None) -> Call[None]:
+    refuse_in_daemon()
+    submit = _submit(_native.object_remove, node, timeout, to_name(kind, "kind"), to_name(name, "name"))
+    return Call(submit, lambda op: None)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Unpack
 
-from .._base._aio_run import run
+from .._base._aio_run import Items, run
 from .._base._lifetime import NodeBase
 from . import _admin_calls
-from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, OperatorKey, Operators
+from ._admin_calls import Action, AuditEntry, ForcedAction, ForceOptions, ObjectInfo, OperatorKey, Operators
 
 
 class Admin:
@@ -46,3 +46,11 @@ class Admin:
     async def audit(self, *, timeout: float | None = None) -> list[AuditEntry]:
         """As `aspen.Admin.audit`."""
         return await run(_admin_calls.audit(self._node, timeout))
+
+    async def objects(self, prefix: str = "", *, timeout: float | None = None) -> list[ObjectInfo]:
+        """As `aspen.Admin.objects`."""
+        return [item async for item in Items(self._node, _admin_calls.objects(self._node, prefix, timeout))]
+
+    async def remove_object(self, kind: str, name: str, *, timeout: float | None = None) -> None:
+        """As `aspen.Admin.remove_object`."""
+        await run(_admin_calls.remove_object(self._node, kind, name, timeout))

@@ -32,6 +32,11 @@ def to_tags(tags: Iterable[str] | None) -> list[str]:
     return [to_name(tag, "tag") for tag in tags]
 
 
+def to_prefixes(names: Iterable[str]) -> list[str]:
+    require_list(names, "names")
+    return [to_name(prefix, "a prefix in names") for prefix in names]
+
+
 def to_headers(headers: Mapping[str, str] | None) -> dict[str, str]:
     if headers is None:
         return {}

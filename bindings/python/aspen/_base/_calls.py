@@ -234,6 +234,8 @@ class NodeOptions:
     """Of the log's files (16 MiB; up to 1 GiB), each made whole beforehand."""
     cache_bytes: int | None = None
     """Of memory, for what is read from the store's files (512 MiB)."""
+    object_capacity_bytes: int | None = None
+    """What all queues, collections, jobs and coordination objects may store (half of the disk)."""
     clock_drift_ppm: int | None = None
     """What a monotonic clock gains or loses at most (1,000), for leases."""
     lease_reads: bool = False
@@ -248,6 +250,7 @@ class NodeOptions:
         options.dead_voter_ns = to_nanoseconds(self.dead_voter, "dead_voter")
         options.journal_segment_bytes = to_optional_number(self.journal_segment_bytes, "journal_segment_bytes")
         options.cache_bytes = to_optional_number(self.cache_bytes, "cache_bytes")
+        options.object_capacity_bytes = to_optional_number(self.object_capacity_bytes, "object_capacity_bytes")
         options.clock_drift_ppm_max = min(to_optional_number(self.clock_drift_ppm, "clock_drift_ppm"), 2**32 - 1)
         options.lease_reads = self.lease_reads
         options.member_reads = self.member_reads

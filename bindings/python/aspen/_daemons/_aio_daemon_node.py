@@ -79,12 +79,11 @@ class Daemons(Supervising):
 
     @opening
     async def register(
-        self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None
+        self, kind: str, factory: Factory, *, version: int = 0, names: Iterable[str] = (), timeout: float | None = None
     ) -> Registration:
         """As `aspen.Daemons.register`. `async def` methods run on this event loop, plain ones on threads."""
-        return Registration(
-            await run(_daemon_host.register(self._node, kind, factory, version, handler_loop(), timeout))
-        )
+        call = _daemon_host.register(self._node, kind, factory, version, names, handler_loop(), timeout)
+        return Registration(await run(call))
 
     @opening
     async def spawn(

@@ -8,7 +8,7 @@ import os
 import threading
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, BinaryIO, NamedTuple
 
 from .. import _native
-from .._base._arguments import to_name
+from .._base._arguments import to_name, to_prefixes
 from .._base._calls import Call, to_nanoseconds
 from .._base._dispatcher import Dispatcher, Loop, check_function, describe, is_async, log
 from .._base._intake import Intake
@@ -317,15 +317,15 @@ class Host(Dispatcher):
 
 
 def register(
-    node: NodeBase, kind: str, factory: Factory, version: int, loop: Loop, timeout: float | None
+    node: NodeBase, kind: str, factory: Factory, version: int, names: Iterable[str], loop: Loop, timeout: float | None
 ) -> Call[Host]:
     if isinstance(factory, Daemon):
         raise TypeError(f"register the class {type(factory).__name__}, not an instance of it")
     check_function(factory, "the daemon factory", loop)
     if isinstance(factory, type):
         _check_methods(factory, factory.__name__, loop)
-    arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_nanoseconds(timeout)
+    arguments = to_name(kind, "kind"), True, to_integer(version, "version", low=0), to_prefixes(names)
     return Call(
-        partial(_native.daemon_register, node._native, *arguments),
+        partial(_native.daemon_register, node._native, *arguments, to_nanoseconds(timeout)),
         lambda op: Host(node, kind, _native.take_daemon_host(op), factory, loop),
     )

@@ -87,16 +87,21 @@ class Daemons(Supervising):
     def __init__(self, node: NodeBase) -> None:
         self._node = node
 
-    def register(self, kind: str, factory: Factory, *, version: int = 0, timeout: float | None = None) -> Registration:
+    def register(
+        self, kind: str, factory: Factory, *, version: int = 0, names: Iterable[str] = (), timeout: float | None = None
+    ) -> Registration:
         # asyncio doc: {} `async def` methods run on this event loop, plain ones on threads.
         """Makes this node a host of `kind`. `factory` is a Daemon subclass, or a function that returns a new instance.
 
         Raise `version` whenever the code changes: a daemon then stops as "diverged" if a replay differs from the first
         run in a reply or an output. With version 0 it stops only if one of them raises and the other does not.
 
+        With `names`, it hosts only the daemons whose names start with one of those prefixes.
+
         Up to 1,024 daemons of a kind run at once, on threads. Errors: AlreadyExists, TypeError (a missing method).
         """
-        return Registration(run(_daemon_host.register(self._node, kind, factory, version, handler_loop(), timeout)))
+        call = _daemon_host.register(self._node, kind, factory, version, names, handler_loop(), timeout)
+        return Registration(run(call))
 
     def spawn(
         self,

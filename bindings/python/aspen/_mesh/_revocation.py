@@ -33,6 +33,18 @@ class RevokedMember:
     """Why its ticket was not revoked; otherwise empty."""
 
 
+@dataclass(frozen=True, slots=True)
+class Belonging:
+    """Something that a ticket has left in the cluster, and that acts without its node."""
+
+    kind: str
+    """Such as schedule, hook or job."""
+    name: str
+    """Of a schedule or a hook: the job kind, a space and its own name."""
+    fate: str
+    """What a revocation does to it: stopped, cancelled or kept."""
+
+
 def _revocation(id: str, by: str, time_ms: int) -> Revocation:
     return Revocation(id, by, time_ms / 1000)
 
@@ -52,3 +64,12 @@ def revoke_member(node: NodeBase, node_id: str, timeout: float | None) -> Call[R
 def revocations(node: NodeBase, timeout: float | None) -> Call[list[Revocation]]:
     submit = partial(_native.revocations, node._native, to_nanoseconds(timeout))
     return Call(submit, lambda op: [_revocation(*row) for row in _native.read_revocation_list(op)])
+
+
+def belongings(node: NodeBase, target: str, timeout: float | None) -> Call[list[Belonging]]:
+    submit = partial(_native.belongings, node._native, to_text(target, "target"), to_nanoseconds(timeout))
+    return Call(submit, lambda op: [Belonging(*row) for row in _native.read_belonging_list(op)])
+
+
+def wait_revoked(node: NodeBase, timeout: float | None) -> Call[None]:
+    return Call(partial(_native.wait_revoked, node._native, to_nanoseconds(timeout)), lambda op: None)

@@ -13,7 +13,7 @@ from .._event_log._aio_event_log import EventLogs
 from .._jobs._aio_jobs import Jobs
 from .._mesh import _mesh, _revocation
 from .._mesh._aio_mesh_node import Mesh
-from .._mesh._revocation import Revocation, RevokedMember
+from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._aio_plugins import Plugins
@@ -91,3 +91,11 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     async def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
         """As `aspen.Node.revocations`."""
         return await run(_revocation.revocations(self, timeout))
+
+    async def belongings(self, target: str, *, timeout: float | None = None) -> list[Belonging]:
+        """As `aspen.Node.belongings`."""
+        return await run(_revocation.belongings(self, target, timeout))
+
+    async def wait_revoked(self, *, timeout: float | None = None) -> None:
+        """As `aspen.Node.wait_revoked`."""
+        await run(_revocation.wait_revoked(self, timeout))

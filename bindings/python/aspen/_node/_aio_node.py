@@ -205,10 +205,16 @@ class KeyValue:
         return await run(_keeping.compact(self._node, revision, timeout))
 
     async def set_quota(
-        self, prefix: Bytes, *, bytes_max: int | None = None, keys_max: int | None = None, timeout: float | None = None
+        self,
+        prefix: Bytes,
+        *,
+        bytes_max: int | None = None,
+        keys_max: int | None = None,
+        covers: str = "keys",
+        timeout: float | None = None,
     ) -> None:
         """As `aspen.KeyValue.set_quota`."""
-        await run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, timeout))
+        await run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
 
     async def quotas(self, *, timeout: float | None = None) -> tuple[Quota, ...]:
         """As `aspen.KeyValue.quotas`."""

@@ -33,6 +33,24 @@ class Quota(NamedTuple):
     counting: bool = False
     """Keys that were there before are still being counted; until then it refuses nothing."""
 
+    # Not fields, so that a quota still unpacks into six values.
+    @property
+    def covers(self) -> str:
+        """What it counts: "keys" or "all"."""
+        return "all" if self.use else "keys"
+
+    @property
+    def use(self) -> dict[str, int]:
+        """`bytes` by kind of data ("keys", "queues", ...), if it covers all."""
+        return dict(getattr(self, "_use", {}))
+
+
+class _QuotaOfAll(Quota):
+    _use: dict[str, int]
+
+    def __repr__(self) -> str:
+        return f"{Quota(*self)!r}"[:-1] + f", use={self._use})"
+
 
 @dataclass(frozen=True, slots=True)
 class Problem:
@@ -64,13 +82,15 @@ def compact(node: NodeBase, revision: int, timeout: float | None) -> Call[int]:
 
 
 def set_quota(
-    node: NodeBase, prefix: Bytes, bytes_max: int | None, keys_max: int | None, timeout: float | None
+    node: NodeBase, prefix: Bytes, bytes_max: int | None, keys_max: int | None, covers: str, timeout: float | None
 ) -> Call[None]:
     native, p, timeout_ns = node._native, to_bytes(prefix, "prefix"), to_nanoseconds(timeout)
     limits = to_optional_number(bytes_max, "bytes_max"), to_optional_number(keys_max, "keys_max")
     if 0 in (bytes_max, keys_max):
         raise InvalidArgument("a quota is 0; it must be above that, or None for none")
-    return Call(lambda queue, tag: native.quota_set(p, *limits, timeout_ns, queue, tag), _nothing)
+    if covers not in ("keys", "all"):
+        raise InvalidArgument(f'covers is {covers!r}; it must be "keys" or "all"')
+    return Call(lambda queue, tag: native.quota_set(p, *limits, int(covers == "all"), timeout_ns, queue, tag), _nothing)
 
 
 def quotas(node: NodeBase, timeout: float | None) -> Call[tuple[Quota, ...]]:
@@ -132,10 +152,14 @@ def _document(op: _native.Op) -> dict[str, Any]:
 
 
 def _quotas(op: _native.Op) -> tuple[Quota, ...]:
-    return tuple(
-        Quota(prefix, bytes_max or None, keys_max or None, bytes, keys, counting)
-        for prefix, bytes_max, keys_max, bytes, keys, counting in op.quotas()
-    )
+    found = []
+    for prefix, bytes_max, keys_max, bytes, keys, counting, use in op.quotas():
+        quota = Quota(prefix, bytes_max or None, keys_max or None, bytes, keys, counting)
+        if use:
+            quota = _QuotaOfAll(*quota)
+            quota._use = use
+        found.append(quota)
+    return tuple(found)
 
 
 

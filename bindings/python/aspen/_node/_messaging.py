@@ -16,7 +16,7 @@ from .._event_log._event_log import EventLogs
 from .._jobs._jobs import Jobs
 from .._mesh import _mesh, _revocation
 from .._mesh._mesh_node import Mesh
-from .._mesh._revocation import Revocation, RevokedMember
+from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._plugins import Plugins
@@ -100,3 +100,14 @@ class Messaging(Buses, EventLogs, PubSub, Queues, RpcMethods):
     def revocations(self, *, timeout: float | None = None) -> list[Revocation]:
         """The revoked tickets and nodes, oldest first."""
         return run(_revocation.revocations(self, timeout))
+
+    def belongings(self, target: str, *, timeout: float | None = None) -> list[Belonging]:
+        """What a ticket, or one made from it, has left in the cluster. Needs the admin permission.
+
+        `target` is a ticket or its id, revoked or not. At most 1,000 entries for jobs, and as many for daemons.
+        """
+        return run(_revocation.belongings(self, target, timeout))
+
+    def wait_revoked(self, *, timeout: float | None = None) -> None:
+        """Waits until this node loses its access, and then raises PermissionDenied or GrantExpired."""
+        run(_revocation.wait_revoked(self, timeout))

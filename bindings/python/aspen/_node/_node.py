@@ -291,6 +291,7 @@ class KeyValue:
         *,
         bytes_max: int | None = None,
         keys_max: int | None = None,
+        covers: str = "keys",
         timeout: float | None = None,
     ) -> None:
         """Bounds what all keys with `prefix` may come to: bytes of keys and values, and keys. With neither: no more.
@@ -298,8 +299,10 @@ class KeyValue:
         Writes that would exceed it raise QuotaExceeded; it can be set below what there is, and what shrinks is always
         allowed. Many keys that are there already are counted in the background; until then it refuses nothing, and
         `quotas` says so. Errors: LimitExceeded (too many quotas), PermissionDenied.
+
+        With `covers="all"`, `bytes_max` also limits the prefix's queues, collections, jobs, daemons, logs and blobs.
         """
-        run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, timeout))
+        run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
 
     def quotas(self, *, timeout: float | None = None) -> tuple[Quota, ...]:
         """All quotas, by prefix."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._aio_run import run
@@ -23,11 +24,12 @@ class Wasm(WasmBase):
         concurrency: int | None = None,
         instances: int | None = None,
         library: Library = None,
+        names: Iterable[str] = (),
         timeout: float | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmHost:
         """As `aspen.Wasm.host`."""
-        return WasmHost(self._node, await run(self._host(concurrency, instances, library, timeout, grant)))
+        return WasmHost(self._node, await run(self._host(concurrency, instances, library, names, timeout, grant)))
 
     async def run(
         self,

@@ -5,6 +5,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Unpack
 
 from .._base._handles import Handle
@@ -25,12 +26,13 @@ class Wasm(WasmBase):
         concurrency: int | None = None,
         instances: int | None = None,
         library: Library = None,
+        names: Iterable[str] = (),
         timeout: float | None = None,
         **grant: Unpack[WasmGrant],
     ) -> WasmHost:
         """Lets this node run a pool's guests, with at most the `WasmGrant`. It needs Wasmtime's C library: `library`,
-        ASPEN_WASMTIME, or the `wasmtime` package."""
-        return WasmHost(self._node, run(self._host(concurrency, instances, library, timeout, grant)))
+        ASPEN_WASMTIME, or the `wasmtime` package. With `names`, it hosts only daemons with those prefixes."""
+        return WasmHost(self._node, run(self._host(concurrency, instances, library, names, timeout, grant)))
 
     def run(
         self,

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypedDict
 
 from .. import _native
-from .._base._arguments import require_list, to_name
+from .._base._arguments import require_list, to_name, to_prefixes
 from .._base._calls import Call, to_nanoseconds, to_number, to_text
 from .._base._lifetime import NodeBase
 from .._coord._coord_calls import to_integer
@@ -137,9 +137,16 @@ class WasmBase:
         self._node = node
 
     def _host(
-        self, concurrency: int | None, instances: int | None, library: Library, timeout: float | None, grant: WasmGrant
+        self,
+        concurrency: int | None,
+        instances: int | None,
+        library: Library,
+        names: Iterable[str],
+        timeout: float | None,
+        grant: WasmGrant,
     ) -> Call[_native.WasmHost]:
-        own = _positive(concurrency, "concurrency"), _positive(instances, "instances"), _library(library)
+        counts = _positive(concurrency, "concurrency"), _positive(instances, "instances")
+        own = *counts, _library(library), to_prefixes(names)
         submit = partial(_native.wasm_start_host, self._node._native, *_grant(grant), *own, to_nanoseconds(timeout))
         return Call(submit, _native.take_wasm_host)
 

@@ -1,5 +1,7 @@
 #include "core/modules/daemon/placement/placement.h"
 
+#include <fmt/ranges.h>
+
 #include "core/base/utf8.h"
 #include "core/modules/daemon/row_access.h"
 #include "core/modules/mesh/predicate.h"
@@ -19,6 +21,8 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
               const mesh::Predicate& where, const Rules& rules) {
   ASPEN_CHECK(module::authorize(peer.membership, module::Action::daemon, name));
   ASPEN_CHECK(authorize_record(peer.membership, record));
+  if (const KindOffer offer = offer_of(peer, record.kind); offer.names)
+    ASPEN_CHECK(check_offered(*offer.names, name));
   const Placement& placement = record.policy.placement;
   for (const std::string& tag : placement.tags) {
     if (!peer.record.tags.contains(tag) && tag != kCheckedTag)
@@ -36,13 +40,21 @@ Result<> fits(const mesh::Peer& peer, const std::string& name, const Record& rec
 
 }  // namespace
 
-mesh::Offer to_offer(const std::string& kind, const KindOffer& offer) {
+mesh::Offer to_offer(const std::string& kind, const KindOptions& options, bool failing) {
+  KindOffer offer{options.version, failing};
+  if (!options.names.empty()) offer.names.emplace(options.names);
   return {mesh::OfferKind::daemon_kind, kind,
-          offer.version == 0 && !offer.failing ? "" : codec::encode(offer)};
+          offer.version == 0 && !failing && !offer.names ? "" : codec::encode(offer)};
+}
+
+Result<> check_offered(const std::vector<std::string>& names, const std::string& name) {
+  if (names.empty() || under_any(names, name)) return {};
+  return fail(Code::PERMISSION_DENIED, "offers the kind only for names that start with {}",
+              fmt::join(names, " or "));
 }
 
 KindOffer offer_of(const mesh::Peer& peer, const std::string& kind) {
-  const auto found = peer.record.offers.lower_bound(to_offer(kind, {}));
+  const auto found = peer.record.offers.lower_bound(to_offer(kind));
   if (found == peer.record.offers.end() || found->kind != mesh::OfferKind::daemon_kind ||
       found->name != kind || found->detail.empty())
     return {};

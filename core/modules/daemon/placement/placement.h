@@ -32,14 +32,18 @@ inline constexpr const char* kFreezeKey = "freeze";
 struct KindOffer {
   static constexpr uint64_t kKind = 23;
   uint32_t version = 0;
-  bool failing = false;  // a daemon of the kind has lately failed to start there
+  bool failing = false;                               // a daemon of the kind has lately failed to start there
+  codec::Added<std::vector<std::string>> names = {};  // as KindOptions::names
 
   static void fields(auto& self, auto& field) {
     field("version", self.version);
     field("failing", self.failing);
+    field("names", self.names, {.max = module::kNameBytesMax, .count = kKindNamesMax, .text = true});
   }
 };
-mesh::Offer to_offer(const std::string& kind, const KindOffer& offer);
+mesh::Offer to_offer(const std::string& kind, const KindOptions& options = {}, bool failing = false);
+// Errors: PERMISSION_DENIED, whose message has the host as its unnamed subject.
+Result<> check_offered(const std::vector<std::string>& names, const std::string& name);
 KindOffer offer_of(const mesh::Peer& peer, const std::string& kind);
 
 // What operators have ordered.

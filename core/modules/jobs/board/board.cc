@@ -45,7 +45,11 @@ Board::Board(Object& object) : object_(object), kind_(module::ObjectName(object.
 Board::~Board() = default;
 
 Result<> Board::load() {
-  ASPEN_TRY(state_, State::decode(object_.state()));
+  std::optional<Bytes> erased;
+  if (object_.state().empty()) {
+    ASPEN_TRY(erased, object_.get(key(Table::erased)));
+  }
+  ASPEN_TRY(state_, State::decode(erased ? *erased : object_.state()));
   return {};
 }
 
@@ -168,6 +172,7 @@ Result<Outcome> Board::add_jobs(const Submit& submit, WallNs tick) {
     if (!payload.empty()) ASPEN_CHECK(object_.put(key(Table::payload, sortable(job.id)), payload));
     ASPEN_CHECK(add_dependencies(job, submit.after));
     if (!job.ended() && job.dependencies == 0) ASPEN_CHECK(enqueue(job, job.not_before));
+    if (job.status <= Status::delayed) ASPEN_CHECK(record_author(key(Table::job, sortable(job.id))));
     ASPEN_CHECK(store(job));
   }
   return Outcome{.first_id = first};
@@ -221,6 +226,19 @@ Result<> Board::enqueue(JobRow& job, WallNs not_before) {
   return push(lane.ready, Table::ready, sortable(lane.number) + sortable(job.position), sortable(job.id));
 }
 
+Result<> Board::resume(JobRow& job) {
+  if (job.attempt > 0 || job.not_before > object_.now()) return enqueue(job, job.not_before);
+  const Bytes row = key(Table::job, sortable(job.id));
+  ASPEN_TRY(const bool revoked, has_revoked_author(row));
+  if (!revoked) {
+    ASPEN_CHECK(erase_author(row));
+    return enqueue(job, job.not_before);
+  }
+  job.error = "the ticket that submitted it was revoked";
+  ASPEN_CHECK(set_timer(job, 0));
+  return end(job, Status::cancelled);
+}
+
 Result<> Board::fail_attempt(JobRow& job, const std::string& error, bool retries, bool backs_off) {
   if (job.cancelling && !job.compensating) return give_up(job);
   if (!job.compensating) job.error = error;
@@ -240,6 +258,7 @@ Result<> Board::give_up(JobRow& job) {
 }
 
 Result<> Board::end(JobRow& job, Status status) {
+  if (job.status <= Status::delayed) ASPEN_CHECK(erase_author(key(Table::job, sortable(job.id))));
   set_status(job, status);
   job.finished = object_.now();
   state_.unfinished_bytes -= job.payload_bytes;
@@ -274,7 +293,7 @@ Result<> Board::on_dependency_ended(uint64_t id, const std::string& dependency, 
     job->error = dependency_error(dependency, status);
     ASPEN_CHECK(end(*job, Status::failed));
   } else if (--job->dependencies == 0) {
-    ASPEN_CHECK(enqueue(*job, job->not_before));
+    ASPEN_CHECK(resume(*job));
   }
   return store(*job);
 }
@@ -305,7 +324,7 @@ Result<> Board::fire(uint64_t id) {
     ASPEN_CHECK(fail_attempt(job, fmt::format("it timed out after {} s", in_seconds(job.policy.timeout)),
                              true, true));
   } else {
-    ASPEN_CHECK(enqueue(job, job.not_before));
+    ASPEN_CHECK(resume(job));
   }
   return store(job);
 }

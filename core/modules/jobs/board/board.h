@@ -25,12 +25,17 @@ class Board {
   ~Board();
   Result<> load();
   Result<> save();
+  // Of the operations that follow.
+  void set_author(module::Author author) { author_ = std::move(author); }
 
   // An error undoes the command; a refusal is part of the outcome.
   Result<Outcome> run(const Submit& submit) { return add_jobs(submit, 0); }
   Result<Outcome> run(const Cancel& cancel);
   // Fires timers, deletes expired jobs and serves waiters, as far as the entry has room.
   Result<> maintain();
+
+  // In erasure.cc. As Rules::erase, and instead of save().
+  Result<bool> erase();
 
   // In workers.cc.
   Result<> open(ClaimId id, const Open& offer);
@@ -79,6 +84,8 @@ class Board {
   Result<> set_timer(JobRow& job, WallNs time);
   Result<> leave_lane(JobRow& job);
   Result<> enqueue(JobRow& job, WallNs not_before);
+  // Enqueues a job whose delay or dependencies are over, unless it has not run yet and its author is revoked.
+  Result<> resume(JobRow& job);
   Result<> fail_attempt(JobRow& job, const std::string& error, bool retries, bool backs_off);
   // Ends the job as cancelled or failed, unless it has steps to compensate first.
   Result<> give_up(JobRow& job);
@@ -87,6 +94,15 @@ class Board {
   Result<> notify_dependents(JobRow& job);
   Result<> on_dependency_ended(uint64_t id, const std::string& dependency, Status status);
   Result<> purge(const Bytes& expiry);
+
+  // In authors.cc. `row` is the key of a job or a schedule.
+  Result<> record_author(const Bytes& row);
+  Result<> erase_author(const Bytes& row);
+  Result<bool> has_revoked_author(const Bytes& row);
+
+  // In erasure.cc.
+  Result<> erase_schedules();
+  Result<> erase_jobs();
 
   // In workers.cc. Null if the claim is not a worker's.
   Result<WorkerRow*> find_worker(ClaimId id);
@@ -107,6 +123,7 @@ class Board {
   Object& object_;
   const std::string kind_;
   State state_;
+  std::optional<module::Author> author_;
   std::map<ClaimId, WorkerRow> workers_;
   std::map<std::string, std::unique_ptr<Sibling>> siblings_;
   size_t bytes_ = 0;  // of payloads that were delivered or copied from schedules

@@ -61,6 +61,12 @@ bool is_producer(const Operation& operation) {
   return std::holds_alternative<Submit>(operation) || std::holds_alternative<SetSchedule>(operation);
 }
 
+bool starts_later(const Operation& operation) {
+  const auto* submit = std::get_if<Submit>(&operation);
+  return submit != nullptr ? submit->delay > 0 || !submit->after.empty()
+                           : std::holds_alternative<SetSchedule>(operation);
+}
+
 Error no_such_job(const JobRef& job) {
   return {Code::NOT_FOUND, fmt::format("job {} does not exist, or its retention has ended", job.to_string())};
 }

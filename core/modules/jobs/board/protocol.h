@@ -2,6 +2,7 @@
 // collected meanwhile, and each has its own outcome.
 #pragma once
 
+#include "core/module/author.h"
 #include "core/module/steps/step.h"
 #include "core/modules/jobs/board/cron.h"
 #include "core/modules/jobs/board/limits.h"
@@ -230,10 +231,12 @@ struct Batch {
   static constexpr uint64_t kKind = 10;
   std::vector<Operation> operations = {};
   bool atomic = false;  // a refused operation fails the step, and with it the transaction
+  codec::Added<module::Author> author = {};  // the leader's word, if an operation starts_later()
 
   static void fields(auto& self, auto& field) {
     field("operations", self.operations, {.count = kBatchJobsMax});
     field("atomic", self.atomic);
+    field("author", self.author);
   }
 };
 
@@ -322,6 +325,8 @@ struct Weight {
 
 // Whether it adds work, and so is refused on a full disk.
 bool is_producer(const Operation& operation);
+// Whether it sets a schedule, or submits jobs with a delay or dependencies.
+bool starts_later(const Operation& operation);
 Error no_such_job(const JobRef& job);
 Error too_many_steps();
 std::string object_name(std::string_view kind);

@@ -18,6 +18,7 @@ enum class Table : char {
   ready = 'r',      // lane, position: id
   step = 's',       // id, key: StepRow
   timer = 't',      // time, id, and for id 0 the name of a schedule: empty
+  erased = 'x',     // the State that an erased kind continues from, so that no id or token is used twice
 };
 
 Bytes row_key(std::string_view kind, Table table, BytesView rest = {});
@@ -123,10 +124,10 @@ struct StepRow {
 struct ScheduleRow {
   static constexpr uint64_t kKind = 24;
   SetSchedule plan = {};
-  WallNs next = 0;      // 0: never
+  WallNs next = 0;      // 0: never, as after its author's revocation
   uint32_t behind = 0;  // missed ticks that have fired in a row
   uint64_t last_job = 0;
-  uint64_t refused = 0;  // ticks, because the kind was full
+  uint64_t refused = 0;  // ticks, because the kind or its quota was full
 
   static void fields(auto& self, auto& field) {
     field("plan", self.plan);

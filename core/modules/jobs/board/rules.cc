@@ -8,6 +8,7 @@ namespace {
 Result<Reply> run_batch(Object& object, Board& board, const Batch& batch) {
   Reply reply;
   Weight weight;
+  if (batch.author) board.set_author(*batch.author);
   for (const Operation& operation : batch.operations) {
     if (!weight.add(operation)) return fail(Code::LIMIT_EXCEEDED, "the batch of job operations is too large");
     ASPEN_TRY(Outcome outcome, std::visit([&board](const auto& one) { return board.run(one); }, operation));
@@ -59,12 +60,45 @@ bool adds_work(const Step& step) {
   return batch && std::ranges::any_of(batch->operations, is_producer);
 }
 
+bool only_removes(const Step& step) {
+  const Result<Batch> batch = codec::decode<Batch>(step.body, "job step");
+  return batch && std::ranges::all_of(batch->operations, [](const Operation& one) {
+           return std::holds_alternative<Cancel>(one) || std::holds_alternative<RemoveSchedule>(one);
+         });
+}
+
+Result<bool> erase_kind(Object& object) {
+  Board board(object);
+  ASPEN_CHECK(board.load());
+  return board.erase();
+}
+
 }  // namespace
 }  // namespace aspen::coord::board
 
 namespace aspen::coord {
 
-const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due, board::adds_work};
+const Rules kJobBoardRules{board::apply_request, board::on_abandoned, board::on_due,
+                           board::adds_work,     board::only_removes, board::erase_kind};
+
+Result<> authorize_dependencies(const crypto::Membership& who, const Step& step) {
+  if (who.allows(crypto::Permission::job, {})) return {};
+  const auto batch = codec::decode<board::Batch>(step.body, "job step").value_or(board::Batch{});
+  for (const board::Operation& operation : batch.operations) {
+    const auto* submit = std::get_if<board::Submit>(&operation);
+    if (submit == nullptr) continue;
+    for (const board::JobRef& dependency : submit->after)
+      ASPEN_CHECK(who.require(crypto::Permission::job, dependency.kind));
+  }
+  return {};
+}
+
+std::optional<Bytes> job_step_with_author(const Step& step, const std::function<module::Author()>& author) {
+  Result<board::Batch> batch = codec::decode<board::Batch>(step.body, "job step");
+  if (!batch || std::ranges::none_of(batch->operations, board::starts_later)) return std::nullopt;
+  batch->author.emplace(author());
+  return codec::encode(*batch);
+}
 
 bool is_idle_worker_step(const Step& step, const Header& header) {
   const auto routine = [](const board::Operation& operation) {

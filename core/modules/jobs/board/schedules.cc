@@ -38,7 +38,9 @@ Result<Outcome> Board::run(const SetSchedule& plan) {
   const bool same = known && plan.every == known->plan.every && plan.cron_text == known->plan.cron_text &&
                     plan.zone_name == known->plan.zone_name;
   schedule.plan = plan;
-  if (!same || (plan.every == 0 && schedule.next > object_.now()))
+  const bool stopped = author_ && schedule.next == 0;
+  ASPEN_CHECK(record_author(row));
+  if (!same || stopped || (plan.every == 0 && schedule.next > object_.now()))
     ASPEN_CHECK(set_tick(schedule, tick_after(plan, object_.now(), object_.now())));
   ASPEN_CHECK(object_.put(row, codec::encode(schedule)));
   return Outcome();
@@ -52,6 +54,7 @@ Result<Outcome> Board::run(const RemoveSchedule& remove) {
   --state_.schedules;
   ASPEN_CHECK(set_tick(*schedule, 0));
   ASPEN_CHECK(object_.erase(row));
+  ASPEN_CHECK(erase_author(row));
   return Outcome();
 }
 
@@ -63,7 +66,14 @@ Result<> Board::fire_schedule(const std::string& name) {
   const WallNs now = object_.now(), tick = schedule->next, following = tick_after(plan, tick, tick);
   const bool overtaken = following != 0 && following <= now;
   bytes_ += plan.payload.data.size();
-  if (plan.missed != Missed::skip || (!overtaken && now - tick <= kTickLateness)) {
+  ASPEN_TRY(const bool revoked, has_revoked_author(row));
+  if (revoked && !ASPEN_MUTANT("revocation-spares-schedules")) {
+    ASPEN_CHECK(set_tick(*schedule, 0));
+    return object_.put(row, codec::encode(*schedule));
+  }
+  if (object_.over_quota()) {
+    ++schedule->refused;
+  } else if (plan.missed != Missed::skip || (!overtaken && now - tick <= kTickLateness)) {
     const Submit submit{{plan.payload.data}, plan.payload.json, plan.policy};
     if (overtaken && ASPEN_MUTANT("job-repeats-missed-tick")) ASPEN_CHECK(add_jobs(submit, tick));
     ASPEN_TRY(const Outcome outcome, add_jobs(submit, tick));

@@ -1,0 +1,107 @@
+#include "core/modules/eventlog/admission.h"
+
+#include "core/base/mutant.h"
+#include "core/module/steps/step.h"
+#include "core/modules/eventlog/host.h"
+
+namespace aspen::eventlog {
+
+Result<Admission::Names> Admission::begin_creating(const crypto::Membership& who, std::string name) {
+  std::erase_if(creating_, [](const auto& one) { return one.second.expired(); });
+  const size_t held =
+      std::ranges::count_if(creating_, [&](const auto& one) { return one.first == who.share; });
+  ASPEN_CHECK(check_share(who.share, {held, creating_.size(), kCreatingMax}, "logs being created",
+                          Code::UNAVAILABLE));
+  // Copies, so that a later creation does not keep an earlier one counted.
+  Names names;
+  for (const auto& one : creating_) names.push_back(std::make_shared<const std::string>(*one.second.lock()));
+  creating_.emplace_back(who.share, names.emplace_back(std::make_shared<const std::string>(std::move(name))));
+  return names;
+}
+
+Result<> Admission::check_new_log(const crypto::Membership& who, const Rows& all, const Names& creating) {
+  const std::string& name = *creating.back();
+  std::set<std::string_view> names;
+  for (const Row& row : all.rows) names.insert(row.entry.name);
+  if (names.contains(name)) return {};
+  const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
+  const auto check = [&]() -> Result<> {
+    if (names.size() >= kLogsMax) {
+      return fail(Code::LIMIT_EXCEEDED, "cannot create {}: the network has {} logs, its limit; delete one",
+                  title(name), kLogsMax);
+    }
+    const size_t held =
+        std::ranges::count_if(names, [&](std::string_view one) { return under_any(own, one); });
+    return check_share(who.share, {held, names.size(), kLogsMax}, "event logs", Code::LIMIT_EXCEEDED);
+  };
+  ASPEN_CHECK(check());
+  for (const auto& one : creating) {
+    if (*one != name) names.insert(*one);
+  }
+  if (check()) return {};
+  return fail(Code::UNAVAILABLE, "too many logs are being created at once");
+}
+
+Result<> Admission::check_append(const crypto::Membership& who, Replica& log, uint64_t bytes) {
+  const std::string& name = log.row().entry.name;
+  const auto in_memory = [](const Replica& one) {
+    return one.row().entry.first_settings.durability == Durability::memory;
+  };
+  if (in_memory(log)) {
+    const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
+    ShareUse use{.used = bytes, .capacity = kMemoryBytesMax};
+    for (const auto& [other, replica] : host_.replicas()) {
+      const uint64_t size = in_memory(*replica) ? replica->size() : 0;
+      use.used += size;
+      use.held += under_any(own, other) ? size : 0;
+    }
+    ASPEN_CHECK(check_share(who.share, use, "the bytes of logs in memory", Code::LIMIT_EXCEEDED));
+  }
+  for (const kv::Quota& quota : host_.hosting.quotas_over(name)) {
+    uint64_t more = bytes + log.size() - stored_size(name);  // modulo 2^64
+    for (auto it = host_.replicas().lower_bound(quota.prefix);
+         it != host_.replicas().end() && it->first.starts_with(quota.prefix); ++it) {
+      Replica& other = *it->second;
+      if (&other != &log && other.end_as_leader())
+        more += other.size() - std::min(other.size(), other.reported_size.value_or(stored_size(it->first)));
+    }
+    kv::Quota now = quota;
+    now.bytes += more - bytes;
+    if (!ASPEN_MUTANT("eventlog-ignores-quota")) ASPEN_CHECK(now.check_bytes(static_cast<int64_t>(bytes)));
+  }
+  return {};
+}
+
+uint64_t Admission::stored_size(const std::string& name) const {
+  const Bytes row = host_.hosting.local_row(size_key(name));
+  return row.size() == sizeof(uint64_t) ? coord::from_sortable(row) : 0;
+}
+
+rt::Task<Result<>> Admission::report_size(rt::Cx& cx, Replica& log) {
+  const Row row = log.row();
+  const uint64_t size = log.size();
+  const uint64_t stored = stored_size(row.entry.name);
+  // Without a quota nothing is written, except that a stale size is reset once.
+  const uint64_t wanted = host_.hosting.quotas_over(row.entry.name).empty() ? 0 : size;
+  log.reported_size = wanted;
+  if (wanted == stored) co_return Result<>();
+  const Bytes entry_key = module::system_key(module::Area::event_log, row.entry.name);
+  kv::Transaction change{.compares = {kv::mod_revision_is(entry_key, row.revision)},
+                         .then = {{.key = size_key(row.entry.name), .value = coord::sortable(wanted)}}};
+  const Result<kv::WriteReply> reply = co_await host_.context.store->write(cx, std::move(change));
+  if (!reply || !reply->succeeded) log.reported_size.reset();
+  ASPEN_CO_CHECK(reply);
+  co_return Result<>();
+}
+
+void charge_log(BytesView key, BytesView /*value*/, std::vector<kv::Charge>& charges) {
+  charges.push_back({{Bytes(key.substr(1))}, kv::UseKind::logs, kOverheadBytes, 1, kv::Refusal::at_limit});
+}
+
+void charge_log_size(BytesView key, BytesView value, std::vector<kv::Charge>& charges) {
+  const uint64_t size = value.size() == sizeof(uint64_t) ? coord::from_sortable(value) : 0;
+  charges.push_back(
+      {{Bytes(key.substr(1))}, kv::UseKind::logs, std::min(size, kUnlimited), 0, kv::Refusal::never});
+}
+
+}  // namespace aspen::eventlog
