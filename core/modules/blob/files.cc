@@ -51,7 +51,10 @@ rt::Task<Result<>> Files::load(rt::Cx& cx) {
     return {};
   };
   ASPEN_CO_CHECK(co_await writes_->run(cx, list));
-  for (const auto& [name, size] : sizes) account(name, size);
+  for (const auto& [name, size] : sizes) {
+    account(name, size);
+    keep_unlisted(name);
+  }
   loaded_ = true;
   co_return Result<>();
 }
@@ -59,7 +62,7 @@ rt::Task<Result<>> Files::load(rt::Cx& cx) {
 void Files::account(const std::string& name, uint64_t size) {
   Held& held = held_[name];
   used_bytes_ += size - held.size;
-  held = {size, context_.executor.now()};
+  held = {size, context_.executor.now(), held.keep_until};
 }
 
 void Files::forget(const std::string& name) {

@@ -31,7 +31,8 @@ class Files {
  public:
   struct Held {
     uint64_t size = 0;
-    TimeNs used = 0;  // last read or written
+    TimeNs used = 0;        // last read or written
+    TimeNs keep_until = 0;  // even if the catalog does not list it
   };
   explicit Files(const module::Context& context);
 
@@ -54,6 +55,9 @@ class Files {
   rt::Task<Result<Bytes>> read(rt::Cx& cx, std::string name, uint64_t offset, size_t length);
   void touch(const std::string& name) {
     if (has(name)) held_[name].used = context_.executor.now();
+  }
+  void keep_unlisted(const std::string& name) {
+    if (has(name)) held_[name].keep_until = context_.executor.now() + kUnlistedTime;
   }
   // Makes the blob's file complete, correct and durable, taking the missing and damaged chunks from
   // `source`. An existing file is repaired in place. Returns the number of chunks written.

@@ -249,6 +249,11 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
       case Step::none:
         co_return Result<>();
       case Step::discard:
+        if (const auto held = parts_.files.all().find(digest);
+            held != parts_.files.all().end() && held->second.keep_until > cx.now()) {
+          review(digest, held->second.keep_until - cx.now());
+          co_return Result<>();
+        }
         co_return co_await discard(cx, digest);
       case Step::collect:
         ASPEN_CO_CHECK(co_await collect(cx, digest, kCollectGrace));

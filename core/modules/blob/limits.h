@@ -52,6 +52,8 @@ inline constexpr DurationNs kQuotaLagTime = 200 * kMillisecond;  // before a quo
 inline constexpr DurationNs kShunTime = 30 * kSecond;  // during which an unreachable member is asked last
 
 inline constexpr DurationNs kRepairAfter = 30 * kSecond;  // until a failed member's copies are replaced
+// After a start, or a catalog write of unknown outcome: a write that is under way may still list the file.
+inline constexpr DurationNs kUnlistedTime = 30 * kSecond;
 inline constexpr DurationNs kKeeperPeriod = 5 * kSecond;
 inline constexpr DurationNs kSweepPeriodPerPage = 30 * kSecond;
 inline constexpr DurationNs kSweepPeriod = 600 * kSecond;  // at most; also the longest back-off

@@ -150,6 +150,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
   ASPEN_CO_CHECK(co_await draft.install(cx, layout));
   upload.bytes = 0;  // the store counts them now
   Result<Entry> entry = co_await parts_.catalog.update(cx, layout.digest, add, &layout);
+  if (!entry && entry.error().applied != Applied::NO) files.keep_unlisted(layout.digest);
   // By then the other holders are listed, or are missing. The file of a refused blob goes at once.
   keeper_.review(layout.digest, !entry && entry.error().code == Code::QUOTA_EXCEEDED ? 0 : kStragglerTime);
   if (!entry) co_return forward_error(std::move(entry));
