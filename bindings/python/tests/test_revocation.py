@@ -36,8 +36,11 @@ def test_everything_open_ends(admin, caplog):
 
 
 def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, tmp_path):
-    ticket = admin.ticket(allow=["admin", "job"])
+    ticket = admin.ticket(allow=["admin", "job", "daemon"])
+    admin.daemons.register("counter", Counter)
+    admin.daemons.spawn("counter", "kept")
     with aspen.connect(ticket) as lost:
+        lost.daemons.spawn("counter", "lost")
         lost.jobs.schedule("lost", every=0.1)
         lost.jobs.hook("lost", prefix="k")
         delayed = lost.jobs.submit("later", delay=600)
@@ -45,10 +48,11 @@ def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, t
         admin.revoke(ticket)
         with pytest.raises(aspen.PermissionDenied, match="was revoked"):
             lost.wait_revoked()
-    assert admin.belongings(ticket) == [
+    assert sorted(admin.belongings(ticket), key=lambda one: one.kind == "daemon") == [
         aspen.Belonging("schedule", "lost default", "stopped"),
         aspen.Belonging("hook", "lost default", "stopped"),
         aspen.Belonging("job", delayed.id, "cancelled"),
+        aspen.Belonging("daemon", "lost", "stopped"),
     ]
     before = len(list(admin.jobs.list("lost")))
     admin.backup(tmp_path / "backup")
@@ -56,6 +60,10 @@ def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, t
         wait_until(lambda: restored.kv.put("k", "v") and len(list(restored.jobs.list("kept"))) >= 3)
         wait_until(lambda: restored.jobs.schedules()[0].next is None)
         assert len(list(restored.jobs.list("lost"))) == before
+        restored.daemons.register("counter", Counter)
+        assert [restored.daemons.get(name).call(b"1") for name in ("kept", "lost")] == [b"1", b"1"]
+        assert not restored.daemons.get("kept").info().problem
+        assert "was revoked" in restored.daemons.get("lost").info().problem
 
 
 def test_revoking_a_member_with_asyncio(admin, tmp_path):

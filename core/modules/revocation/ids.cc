@@ -6,14 +6,13 @@
 namespace aspen::revocation {
 namespace {
 
-constexpr std::string_view kIdPrefix = "ticket-";
 constexpr size_t kDigestBytes = 18;
 constexpr size_t kCheckBytes = 2;
 
 // Tickets are not registered anywhere, so only a checksum can reveal a mistyped id.
 std::string format_id(BytesView digest) {
   const Hash check = hash("aspen/ticket-id-check/1", {digest});
-  return std::string(kIdPrefix) +
+  return std::string(kTicketIdPrefix) +
          base32_encode(Bytes(digest).append(hash_view(check).substr(0, kCheckBytes)));
 }
 
@@ -49,8 +48,8 @@ Ids ids_of(const NodeId& node, const crypto::Membership& membership) {
 }
 
 bool is_ticket_id(std::string_view text) {
-  if (!text.starts_with(kIdPrefix)) return false;
-  const Result<Bytes> bytes = base32_decode(text.substr(kIdPrefix.size()), "ticket id");
+  if (!text.starts_with(kTicketIdPrefix)) return false;
+  const Result<Bytes> bytes = base32_decode(text.substr(kTicketIdPrefix.size()), "ticket id");
   return bytes && bytes->size() == kDigestBytes + kCheckBytes &&
          format_id(bytes->substr(0, kDigestBytes)) == text;
 }
@@ -62,7 +61,7 @@ bool is_id(std::string_view text) {
 Result<std::string> parse_target(std::string_view text, const NetworkId& network) {
   std::string plain = crypto::normalize_ticket(text);
   if (is_id(plain)) return plain;
-  if (plain.starts_with(kIdPrefix)) {
+  if (plain.starts_with(kTicketIdPrefix)) {
     return fail(Code::INVALID_ARGUMENT,
                 "the ticket id was mistyped or cut short; `aspen ticket inspect` shows it");
   }

@@ -12,6 +12,8 @@
 
 namespace aspen::revocation {
 
+inline constexpr std::string_view kTicketIdPrefix = "ticket-";
+
 // The ids whose revocation cuts a node off: those of its tickets, outermost first, and then its own.
 using Ids = std::vector<std::string>;
 Ids ids_of(const NodeId& node, const crypto::Membership& membership);

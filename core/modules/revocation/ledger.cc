@@ -2,29 +2,53 @@
 
 namespace aspen::revocation {
 
-// A backup is restored into a new network, in which the old network's revocations mean nothing.
+// A backup is restored into a new network, which has entries of its own.
 Bytes Ledger::area_key(std::string_view id) const {
   return module::system_key(module::Area::revocation, context_.identity.network.view()).append(id);
 }
 
-Result<> Ledger::refresh() {
-  ASPEN_TRY(const kv::GetReply head, host_.get({area_key()}));
-  if (!head.record || head.record->mod_revision == revision_) return {};
-  std::set<std::string> ids;
-  kv::RangeRequest rest{.start = area_key() + '\0', .end = prefix_end(area_key())};
+Result<> Ledger::for_each_row(const Bytes& prefix,
+                              const std::function<Result<>(const kv::KeyRecord&)>& visit) {
+  kv::RangeRequest rest{.start = prefix + '\0', .end = prefix_end(prefix)};
   for (bool more = true; more;) {
     ASPEN_TRY(const kv::RangeReply page, host_.range(rest));
-    for (const kv::KeyRecord& row : page.entries) {
+    for (const kv::KeyRecord& row : page.entries) ASPEN_CHECK(visit(row));
+    more = page.more;
+    rest.start = page.continuation;
+  }
+  return {};
+}
+
+Result<> Ledger::refresh() {
+  std::set<std::string> ids;
+  ASPEN_TRY(const kv::GetReply head, host_.get({area_key()}));
+  const uint64_t revision = head.record ? head.record->mod_revision : 0;
+  if (revision != revision_) {
+    ASPEN_CHECK(for_each_row(area_key(), [&](const kv::KeyRecord& row) -> Result<> {
       ASPEN_TRY(const StoredEntry entry, codec::decode<StoredEntry>(row.record.value, "stored revocation"));
       ids.insert(entry.id);
       entries_.emplace(entry.id, entry);
       order_.emplace(row.record.mod_revision, entry.id);
-    }
-    more = page.more;
-    rest.start = page.continuation;
+      return {};
+    }));
   }
-  revision_ = head.record->mod_revision;
-  changed_(std::move(ids));
+  if (!inherited_ && host_.has_system_keyspace()) ASPEN_CHECK(inherit(ids));
+  revision_ = revision;
+  if (!ids.empty()) changed_(std::move(ids));
+  return {};
+}
+
+// The tickets of the network that a backup came from admit nobody here, but they are the authors of its work.
+Result<> Ledger::inherit(std::set<std::string>& ids) {
+  std::set<std::pair<uint64_t, std::string>> by_age;
+  ASPEN_CHECK(for_each_row(module::revoked_key(kTicketIdPrefix), [&](const kv::KeyRecord& row) -> Result<> {
+    std::string id = row.key.substr(module::revoked_key({}).size());
+    if (!entries_.contains(id)) by_age.emplace(row.record.mod_revision, std::move(id));
+    if (by_age.size() > kInheritedMax) by_age.erase(by_age.begin());
+    return {};
+  }));
+  for (const auto& [revision, id] : by_age) ids.insert(id);
+  inherited_ = by_age.size();
   return {};
 }
 
@@ -166,7 +190,7 @@ rt::Task<Result<>> Ledger::add(rt::Cx& cx, Caller caller, std::string id) {
     co_return fail(Code::PERMISSION_DENIED, "revoking {} cuts off a member, which needs a member's ticket",
                    id);
   }
-  if (entries_.size() >= kEntriesMax) {
+  if (entries_.size() + inherited_.value_or(0) >= kEntriesMax) {
     co_return fail(Code::LIMIT_EXCEEDED,
                    "the network has {} revocations, which is the limit; restore a backup into a new network",
                    kEntriesMax);

@@ -32,6 +32,9 @@ class Ledger {
  private:
   // Without an id, the head key.
   Bytes area_key(std::string_view id = {}) const;
+  // The rows below `prefix`, without that key itself.
+  Result<> for_each_row(const Bytes& prefix, const std::function<Result<>(const kv::KeyRecord&)>& visit);
+  Result<> inherit(std::set<std::string>& ids);
   void remember_tickets();
   // Whether `id` is known to cut that member off.
   bool affects(const std::string& id, const NodeId& member) const;
@@ -50,7 +53,8 @@ class Ledger {
   std::map<std::string, Entry> entries_;
   std::map<uint64_t, std::string> order_;  // their ids, by revision
   std::map<NodeId, crypto::Membership> tickets_;
-  uint64_t revision_ = 0;  // of the head key
+  std::optional<size_t> inherited_;  // the count of ids from a restored backup, once they are read
+  uint64_t revision_ = 0;            // of the head key
   uint64_t saved_revision_ = 0;
   bool saving_ = false;
 };

@@ -8,6 +8,7 @@
 namespace aspen::revocation {
 
 inline constexpr size_t kEntriesMax = 10'000;     // further revocations fail with LIMIT_EXCEEDED
+inline constexpr size_t kInheritedMax = 5'000;    // of those, the newest tickets that a restore keeps
 inline constexpr size_t kStreamsPerPeerMax = 16;  // further requests are reset with OVERLOADED
 inline constexpr size_t kWarningBytesMax = 1024;
 inline constexpr size_t kBelongingsMax = 1000;  // that each module lists
