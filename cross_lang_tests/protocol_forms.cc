@@ -260,6 +260,8 @@ Json spell(const kv::Command& command) {
   }
   if (command.rows_max != 0) out["rows_max"] = number(command.rows_max);
   if (command.forgets) out["forgets"] = true;
+  if (command.covers_all) out["covers_all"] = true;
+  if (command.objects_bytes_max != 0) out["objects_bytes_max"] = number(command.objects_bytes_max);
   if (command.kind == index_create || command.kind == index_drop) out["name"] = hex(command.name);
   if (command.kind == index_create) {
     out.update({{"prefix", hex(command.prefix)}, {"extractor", hex(command.extractor)}});
@@ -453,6 +455,15 @@ Json spell(const node::GroupCommand& command) {
   return {{"group", number(command.group)}, {"command", hex(command.command)}};
 }
 
+Json spell(const kv::OtherUse& other) {
+  const auto spell_use = [](const kv::Use& use) {
+    return Json{{"bytes", number(use.bytes)}, {"objects", number(use.objects)}};
+  };
+  return {{"kinds", each(other.kinds, spell_use)},
+          {"cursor", hex(other.cursor)},
+          {"at_start", number(other.at_start)}};
+}
+
 Json spell(const node::QuotaList& list) {
   Json quotas = Json::array();
   for (const kv::Quota& quota : list.quotas) {
@@ -462,6 +473,7 @@ Json spell(const node::QuotaList& list) {
                       {"bytes", number(quota.bytes)},
                       {"keys", number(quota.keys)},
                       {"cursor", hex(quota.cursor)}});
+    if (quota.other) quotas.back()["other"] = spell(*quota.other);
   }
   return {{"revision", number(list.revision)}, {"quotas", std::move(quotas)}};
 }
@@ -557,6 +569,7 @@ Result<Json> spell_row(BytesView key, BytesView value) {
                {"bytes", number(row.bytes)},
                {"keys", number(row.keys)}};
       if (!row.cursor.empty()) out["cursor"] = hex(row.cursor);
+      if (row.other) out["other"] = spell(*row.other);
       return out;
     }
     case kv::layout::RowKind::index: {

@@ -10,6 +10,8 @@ def blob() -> Row:
     entry: Row = {"digest": DIGEST, "size": 3, "chunk_bytes": 2**20, "replicas": 3, "holders": [Fixed(key("node"))]}
     entry |= {"pins": [{"name": "default", "expires": NOW}], "released": 0, "location": "disk:file"}
     read: Row = {"message": 2, "digest": DIGEST, "offset": 0, "length": 3}
+    link: Row = {"prefix": b"a/", "location": "disk:file"}
+    pin: Row = {"message": 32, "pin": "a/b", "ttl": 0, "remove": False, "readable": [b"a/"]}
     return {
         "valid": [
             valid("entry", "entry", {"message": 1} | entry),
@@ -23,9 +25,10 @@ def blob() -> Row:
             valid("request", "tend", {"message": 8, "digest": DIGEST, "chore": 4}),
             valid("reply", "done", {"message": 16}),
             valid("reply", "found", {"message": 18, "entry": entry, "index": b""}),
+            valid("reply", "found with links", {"message": 18, "entry": entry, "index": b"", "links": [link]}),
             valid("reply", "page", {"message": 19, "entries": [entry], "next": DIGEST}),
             valid("reply", "freed", {"message": 20, "blobs": 1, "bytes": 3}),
-            valid("step", "pin", {"message": 32, "pin": "a/b", "ttl": 0, "remove": False, "readable": [b"a/"]}),
+            valid("step", "pin", pin | {"pinner": {"share": 300, "prefixes": [b"a/"]}}),
             valid("saved", "chunk", {"message": 1, "digest": DIGEST, "size": 3, "offset": 0, "data": b"abc"}),
         ],
         "invalid": [

@@ -40,7 +40,21 @@ def rows_max(row):
     return varint(row["rows_max"]) if "rows_max" in row else b""
 
 
+def quota_options(row):
+    return varint(row.get("rows_max", 0)) + boolean(row["covers_all"]) if "covers_all" in row else rows_max(row)
+
+
+def other_use(row):
+    kinds = listed(row["kinds"], lambda use: varint(use["bytes"]) + varint(use["objects"]))
+    return kinds + text(row["cursor"]) + varint(row["at_start"])
+
+
+OTHER_USE = {"kinds": [{"bytes": 300 * n, "objects": n} for n in range(7)], "cursor": b"\6q", "at_start": 5}
+
+
 def forgets(row):
+    if "objects_bytes_max" in row:
+        return b"\0" + varint(row["objects_bytes_max"])
     return b"\1" if "forgets" in row else b""
 
 
@@ -50,7 +64,7 @@ COMMAND_BODIES = {
     5: lambda row: signed(row["ttl"]) + text(row["prefix"]),
     6: lambda row: varint(row["lease"]) + text(row["prefix"]) + forgets(row),
     7: lambda row: listed(row["leases"], varint) + forgets(row),
-    8: lambda row: text(row["prefix"]) + varint(row["bytes_max"]) + varint(row["keys_max"]) + rows_max(row),
+    8: lambda row: text(row["prefix"]) + varint(row["bytes_max"]) + varint(row["keys_max"]) + quota_options(row),
     9: lambda row: text(row["name"]) + text(row["prefix"]) + text(row["extractor"]),
     10: lambda row: text(row["name"]),
     11: rows_max,
@@ -301,6 +315,9 @@ KV_VALID = [
     ("command", "quota_set", QUOTA),
     ("command", "index_create", CREATE),
     ("command", "index_drop", numbered(10, 300, 7, 5, name=b"i")),
+    ("command", "a write with the capacity for objects", write([ERASE]) | {"objects_bytes_max": 300}),
+    ("command", "quota_set of all data", QUOTA | {"covers_all": True}),
+    ("command", "quota_set of all data, which begins to count", QUOTA | {"rows_max": 300, "covers_all": True}),
     ("command", "quota_set, which begins to count", QUOTA | {"rows_max": 300}),
     ("command", "index_step", numbered(11)),
     ("command", "index_step of a record", numbered(11, rows_max=1)),
@@ -359,6 +376,8 @@ KV_INVALID = [
     ("command", "an extractor over the limit", CREATE | {"extractor": b"e" * 1025}, "limit"),
     ("command", "a field too many in index_step", message(11, bytes(3) + b"\1\0"), "left_over"),
     ("command", "a step of no records", message(12, bytes(4)), "value"),
+    ("command", "no capacity for objects", write([ERASE]) | {"objects_bytes_max": 0}, "value"),
+    ("command", "a quota_set that says it does not cover all", QUOTA | {"covers_all": False}, "value"),
     ("command", "a quota_set of no records", QUOTA | {"rows_max": 0}, "value"),
     ("command", "an owner of 31 bytes", message(1, OWNER[1:]), "truncated"),
     ("command", "a field after the share", message(1, OWNER + b"\2\0"), "left_over"),
@@ -490,6 +509,8 @@ def snapshot_row(row):
     if "quota" in row:
         numbers = [row[name] for name in ("bytes_max", "keys_max", "bytes", "keys")]
         cursor = text(row["cursor"]) if "cursor" in row else b""
+        if "other" in row:
+            cursor = text(row.get("cursor", b"")) + other_use(row["other"])
         return b"\7" + row["quota"], b"".join(map(varint, numbers)) + cursor
     if "index" in row:
         return b"\x08" + big(row["index"]), index_row(row)
@@ -557,6 +578,7 @@ QUOTAS = [
     {"quota": b"", "bytes_max": 300, "keys_max": 0, "bytes": 7, "keys": 4},
     {"quota": b"k", "bytes_max": 0, "keys_max": 300, "bytes": MOST, "keys": 2},
     {"quota": b"l", "bytes_max": 0, "keys_max": 300, "bytes": 5, "keys": 1, "cursor": b"l" * 4096},
+    {"quota": b"m", "bytes_max": 300, "keys_max": 0, "bytes": 5, "keys": 1, "other": OTHER_USE},
 ]
 INDEX = {"index": 200, "name": b"i", "prefix": b"k", "extractor": b"json:/a", "state": 2, "cursor": b"", "records": 300}
 INDEXES = [

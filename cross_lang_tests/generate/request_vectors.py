@@ -3,6 +3,8 @@
 from aspen_wire import varint
 from consensus_vectors import peer
 from kv_vectors import (
+    OTHER_USE,
+    other_use,
     ABSENT,
     ASK,
     PUT,
@@ -63,7 +65,9 @@ def quota(row):
 
 
 def quota_list(row):
-    return varint(row["revision"]) + listed(row["quotas"], quota)
+    others = [one.get("other") for one in row["quotas"]]
+    by_kind = b"".join(optional(other, other_use) for other in others) if any(others) else b""
+    return varint(row["revision"]) + listed(row["quotas"], quota) + by_kind
 
 
 def member_list(row):
@@ -118,6 +122,7 @@ VALID = [
     ("request", "status", ask(4, id=0)),
     ("request", "members", ask(5)),
     ("request", "quotas", ask(7)),
+    ("request", "quotas by kind", ask(7, body=b"by kind")),
     ("request", "index_scan", ask(8, body=index_scan_request(SCAN))),
     ("request", "indexes", ask(9)),
     ("request", "join", ask(6, body=join_request(JOIN))),
@@ -149,6 +154,7 @@ VALID = [
     ("group_command", "an empty command", {"group": 2**62 - 1, "command": b""}),
     ("quota_list", "none", {"revision": 0, "quotas": []}),
     ("quota_list", "two", {"revision": 2**64 - 1, "quotas": [QUOTA | {"prefix": b""}, QUOTA]}),
+    ("quota_list", "by kind", {"revision": 1, "quotas": [QUOTA | {"prefix": b""}, QUOTA | {"other": OTHER_USE}]}),
     ("quota_list", "the longest prefix", {"revision": 1, "quotas": [QUOTA | {"prefix": b"p" * 4096}]}),
     ("quota_list", "one that is being counted", {"revision": 1, "quotas": [QUOTA | {"cursor": b"user/" + b"x" * 4091}]}),
     ("member_list", "nobody", {"leader": None, "members": []}),

@@ -376,15 +376,37 @@ def forgets(d: Decoder) -> Row:
     return row
 
 
+def write_options(d: Decoder) -> Row:
+    if d.position == d.end:
+        return {}
+    if d.boolean():
+        return {"forgets": True}
+    require(d.position < d.end)
+    most = d.limited(2**63 - 1)
+    require(most != 0)
+    return {"objects_bytes_max": most}
+
+
+def quota_options(d: Decoder) -> Row:
+    if d.position == d.end:
+        return {}
+    most = d.u64()
+    row: Row = {"rows_max": most} if most else {}
+    if d.position < d.end:
+        row["covers_all"] = d.boolean()
+    require(row.get("covers_all", most != 0))
+    return row
+
+
 COMMANDS: Dict[int, Callable[[Decoder], Row]] = {
     1: owner,
-    2: numbered(lambda d: {"transaction": transaction(d), **forgets(d)}),
+    2: numbered(lambda d: {"transaction": transaction(d), **write_options(d)}),
     3: lambda d: fields(d, session="u64"),
     4: numbered(lambda d: fields(d, revision="u64")),
     5: numbered(lambda d: {**fields(d, ttl="i64", prefix=KEY), **share(d, of_lease=True)}),
     6: numbered(lambda d: {**fields(d, lease="u64", prefix=KEY), **forgets(d)}),
     7: numbered(lambda d: {**leases(d), **forgets(d)}),
-    8: numbered(lambda d: {**fields(d, prefix=KEY, bytes_max="u64", keys_max="u64"), **rows_max(d)}),
+    8: numbered(lambda d: {**fields(d, prefix=KEY, bytes_max="u64", keys_max="u64"), **quota_options(d)}),
     9: numbered(lambda d: fields(d, name={"bytes": 255}, prefix=KEY, extractor={"bytes": 1024})),
     10: numbered(lambda d: fields(d, name={"bytes": 255})),
     11: numbered(rows_max),
@@ -516,7 +538,8 @@ def request(d: Decoder) -> Row:
     row = message(d, {kind: form for kind in (*range(1, 16), 65, 66, 67, 74, 80)})
     require(row["kind"] in (2, 3, 66, 67) or row["freshness"] == 0)
     require(row["freshness"] == 1 or row["age_max"] == 0)
-    require(row["kind"] not in (4, 5, 7, 9) or row["body"] == b"")
+    require(row["kind"] not in (4, 5, 9) or row["body"] == b"")
+    require(row["kind"] != 7 or row["body"] in (b"", b"by kind"))
     return row
 
 
@@ -559,9 +582,20 @@ def quota(d: Decoder) -> Row:
     return fields(d, prefix=KEY, bytes_max="u64", keys_max="u64", bytes="u64", keys="u64", cursor=KEY)
 
 
+def other_use(d: Decoder) -> Row:
+    require(d.u64() == 7)
+    kinds = [fields(d, bytes="u64", objects="u64") for _ in range(7)]
+    return {"kinds": kinds, **fields(d, cursor=KEY, at_start="u64")}
+
+
 def quota_list(d: Decoder) -> Row:
     row: Row = {"revision": d.u64(), "quotas": items(d, 1000, quota)}
     require(ascending([q["prefix"] for q in row["quotas"]]), "order")
+    if row["quotas"] and d.position < d.end:
+        for one in row["quotas"]:
+            if d.boolean():
+                one["other"] = other_use(d)
+        require(any("other" in one for one in row["quotas"]))
     return row
 
 
@@ -674,8 +708,11 @@ def quota_row(rest: bytes, d: Decoder) -> Row:
     require(len(rest) <= 4096)
     row: Row = {"quota": rest, **fields(d, bytes_max="u64", keys_max="u64", bytes="u64", keys="u64")}
     if d.position < d.end:
-        row["cursor"] = d.value(KEY)
-        require(row["cursor"] != b"")
+        if cursor := d.value(KEY):
+            row["cursor"] = cursor
+        if d.position < d.end:
+            row["other"] = other_use(d)
+        require("cursor" in row or "other" in row)
     return row
 
 

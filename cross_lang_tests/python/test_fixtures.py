@@ -170,7 +170,8 @@ def test_protocol(row):
     # A configuration and a hard state are right without their last fields, too.
     whole = row["value"].get("config", row["value"]) if isinstance(row["value"], dict) else {}
     last = isinstance(whole, dict) and (whole.get("removed") or ("vote" in whole and whole["promise"] != "0"))
-    assert valid == (1 if last else 0)
+    by_kind = row["form"] == "quota_list" and any("other" in one for one in row["value"]["quotas"])
+    assert valid == (1 if last or by_kind else 0)
     with pytest.raises(Refused):
         aspen_protocol.decode(row["form"], data + b"\0")
 

@@ -52,7 +52,7 @@ def test_stopped_work_is_listed_and_stays_stopped_in_a_restored_network(admin, t
         aspen.Belonging("schedule", "lost default", "stopped"),
         aspen.Belonging("hook", "lost default", "stopped"),
         aspen.Belonging("job", delayed.id, "cancelled"),
-        aspen.Belonging("daemon", "lost", "stopped"),
+        aspen.Belonging("daemon", "lost", "kept without timers and outputs"),
     ]
     before = len(list(admin.jobs.list("lost")))
     admin.backup(tmp_path / "backup")
