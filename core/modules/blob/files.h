@@ -13,6 +13,7 @@
 #include "core/module/disk.h"
 #include "core/module/module.h"
 #include "core/modules/blob/digest.h"
+#include "core/modules/blob/limits.h"
 #include "core/rt/mutex.h"
 #include "core/rt/notify.h"
 
