@@ -314,6 +314,14 @@ TEST_F(EventLogsTest, AQuotaLimitsTheLogsOfItsPrefixTogether) {
   EXPECT_TRUE(append(member, "b/one", {Bytes(200'000, 'x')}));
   ASSERT_TRUE(call(member, &EventLogs::erase, "a/one"));
   EXPECT_TRUE(append(member, "a/two", record));
+
+  const auto save = [&](size_t number) {
+    return call(member, &EventLogs::save_cursor, "a/two", fmt::format("{:0255}", number), 0, 0);
+  };
+  size_t cursors = 0;
+  while (cursors < 400 && save(cursors)) ++cursors;
+  EXPECT_EQ(code_of(save(cursors)), Code::QUOTA_EXCEEDED);
+  EXPECT_TRUE(save(0));
 }
 
 }  // namespace

@@ -2,6 +2,8 @@
 #include "core/modules/eventlog/host.h"
 
 namespace aspen::eventlog {
+
+constexpr uint64_t kNameOverheadBytes = 32;  // of a cursor or a producer, in the size of its log
 namespace {
 
 constexpr int kRepairsPerReadMax = 512;
@@ -152,19 +154,27 @@ rt::Task<Result<Found>> Replica::find(rt::Cx& cx, Query query) {
 
 uint64_t Replica::size() {
   if (group() == nullptr) return 0;
-  return proposed_bytes_ +
-         storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; });
+  return proposed_bytes_ + storage_->inspect([](const State& state) {
+    uint64_t bytes = state.tail.end.position - state.base.position;
+    for (const CursorRow& cursor : state.cursors) bytes += cursor.name.size() + kNameOverheadBytes;
+    for (const ProducerRow& producer : state.producers) bytes += producer.name.size() + kNameOverheadBytes;
+    return bytes;
+  });
 }
 
 rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const module::Caller& caller, const Write& write) {
   uint64_t bytes = 0;
+  uint64_t cursor_bytes = 0;
   for (const Item& item : write.items) {
     if (const auto* append = std::get_if<Append>(&item)) bytes += std::max<size_t>(append->records.size(), 1);
+    const auto* cursor = std::get_if<SetCursor>(&item);
+    if (cursor != nullptr && cursor->offset && group() != nullptr &&
+        !storage_->inspect([&](const State& state) { return state.offset_of(cursor->name); }))
+      cursor_bytes += cursor->name.size() + kNameOverheadBytes;
   }
-  if (bytes > 0) {
-    check_space();
-    ASPEN_CO_CHECK(host_.admission.check_append(caller.ticket, *this, bytes));
-  }
+  if (bytes > 0) check_space();
+  if (bytes + cursor_bytes > 0)
+    ASPEN_CO_CHECK(host_.admission.check_append(caller.ticket, *this, bytes + cursor_bytes));
   using Adds = raft::Driver::Adds;
   proposed_bytes_ += bytes;
   Result<Bytes> proposed = co_await propose(cx, codec::encode(write), bytes > 0 ? Adds::data : Adds::nothing);
