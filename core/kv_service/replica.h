@@ -52,6 +52,7 @@ class Replica {
     return driver().replacing() ? std::vector<kv::Quota>() : machine_->quotas_over(name);
   }
 
+  uint64_t object_capacity_bytes() const { return options_.object_capacity_bytes; }
   const module::Schema& schema() const { return *options_.schema; }
   Group& group() { return *group_; }
   raft::Driver& driver() { return group_->driver(); }

@@ -152,6 +152,8 @@ def test_all_objects_together_stay_within_the_capacity(tmp_path: Path) -> None:
         with pytest.raises(aspen.LimitExceeded, match="object-capacity"):
             for _ in range(11):
                 queue.put(bytes(PIECE))
+        (finding,) = (one for one in node.diagnose() if one.check == "object capacity")
+        assert "--object-capacity" in finding.remedy
         node.kv.put("k", bytes(PIECE))
         drain(queue)
         queue.put(bytes(PIECE))

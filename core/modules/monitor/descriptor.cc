@@ -29,6 +29,8 @@ constexpr module::Metric kMetrics[] = {
     {"store_cluster_version", "The cluster version."},
     {"disk_size_bytes", "Size of the data directory's file system."},
     {"disk_free_bytes", "Free space on the data directory's file system."},
+    {"disk_objects_bytes", "What all queues, collections, jobs and coordination objects store."},
+    {"disk_object_capacity_bytes", "The most that they may store while this member leads."},
     {"disk_trouble", "1 if the disk is full or stalled."},
     {"disk_sync_ns", "Time to write and sync one batch of the journal."},
 };

@@ -60,6 +60,9 @@ class MonitorDriver final : public Monitor {
       const auto quotas =
           co_await rt::timeout(cx, round_time(cx), [this](rt::Cx& task) { return host_->quotas(task); });
       if (quotas && !quotas->empty()) survey.diagnoses.push_back(diagnose_quotas(*quotas));
+      const Result<std::vector<Sample>> metrics = co_await samples(cx, "members");
+      module::Diagnosis capacity = diagnose_object_capacity(metrics.value_or(std::vector<Sample>()));
+      if (!capacity.problems.empty()) survey.diagnoses.push_back(std::move(capacity));
     }
     co_return run_checks(survey);
   }

@@ -4,6 +4,7 @@
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
 #include "core/module/series.h"
+#include "core/module/steps/step.h"
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/eventlog/event_logs.h"
@@ -104,6 +105,11 @@ module::Counters MonitorHost::disk_counters() const {
                             {"trouble", !driver().trouble().empty()},
                             {"sync_ns_sum", syncs.total},
                             {"sync_ns_count", syncs.count}};
+  if (!driver().replacing()) {
+    const auto row = node_.replica()->machine().get({.key = coord::stored_bytes_key()}, kv::Keyspace::system);
+    counters["objects_bytes"] = row && row->record ? coord::from_sortable(row->record->value) : 0;
+    counters["object_capacity_bytes"] = node_.replica()->object_capacity_bytes();
+  }
   uint64_t so_far = 0;
   for (size_t i = 0; i < syncs.buckets.size(); ++i) {
     const std::string bound =

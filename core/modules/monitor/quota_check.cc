@@ -29,4 +29,19 @@ module::Diagnosis diagnose_quotas(const std::vector<kv::Quota>& quotas) {
   return found;
 }
 
+module::Diagnosis diagnose_object_capacity(const std::vector<Sample>& samples) {
+  uint64_t used = 0;
+  uint64_t most = UINT64_MAX;
+  for (const Sample& sample : samples) {
+    if (sample.name == "disk_objects_bytes") used = std::max(used, sample.value);
+    if (sample.name == "disk_object_capacity_bytes") most = std::min(most, sample.value);
+  }
+  module::Diagnosis found{"object capacity", ""};
+  if (used < most - (most / 10)) return found;
+  found.problems.push_back(
+      {false, fmt::format("queues, collections and jobs of all teams have {} of {} bytes in use", used, most),
+       "remove some, which `aspen object list` shows, or raise `--object-capacity` on all members"});
+  return found;
+}
+
 }  // namespace aspen::monitor
