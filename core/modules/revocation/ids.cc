@@ -72,8 +72,10 @@ Result<std::string> parse_target(std::string_view text, const NetworkId& network
   }
   ASPEN_TRY(const crypto::Ticket ticket, crypto::parse_ticket(plain, 0));
   if (ticket.network == network) return ticket_id(ticket);
-  return fail(Code::INVALID_ARGUMENT, "the ticket to revoke belongs to network {}; this network is {}",
-              ticket.network.short_string(), network.short_string());
+  return fail(Code::INVALID_ARGUMENT,
+              "the ticket to revoke belongs to network {}; this network is {}. If this one was restored from "
+              "that, give the ticket's id, {}",
+              ticket.network.short_string(), network.short_string(), ticket_id(ticket));
 }
 
 }  // namespace aspen::revocation
