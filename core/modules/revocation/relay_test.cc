@@ -13,6 +13,7 @@ struct StorelessHost final : Host {
   rt::Task<Result<NodeId>> leader(rt::Cx&) override { co_return none(); }
   rt::Task<Result<bool>> remove_member(rt::Cx&, NodeId) override { co_return none(); }
   void cut_off() override {}
+  std::vector<module::Belongings*> belongings() override { return {}; }
   bool has_replica() const override { return false; }
   Roster roster() const override { return {}; }
   uint64_t applied() const override { return 0; }
