@@ -653,12 +653,13 @@ typedef struct aspen_quota {
 ASPEN_API int32_t aspen_quota_set(aspen_node_t* node, const void* prefix, size_t prefix_size,
                                   uint64_t bytes_max, uint64_t keys_max, const aspen_call_options_t* options,
                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
-/* Likewise, but with `covers_all` 1, bytes_max also limits the queues, collections, jobs, daemons, logs, blobs
- * and coordination objects whose names have the prefix. Errors: also UNSUPPORTED until all members are upgraded. */
+/* Likewise, but with `covers_all` 1, bytes_max also limits the queues, collections, jobs, daemons, logs,
+ * blobs and coordination objects whose names have the prefix. Errors: also UNSUPPORTED until all members are
+ * upgraded. */
 ASPEN_API int32_t aspen_quota_set_covering(aspen_node_t* node, const void* prefix, size_t prefix_size,
                                            uint64_t bytes_max, uint64_t keys_max, uint8_t covers_all,
-                                           const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                                           aspen_op_t** op);
+                                           const aspen_call_options_t* options, aspen_cq_t* queue,
+                                           uint64_t tag, aspen_op_t** op);
 /* All quotas, by prefix; of a caller whose ticket covers only some keys, those within. */
 ASPEN_API int32_t aspen_quota_list(aspen_node_t* node, const aspen_call_options_t* options, aspen_cq_t* queue,
                                    uint64_t tag, aspen_op_t** op);
@@ -667,8 +668,8 @@ ASPEN_API size_t aspen_op_quota_count(const aspen_op_t* op);
 ASPEN_API int32_t aspen_op_quota(const aspen_op_t* op, size_t index, aspen_quota_t* quota);
 /* 1 while keys of the quota are still to be counted, and it refuses nothing; else 0. */
 ASPEN_API uint8_t aspen_op_quota_counting(const aspen_op_t* op, size_t index);
-/* The name of the `kind`th kind of data that the quota counts ("keys", "queues", ...), whose bytes it stores in
- * `bytes`. NULL past the end, and for a quota that covers only keys. The name is static. */
+/* The name of the `kind`th kind of data that the quota counts ("keys", "queues", ...), whose bytes it stores
+ * in `bytes`. NULL past the end, and for a quota that covers only keys. The name is static. */
 ASPEN_API const char* aspen_op_quota_use(const aspen_op_t* op, size_t index, size_t kind, uint64_t* bytes);
 
 /* ---- leases ------------------------------------------------------------------------------------------ */
