@@ -81,7 +81,8 @@ Result<int> list(const Common& common) {
               return aspen_quota_list(node.get(), &options, nullptr, 0, out);
             }));
   Json document = Json::array();
-  Table table({"PREFIX", "BYTES", "OF", "KEYS", "OF", "STATE", "COVERS"});
+  std::vector<std::vector<std::string>> lines{{"PREFIX", "BYTES", "OF", "KEYS", "OF", "STATE", "COVERS"}};
+  bool any_covers_all = false;
   aspen_quota_t quota;
   for (size_t i = 0; aspen_op_quota(op.get(), i, &quota) == ASPEN_OK; ++i) {
     const std::string_view prefix = bytes_of(quota.prefix, quota.prefix_size);
@@ -102,11 +103,15 @@ Result<int> list(const Common& common) {
     }
     const std::string covers = row["use"].empty() ? "keys" : "all";
     row["covers"] = covers;
+    any_covers_all |= covers == "all";
     document.push_back(std::move(row));
-    table.add({display(prefix, 40), std::to_string(quota.bytes), limit_text(quota.bytes_max),
-               std::to_string(quota.keys), limit_text(quota.keys_max), counting ? "counting" : "in force",
-               covers + kinds});
+    lines.push_back({display(prefix, 40), std::to_string(quota.bytes), limit_text(quota.bytes_max),
+                     std::to_string(quota.keys), limit_text(quota.keys_max),
+                     counting ? "counting" : "in force", covers + kinds});
   }
+  for (std::vector<std::string>& line : lines) line.resize(line.size() - (any_covers_all ? 0 : 1));
+  Table table(lines.front());
+  for (size_t i = 1; i < lines.size(); ++i) table.add(lines[i]);
   if (common.format == Format::JSON) {
     print_json(document);
   } else {

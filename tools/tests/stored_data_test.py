@@ -38,7 +38,10 @@ class Member(Server):
         return {
             "keys": self.keys(),
             "index": self.ask("index", "scan", "by-team")["entries"],
-            "quotas": self.ask("quota", "list"),
+            "quotas": [
+                {name: value for name, value in quota.items() if name not in ("covers", "use")}
+                for quota in self.ask("quota", "list")
+            ],
             "leases": [[lease["lease"], lease["keys"]] for lease in self.ask("lease", "list")["leases"]],
         }
 
