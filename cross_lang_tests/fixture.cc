@@ -83,6 +83,7 @@ bool says(const Error& error, const std::string& reason) {
         "a promise of no time",
         "a step of 0 records",
         "that it does not forget",
+        "covers_all is false",
         "without a voter",
         "rest at byte",
         "transfer in a pre-vote",

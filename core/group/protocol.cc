@@ -301,7 +301,7 @@ Result<QuotaList> decode_quota_list(BytesView bytes) {
     if (i > 0 && quota.prefix <= list.quotas.back().prefix) reader.refuse("prefixes are not in order");
     list.quotas.push_back(std::move(quota));
   }
-  if (!reader.at_end()) {
+  if (!reader.at_end() && !list.quotas.empty()) {
     for (kv::Quota& quota : list.quotas) {
       if (reader.boolean()) quota.other = kv::layout::decode_other_use(reader);
     }

@@ -45,17 +45,18 @@ TEST(Protocol, RequestsAreReadBack) {
         RequestKind::join, RequestKind::quotas, RequestKind::index_scan, RequestKind::indexes,
         RequestKind::lease_keep_alive, RequestKind::lease_info, RequestKind::lease_list}) {
     bool reads = kind == RequestKind::get || kind == RequestKind::range;
-    bool has_body = kind != RequestKind::status && kind != RequestKind::members &&
-                    kind != RequestKind::quotas && kind != RequestKind::indexes;
+    bool has_body =
+        kind != RequestKind::status && kind != RequestKind::members && kind != RequestKind::indexes;
+    const Bytes body = kind == RequestKind::quotas ? Bytes(kQuotasByKind) : Bytes("a\0b", 3);
     Freshness within{Freshness::Kind::stale, kSecond};
     // What the kind gives no meaning is not written.
-    Bytes frame = encode_request(1u << 20, {.kind = kind, .freshness = within, .body = Bytes("a\0b", 3)});
+    Bytes frame = encode_request(1u << 20, {.kind = kind, .freshness = within, .body = body});
     auto read = decode_request(frame);
     ASSERT_TRUE(read);
     EXPECT_EQ(read->id, 1u << 20);
     EXPECT_EQ(read->request.kind, kind);
     EXPECT_EQ(read->request.freshness, reads ? within : Freshness{});
-    EXPECT_EQ(read->request.body, has_body ? Bytes("a\0b", 3) : Bytes());
+    EXPECT_EQ(read->request.body, has_body ? body : Bytes());
     expect_canonical(frame, decode_request,
                      [](const IdentifiedRequest& r) { return encode_request(r.id, r.request); });
   }
