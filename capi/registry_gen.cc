@@ -58,11 +58,13 @@ int32_t aspen_registry_register(aspen_node_t* node, const char* service, const c
                                 uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "registry_register"}, node, queue, tag, op);
   const auto given = in.options(options);
-  return in.submit(&aspen::collections::Registry::add,
-                   std::tuple{in.text("service", service), in.text("address", address),
-                              in.headers("metadata", given.metadata, given.metadata_count),
-                              given.unhealthy != 0, in.duration("ttl_ns", given.ttl_ns)},
-                   capi::Plain{});
+  return in.submit(
+      &aspen::collections::Registry::add,
+      std::tuple{in.text("service", service), in.text("address", address),
+                 in.headers("metadata", given.metadata, given.metadata_count), given.unhealthy != 0,
+                 in.duration("ttl_ns", given.ttl_ns), in.optional_text("probe", given.probe),
+                 in.duration("probe_interval_ns", given.probe_interval_ns)},
+      capi::Plain{});
 }
 
 int32_t aspen_registry_deregister(aspen_node_t* node, const char* service, const char* address,

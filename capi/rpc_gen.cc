@@ -115,12 +115,12 @@ const aspen_service_info_t* const* aspen_op_service_info_list(const aspen_op_t* 
   return capi::records_of<aspen_service_info_t>(op, count);
 }
 
-const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count) {
-  return capi::records_of<aspen_rpc_request_t>(op, count);
-}
-
 const aspen_allowed_prefix_t* const* aspen_op_allowed_prefix_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_allowed_prefix_t>(op, count);
+}
+
+const aspen_rpc_request_t* const* aspen_op_rpc_request_list(const aspen_op_t* op, size_t* count) {
+  return capi::records_of<aspen_rpc_request_t>(op, count);
 }
 
 void aspen_rpc_options_init(aspen_rpc_options_t* options, size_t struct_size) {
@@ -282,6 +282,14 @@ int32_t aspen_rpc_services(aspen_node_t* node, const aspen_rpc_options_t* option
   capi::ModuleCall in({.name = "rpc_services", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::rpc::Rpc::services, std::tuple{}, &export_service_info);
+}
+
+int32_t aspen_ticket_prefixes(aspen_node_t* node, const char* permission, const aspen_rpc_options_t* options,
+                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "ticket_prefixes", .read_only = true}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::rpc::Rpc::own_prefixes, std::tuple{in.text("permission", permission)},
+                   &export_allowed_prefix);
 }
 
 int32_t aspen_rpc_serve(aspen_node_t* node, const char* name, const char* const* methods,

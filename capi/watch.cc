@@ -178,3 +178,10 @@ int32_t aspen_op_watch_event(const aspen_op_t* op, size_t index, aspen_watch_eve
   if (change.previous) event->previous = entry_of(change.key, change.previous);
   return ASPEN_OK;
 }
+
+uint64_t aspen_op_event_previous_lease(const aspen_op_t* op, size_t index) {
+  const OpResult* result = result_of(op);
+  if (result == nullptr || index >= result->events.size()) return 0;
+  const auto& [revision, change] = result->events[index];
+  return change.previous ? change.previous->lease : 0;
+}

@@ -35,7 +35,19 @@ type EndpointOptions struct {
 
 // Register adds or replaces an endpoint, until it is deregistered or this node closes.
 func (r *Registry) Register(ctx context.Context, service, address string, options EndpointOptions) error {
-	return apiRegistryRegister(ctx, r.node, service, address, options.Metadata, options.Unhealthy, options.TTL)
+	return apiRegistryRegister(ctx, r.node, service, address, options.Metadata, options.Unhealthy, options.TTL, "", 0)
+}
+
+// A Probe is a health check that the registering node runs.
+type Probe struct {
+	Target   string        // "tcp", "http", or a tcp:// or http:// URL
+	Interval time.Duration // 0: 5 s
+}
+
+// RegisterWithProbe is Register for an endpoint whose health this node checks.
+func (r *Registry) RegisterWithProbe(ctx context.Context, service, address string, probe Probe, options EndpointOptions) error {
+	return apiRegistryRegister(ctx, r.node, service, address, options.Metadata, options.Unhealthy, options.TTL,
+		probe.Target, probe.Interval)
 }
 
 // Deregister removes an endpoint. Errors: ErrNotFound (this node did not register it).

@@ -45,7 +45,7 @@ func (h *apiRegistryWatch) free() { C.aspen_registry_watch_free(h.pointer) }
 
 // apiRegistryRegister adds or replaces an endpoint, and renews its lease until it is deregistered or the
 // node closes.
-func apiRegistryRegister(ctx context.Context, node *Node, service string, address string, metadata map[string]string, unhealthy bool, ttl time.Duration) error {
+func apiRegistryRegister(ctx context.Context, node *Node, service string, address string, metadata map[string]string, unhealthy bool, ttl time.Duration, probe string, probeInterval time.Duration) error {
 	var in apiInputs
 	defer in.release(node)
 	cService := in.text("service", service)
@@ -53,10 +53,14 @@ func apiRegistryRegister(ctx context.Context, node *Node, service string, addres
 	cMetadata := in.headers("metadata", metadata)
 	cUnhealthy := apiFlag(unhealthy)
 	cTtlNs := C.int64_t(ttl)
+	cProbe := in.optionalText("probe", probe)
+	cProbeIntervalNs := C.int64_t(probeInterval)
 	options := C.aspen_registry_register_options_t{struct_size: C.sizeof_aspen_registry_register_options_t, timeout_ns: timeout(ctx)}
 	options.metadata, options.metadata_count = cMetadata, C.size_t(len(metadata))
 	options.unhealthy = cUnhealthy
 	options.ttl_ns = cTtlNs
+	options.probe = cProbe
+	options.probe_interval_ns = cProbeIntervalNs
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_registry_register(node.pointer, cService, cAddress, &options, queue, tag, op)
 	})

@@ -413,6 +413,25 @@ func apiRpcServices(ctx context.Context, node *Node) (result []apiServiceInfo, e
 	return apiRecords(items, count, apiCopyServiceInfo), nil
 }
 
+// apiTicketPrefixes lists the prefixes on which this node's own ticket has a permission, such as kv-read.
+// It uses no network.
+func apiTicketPrefixes(ctx context.Context, node *Node, permission string) (result []apiAllowedPrefix, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cPermission := in.text("permission", permission)
+	options := C.aspen_rpc_options_t{struct_size: C.sizeof_aspen_rpc_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_ticket_prefixes(node.pointer, cPermission, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	var count C.size_t
+	items := C.aspen_op_allowed_prefix_list(op.result.op, &count)
+	return apiRecords(items, count, apiCopyAllowedPrefix), nil
+}
+
 // apiRpcServe makes this node a provider of the service `name`.
 func apiRpcServe(ctx context.Context, node *Node, name string, methods []string, concurrencyMax uint32, queueMax uint32, grace time.Duration) (result *apiService, err error) {
 	var in apiInputs

@@ -910,6 +910,8 @@ typedef struct aspen_watch_event {
 ASPEN_API size_t aspen_op_event_count(const aspen_op_t* op);
 /* By revision, and by key within one. ASPEN_OK, or ASPEN_NOT_FOUND past the end. */
 ASPEN_API int32_t aspen_op_watch_event(const aspen_op_t* op, size_t index, aspen_watch_event_t* event);
+/* The lease of that event's `previous`; 0: none. */
+ASPEN_API uint64_t aspen_op_event_previous_lease(const aspen_op_t* op, size_t index);
 
 /* Ends the watch at once; a next that waits completes with CANCELLED, further ones with INVALID_ARGUMENT. */
 ASPEN_API void aspen_watch_close(aspen_watch_t* watch);
@@ -5009,8 +5011,10 @@ typedef struct aspen_registry_register_options {
   int64_t timeout_ns;             /* 0: the default */
   const aspen_header_t* metadata; /* names and values */
   size_t metadata_count;
-  uint8_t unhealthy; /* lookups skip it */
-  int64_t ttl_ns;    /* how long it outlasts a dead node; 0: 10 s */
+  uint8_t unhealthy;         /* lookups skip it */
+  int64_t ttl_ns;            /* how long it outlasts a dead node; 0: 10 s */
+  const char* probe;         /* this node checks the health: tcp, http, or a tcp:// or http:// URL */
+  int64_t probe_interval_ns; /* between probes; 0: 5 s */
 } aspen_registry_register_options_t;
 ASPEN_API void aspen_registry_register_options_init(aspen_registry_register_options_t* options,
                                                     size_t struct_size);
@@ -5394,6 +5398,12 @@ ASPEN_API int32_t aspen_rpc_stream_next(aspen_rpc_stream_t* rpc_stream, const as
 /* Lists the services of the mesh. Result: aspen_op_service_info_list. */
 ASPEN_API int32_t aspen_rpc_services(aspen_node_t* node, const aspen_rpc_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+/* Lists the prefixes on which this node's own ticket has a permission, such as kv-read. It uses no
+ * network. Result: aspen_op_allowed_prefix_list. */
+ASPEN_API int32_t aspen_ticket_prefixes(aspen_node_t* node, const char* permission,
+                                        const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                        aspen_op_t** op);
 
 typedef struct aspen_serve_options {
   uint32_t struct_size;

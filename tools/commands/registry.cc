@@ -10,7 +10,7 @@ constexpr const char* kRegistryHelp =
     R"(An endpoint is listed while its `register` command runs. `list` exits with 3 if it finds none.
 
 Examples:
-  aspen registry register postgres 10.0.0.5:5432 --meta role=primary
+  aspen registry register postgres 10.0.0.5:5432 --meta role=primary --probe tcp
   aspen registry list postgres -o json | jq -r '.endpoints[].address'
   aspen registry watch postgres)";
 
@@ -19,6 +19,8 @@ struct RegistryArguments {
   std::string address;
   std::vector<std::string> metadata;
   int64_t ttl_ns = 0;
+  std::string probe;
+  int64_t probe_interval_ns = 0;
   bool unhealthy = false;
   bool local = false;
 };
@@ -76,6 +78,8 @@ Result<int> register_endpoint(MeshClient& client, Format format, const RegistryA
   options.metadata_count = metadata.size();
   options.unhealthy = given.unhealthy ? 1 : 0;
   options.ttl_ns = given.ttl_ns;
+  options.probe = given.probe.c_str();
+  options.probe_interval_ns = given.probe_interval_ns;
   TOOLS_CHECK(client.run(Kind::WRITE, aspen_registry_register, options, given.service.c_str(),
                          given.address.c_str()));
   for (;;) {
@@ -120,6 +124,9 @@ void add_registry(Program& program) {
       ->allow_extra_args(false);
   enter->add_flag("--unhealthy", given->unhealthy, "hide it from lookups");
   Program::add_time(enter, "--ttl", given->ttl_ns, "how long it outlasts a killed command (default 10s)");
+  enter->add_option("--probe", given->probe, "check its health: tcp, http, or a tcp:// or http:// URL")
+      ->option_text("HOW");
+  Program::add_time(enter, "--probe-interval", given->probe_interval_ns, "between probes (default 5s)");
   CLI::App* lookup = add("list", "print the healthy endpoints", lookup_endpoints);
   lookup->add_flag("--all", given->unhealthy, "include unhealthy endpoints");
   lookup->add_flag("--local", given->local, "read without a quorum; may be stale");

@@ -2745,7 +2745,7 @@ export interface Endpoint {
 
 /** Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes. */
 export function registryRegister(
-  node: NodeHandle, tag: number, timeoutNs: number, service: string, address: string, metadata: readonly string[], unhealthy: boolean, ttlNs: number,
+  node: NodeHandle, tag: number, timeoutNs: number, service: string, address: string, metadata: readonly string[], unhealthy: boolean, ttlNs: number, probe: string, probeIntervalNs: number,
 ): Promise<void>;
 
 /** Removes an endpoint that this node registered. */
@@ -3037,6 +3037,12 @@ export function rpcStreamNext(
 export function rpcServices(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<ServiceInfo[]>;
+
+/** Lists the prefixes on which this node's own ticket has a permission, such as kv-read. It uses no
+ * network. */
+export function ticketPrefixes(
+  node: NodeHandle, tag: number, timeoutNs: number, permission: string,
+): Promise<AllowedPrefix[]>;
 
 /** Makes this node a provider of the service `name`. */
 export function rpcServe(

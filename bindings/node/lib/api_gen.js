@@ -2150,6 +2150,17 @@ function readServiceInfoList(flat) {
 }
 
 /** @param {unknown[]} flat */
+function readAllowedPrefixList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 1) {
+    records.push({
+      prefix: flat[at + 0],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} flat */
 function readRpcRequestList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 9) {
@@ -2163,17 +2174,6 @@ function readRpcRequestList(flat) {
       timeoutNs: flat[at + 6],
       headers: flat[at + 7] ?? {},
       idempotencyKey: flat[at + 8],
-    });
-  }
-  return records;
-}
-
-/** @param {unknown[]} flat */
-function readAllowedPrefixList(flat) {
-  const records = [];
-  for (let at = 0; at < flat.length; at += 1) {
-    records.push({
-      prefix: flat[at + 0],
     });
   }
   return records;
@@ -2203,6 +2203,8 @@ exports.rpcStreamFinish = native.rpcStreamFinish;
 exports.rpcStreamNext = (...args) => native.rpcStreamNext(...args).then(readRpcBodyList);
 /** @param {unknown[]} args */
 exports.rpcServices = (...args) => native.rpcServices(...args).then(readServiceInfoList);
+/** @param {unknown[]} args */
+exports.ticketPrefixes = (...args) => native.ticketPrefixes(...args).then(readAllowedPrefixList);
 exports.rpcServe = native.rpcServe;
 /** @param {unknown[]} args */
 exports.serviceNext = (...args) => native.serviceNext(...args).then(readRpcRequestList);

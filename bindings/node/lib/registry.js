@@ -22,9 +22,11 @@ class Registry {
 
   /** @type {aspen.Registry['register']} */
   async register(service, address, options) {
-    const { metadata, healthy = true, ttlMs, ...call } = knownOptions(options, 'metadata', 'healthy', 'ttlMs');
+    const { metadata, healthy = true, ttlMs, probe = '', probeIntervalMs, ...call } =
+      knownOptions(options, 'metadata', 'healthy', 'ttlMs', 'probe', 'probeIntervalMs');
     await invoke(api.registryRegister, this.#owner.handle, call, text(service, 'service'), text(address, 'address'),
-      headerList(metadata), !healthy, nanoseconds(ttlMs, 'ttlMs'));
+      headerList(metadata), !healthy, nanoseconds(ttlMs, 'ttlMs'), text(probe, 'probe'),
+      nanoseconds(probeIntervalMs, 'probeIntervalMs'));
   }
 
   /** @type {aspen.Registry['deregister']} */

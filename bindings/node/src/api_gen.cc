@@ -5584,6 +5584,8 @@ Napi::Value registry_register(Info info) {
   const auto c_metadata = in.headers("metadata");
   const auto c_unhealthy = in.flag("unhealthy");
   const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_probe = in.text("probe");
+  const auto c_probe_interval_ns = in.number<int64_t>("probeIntervalNs");
   if (!in.valid()) return in.throw_error();
   aspen_registry_register_options_t options;
   aspen_registry_register_options_init(&options, sizeof options);
@@ -5592,6 +5594,8 @@ Napi::Value registry_register(Info info) {
   options.metadata_count = c_metadata.size();
   options.unhealthy = c_unhealthy;
   options.ttl_ns = c_ttl_ns;
+  options.probe = c_probe;
+  options.probe_interval_ns = c_probe_interval_ns;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_registry_register(node, c_service, c_address, &options, queue, tag, op);
   };
@@ -6164,6 +6168,24 @@ Napi::Value rpc_services(Info info) {
   };
   return Instance::of(info.Env())
       .promise_on(*handle, c_tag, convert_records<aspen_op_service_info_list, flatten_service_info>, start);
+}
+
+Napi::Value ticket_prefixes(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_permission = in.text("permission");
+  if (!in.valid()) return in.throw_error();
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_ticket_prefixes(node, c_permission, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_allowed_prefix_list, flatten_allowed_prefix>,
+                  start);
 }
 
 Napi::Value rpc_serve(Info info) {
@@ -6989,6 +7011,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "rpcStreamFinish", rpc_stream_finish);
   add_function(exports, "rpcStreamNext", rpc_stream_next);
   add_function(exports, "rpcServices", rpc_services);
+  add_function(exports, "ticketPrefixes", ticket_prefixes);
   add_function(exports, "rpcServe", rpc_serve);
   add_function(exports, "serviceNext", service_next);
   add_function(exports, "serviceReceive", service_receive);

@@ -2407,7 +2407,7 @@ def read_endpoint_list(op: Op, /) -> list[tuple[str, dict[str, str], bool, bool,
     """(address, metadata, healthy, removed, service)"""
 
 def registry_register(
-    node: Node, service: str, address: str, metadata: dict[str, str], unhealthy: bool, ttl_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, service: str, address: str, metadata: dict[str, str], unhealthy: bool, ttl_ns: int, probe: str, probe_interval_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Adds or replaces an endpoint, and renews its lease until it is deregistered or the node closes."""
 
@@ -2551,11 +2551,11 @@ def read_rpc_body_list(op: Op, /) -> list[tuple[bytes, int]]:
 def read_service_info_list(op: Op, /) -> list[tuple[str, list[str], list[str]]]:
     """(name, methods, providers)"""
 
-def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, str, int, dict[str, str], str]]:
-    """(call, kind, method, data, encoding, caller, timeout_ns, headers, idempotency_key)"""
-
 def read_allowed_prefix_list(op: Op, /) -> list[tuple[bytes]]:
     """(prefix)"""
+
+def read_rpc_request_list(op: Op, /) -> list[tuple[int, int, str, bytes, int, str, int, dict[str, str], str]]:
+    """(call, kind, method, data, encoding, caller, timeout_ns, headers, idempotency_key)"""
 
 def rpc_call(
     node: Node, target: str, request: bytes, encoding: int, duration_max_ns: int, headers: dict[str, str], routing: int, key: str, provider: str, tags: list[str], idempotency_key: str, attempts_max: int, attempt_timeout_ns: int, backoff_ns: int, hedge_after_ns: int, breaker_failures: int, breaker_cooldown_ns: int, where: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -2604,6 +2604,12 @@ def rpc_services(
     node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Lists the services of the mesh. Result: read_service_info_list."""
+
+def ticket_prefixes(
+    node: Node, permission: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the prefixes on which this node's own ticket has a permission, such as kv-read. It uses no
+    network. Result: read_allowed_prefix_list."""
 
 def rpc_serve(
     node: Node, name: str, methods: list[str], concurrency_max: int, queue_max: int, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -4331,12 +4331,15 @@ py::tuple endpoint_tuple(const aspen_endpoint_t& from) {
 }
 
 Op registry_register(Node& node, const py::str& service, const py::str& address, const py::dict& metadata,
-                     bool unhealthy, int64_t ttl_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+                     bool unhealthy, int64_t ttl_ns, const py::str& probe, int64_t probe_interval_ns,
+                     int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_service = c_text("service", service);
   const auto c_address = c_text("address", address);
   const auto c_metadata = c_header_list("metadata", metadata);
   const auto c_unhealthy = static_cast<uint8_t>(unhealthy);
   const auto c_ttl_ns = ttl_ns;
+  const auto c_probe = c_text("probe", probe);
+  const auto c_probe_interval_ns = probe_interval_ns;
   const auto c_timeout_ns = timeout_ns;
   aspen_registry_register_options_t options;
   aspen_registry_register_options_init(&options, sizeof options);
@@ -4345,6 +4348,8 @@ Op registry_register(Node& node, const py::str& service, const py::str& address,
   options.metadata_count = c_metadata.size();
   options.unhealthy = c_unhealthy;
   options.ttl_ns = c_ttl_ns;
+  options.probe = c_probe;
+  options.probe_interval_ns = c_probe_interval_ns;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_registry_register(node.handle(), c_service, c_address, &options,
                                                  queue_of({queue, tag}), tag, &op);
@@ -4806,6 +4811,18 @@ Op rpc_services(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_rpc_services(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_rpc_services");
+}
+
+Op ticket_prefixes(Node& node, const py::str& permission, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_permission = c_text("permission", permission);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_rpc_options_t options;
+  aspen_rpc_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_ticket_prefixes(node.handle(), c_permission, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_ticket_prefixes");
 }
 
 Op rpc_serve(Node& node, const py::str& name, const std::vector<py::str>& methods, uint32_t concurrency_max,
@@ -5774,8 +5791,8 @@ void bind_api(py::module_& module) {
   module.def("read_rpc_reply_list", &read_records<aspen_op_rpc_reply_list, rpc_reply_tuple>);
   module.def("read_rpc_body_list", &read_records<aspen_op_rpc_body_list, rpc_body_tuple>);
   module.def("read_service_info_list", &read_records<aspen_op_service_info_list, service_info_tuple>);
-  module.def("read_rpc_request_list", &read_records<aspen_op_rpc_request_list, rpc_request_tuple>);
   module.def("read_allowed_prefix_list", &read_records<aspen_op_allowed_prefix_list, allowed_prefix_tuple>);
+  module.def("read_rpc_request_list", &read_records<aspen_op_rpc_request_list, rpc_request_tuple>);
   module.def("rpc_call", &rpc_call);
   module.def("rpc_call_all", &rpc_call_all);
   module.def("rpc_call_stream", &rpc_call_stream);
@@ -5784,6 +5801,7 @@ void bind_api(py::module_& module) {
   module.def("rpc_stream_finish", &rpc_stream_finish);
   module.def("rpc_stream_next", &rpc_stream_next);
   module.def("rpc_services", &rpc_services);
+  module.def("ticket_prefixes", &ticket_prefixes);
   module.def("rpc_serve", &rpc_serve);
   module.def("service_next", &service_next);
   module.def("service_receive", &service_receive);

@@ -3304,10 +3304,12 @@ inline aspen_registry_options_t registry_options(Arguments&, const Options& opti
 }  // namespace detail
 
 struct RegistryRegisterOptions {
-  Duration timeout{};  // 0: the default
-  Headers metadata{};  // names and values
-  bool unhealthy{};    // lookups skip it
-  Duration ttl{};      // how long it outlasts a dead node; 0: 10 s
+  Duration timeout{};         // 0: the default
+  Headers metadata{};         // names and values
+  bool unhealthy{};           // lookups skip it
+  Duration ttl{};             // how long it outlasts a dead node; 0: 10 s
+  std::string probe{};        // this node checks the health: tcp, http, or a tcp:// or http:// URL
+  Duration probe_interval{};  // between probes; 0: 5 s
 };
 
 namespace detail {
@@ -3320,6 +3322,8 @@ inline aspen_registry_register_options_t registry_register_options(Arguments& in
   c.metadata_count = options.metadata.size();
   c.unhealthy = options.unhealthy;
   c.ttl_ns = options.ttl.count();
+  c.probe = in.optional_text(options.probe);
+  c.probe_interval_ns = options.probe_interval.count();
   return c;
 }
 }  // namespace detail
@@ -6908,6 +6912,16 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rpc_options(in, options);
       return aspen_rpc_services(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists the prefixes on which this node's own ticket has a permission, such as kv-read. It uses no
+  // network.
+  Op<std::vector<AllowedPrefix>> ticket_prefixes(std::string_view permission,
+                                                 const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::rpc_options(in, options);
+      return aspen_ticket_prefixes(handle(), in.text(permission), &c, nullptr, 0, op);
     });
   }
 

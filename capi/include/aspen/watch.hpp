@@ -43,7 +43,8 @@ struct detail::From<WatchBatch> {
     aspen_watch_event_t c;
     for (size_t i = 0; aspen_op_watch_event(op, i, &c) == ASPEN_OK; ++i) {
       batch.events.push_back({c.kind == ASPEN_EVENT_DELETE, c.revision, to_entry(c.entry, c.lease), {}});
-      if (c.has_previous != 0) batch.events.back().previous = to_entry(c.previous, 0);
+      if (c.has_previous != 0)
+        batch.events.back().previous = to_entry(c.previous, aspen_op_event_previous_lease(op, i));
     }
     return batch;
   }

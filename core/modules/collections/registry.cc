@@ -6,6 +6,7 @@ namespace aspen::collections {
 namespace {
 
 constexpr DurationNs kRegisterRetry = kSecond;
+constexpr int kProbeFailuresMax = 2;
 
 }  // namespace
 
@@ -26,13 +27,14 @@ rt::Task<Result<std::vector<Endpoint>>> Registry::Selection::next_endpoints(rt::
   co_return endpoints;
 }
 
-// Its task is cancelled before it is destroyed, so the task checks for a cancel after every suspension.
+// Its tasks are cancelled before it is destroyed, so they check for a cancel after every suspension.
 struct Registry::Entry {
   std::string service;
   Listing listing;
   DurationNs ttl = 0;
   std::shared_ptr<coord::Hold> hold;
   rt::Join<> task;
+  std::optional<rt::Join<>> prober;
   std::optional<Result<>> outcome;  // empty until `listing` has been sent and answered
   rt::Notify answered;
 };
@@ -41,7 +43,9 @@ rt::Task<Result<>> Registry::stop(rt::Cx& cx) {
   feeds_.clear();
   std::vector<rt::Join<>> tasks;
   while (!entries_.empty()) {
-    tasks.push_back(entries_.begin()->second->task);
+    const Entry& entry = *entries_.begin()->second;
+    tasks.push_back(entry.task);
+    if (entry.prober) tasks.push_back(*entry.prober);
     withdraw(entries_.begin()->first);
   }
   for (rt::Join<>& task : tasks) (void)co_await task.wait(cx);
@@ -53,7 +57,8 @@ module::Counters Registry::status() const {
 }
 
 rt::Task<Result<>> Registry::add(rt::Cx& cx, std::string service, std::string address,
-                                 module::Headers metadata, bool unhealthy, DurationNs ttl) {
+                                 module::Headers metadata, bool unhealthy, DurationNs ttl, std::string probe,
+                                 DurationNs probe_interval) {
   const Bytes key = endpoint_key(service, address);
   Endpoint endpoint{std::move(address), std::move(metadata), !unhealthy};
   ASPEN_CO_CHECK(client_.check(coord::Kind::registry, service));
@@ -61,6 +66,22 @@ rt::Task<Result<>> Registry::add(rt::Cx& cx, std::string service, std::string ad
   if (ttl != 0 && (ttl < limits::kLeaseTtlMin || ttl > limits::kLeaseTtlMax)) {
     co_return fail(Code::INVALID_ARGUMENT, "ttl must be from {} ms to {} s",
                    limits::kLeaseTtlMin / kMillisecond, limits::kLeaseTtlMax / kSecond);
+  }
+  if (probe.empty() ? probe_interval != 0 : unhealthy) {
+    co_return fail(Code::INVALID_ARGUMENT,
+                   "a probe interval needs a probe, and an endpoint with a probe cannot be marked unhealthy");
+  }
+  std::optional<Probe> parsed;
+  if (!probe.empty()) {
+    if (probe_interval == 0) probe_interval = Probe::kIntervalDefault;
+    if (probe_interval < Probe::kIntervalMin) {
+      co_return fail(Code::INVALID_ARGUMENT, "the probe interval must be at least {} ms",
+                     Probe::kIntervalMin / kMillisecond);
+    }
+    ASPEN_CO_TRY(parsed, Probe::parse(probe, endpoint.address));
+    ASPEN_CO_TRY(const std::string why, co_await parsed->check(cx));
+    endpoint.healthy = why.empty();
+    if (!endpoint.healthy) log(LogLevel::warn, "endpoint {} is unhealthy: {}", endpoint.address, why);
   }
   // Interrupting an earlier call would drop its claim, and remove the endpoint for a moment.
   while (entries_.contains(key) && !entries_[key]->outcome) {
@@ -79,15 +100,44 @@ rt::Task<Result<>> Registry::add(rt::Cx& cx, std::string service, std::string ad
   entry->service = std::move(service);
   entry->listing = {.endpoint = std::move(endpoint), .session = context_.identity.session};
   entry->ttl = ttl;
-  entry->outcome.reset();
-  entry->task = context_.background.spawn(
-      "register", [this, kept = entry.get()](rt::Cx& task) { return keep(task, kept); });
+  publish(entry.get());
+  if (entry->prober) entry->prober->cancel({rt::CancelKind::user, "the endpoint is updated"});
+  entry->prober.reset();
+  if (parsed) {
+    entry->prober = context_.background.spawn("probe", [=, this, kept = entry.get()](rt::Cx& task) {
+      return monitor(task, kept, *parsed, probe_interval);
+    });
+  }
   Result<> result;
   while (result && !entry->outcome) result = co_await entry->answered.wait(cx);
   result = entry->outcome.value_or(result);
   if (!result && entry->hold) result.error().applied = Applied::MAYBE;  // the task retries an update
   if (!entry->hold && entries_.contains(key) && entries_[key] == entry) withdraw(key);
   co_return result;
+}
+
+void Registry::publish(Entry* entry) {
+  entry->outcome.reset();
+  entry->task =
+      context_.background.spawn("register", [this, entry](rt::Cx& task) { return keep(task, entry); });
+}
+
+rt::Task<Result<>> Registry::monitor(rt::Cx& cx, Entry* entry, Probe probe, DurationNs interval) {
+  for (int failures = 0;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep(interval));
+    ASPEN_CO_TRY(const std::string why, co_await probe.check(cx));
+    ASPEN_CO_CHECK(cx.checkpoint());
+    failures = why.empty() ? 0 : std::min(failures + 1, kProbeFailuresMax);
+    Endpoint& endpoint = entry->listing.endpoint;
+    const bool changed = endpoint.healthy ? failures == kProbeFailuresMax : failures == 0;
+    if (!changed || !entry->outcome) continue;  // a write in flight is not interrupted
+    if (!*entry->outcome && entry->outcome->error().code == Code::ALREADY_EXISTS)
+      co_return Result<>();  // another node owns the address
+    if (endpoint.healthy) log(LogLevel::warn, "endpoint {} is unhealthy: {}", endpoint.address, why);
+    endpoint.healthy = !endpoint.healthy;
+    entry->task.cancel({rt::CancelKind::user, "the endpoint's health changed"});
+    publish(entry);
+  }
 }
 
 rt::Task<Result<>> Registry::keep(rt::Cx& cx, Entry* entry) {
@@ -127,6 +177,7 @@ rt::Task<Result<>> Registry::announce(rt::Cx& cx, Entry* entry) {
 void Registry::withdraw(const Bytes& key) {
   const std::shared_ptr<Entry> entry = std::move(entries_.extract(key).mapped());
   entry->task.cancel({rt::CancelKind::user, "the endpoint is deregistered"});
+  if (entry->prober) entry->prober->cancel({rt::CancelKind::user, "the endpoint is deregistered"});
   if (!entry->outcome) entry->outcome = Result<>(fail(Code::CANCELLED, "the endpoint was deregistered"));
   entry->answered.notify_all();
 }

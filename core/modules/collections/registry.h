@@ -6,6 +6,7 @@
 
 #include "core/modules/collections/endpoint.h"
 #include "core/modules/collections/feed.h"
+#include "core/modules/collections/probe.h"
 #include "core/modules/coord/client.h"
 
 namespace aspen::collections {
@@ -18,7 +19,7 @@ class Registry final : public module::Module {
   module::Counters status() const override;
 
   rt::Task<Result<>> add(rt::Cx& cx, std::string service, std::string address, module::Headers metadata,
-                         bool unhealthy, DurationNs ttl);
+                         bool unhealthy, DurationNs ttl, std::string probe, DurationNs probe_interval);
   rt::Task<Result<>> remove(rt::Cx& cx, std::string service, std::string address);
   rt::Task<Result<std::vector<Endpoint>>> lookup(rt::Cx& cx, std::string service, bool include_unhealthy,
                                                  bool local) {
@@ -56,6 +57,9 @@ class Registry final : public module::Module {
   rt::Task<Result<std::vector<Endpoint>>> list(rt::Cx& cx, Services services, bool include_unhealthy,
                                                bool local);
   rt::Task<Result<uint64_t>> follow(rt::Cx& cx, Services services);
+  // Starts the task that writes the entry's listing.
+  void publish(Entry* entry);
+  rt::Task<Result<>> monitor(rt::Cx& cx, Entry* entry, Probe probe, DurationNs interval);
   rt::Task<Result<>> keep(rt::Cx& cx, Entry* entry);
   rt::Task<Result<>> announce(rt::Cx& cx, Entry* entry);
   // Ends the entry's task and drops its claim.

@@ -167,4 +167,8 @@ class Provider {
   uint64_t repeats_ = 0;
 };
 
+// Errors: INVALID_ARGUMENT.
+Result<std::vector<AllowedPrefix>> allowed_prefixes(const crypto::Membership& ticket,
+                                                    const std::string& permission);
+
 }  // namespace aspen::rpc

@@ -115,17 +115,21 @@ Result<std::optional<std::vector<Body>>> Provider::take_parts(uint64_t service, 
   return parts;
 }
 
-Result<std::vector<AllowedPrefix>> Provider::caller_prefixes(uint64_t service, uint64_t call,
-                                                             const std::string& permission) {
+Result<std::vector<AllowedPrefix>> allowed_prefixes(const crypto::Membership& ticket,
+                                                    const std::string& permission) {
   ASPEN_TRY(const crypto::AllowList asked, crypto::parse_allow({permission}));
   if (!asked.front().prefix.empty())
     return aspen::fail(Code::INVALID_ARGUMENT, "name one permission without a prefix, such as kv-read");
+  std::vector<AllowedPrefix> allowed;
+  for (Bytes& prefix : ticket.prefixes(asked.front().permission)) allowed.push_back({std::move(prefix)});
+  return allowed;
+}
+
+Result<std::vector<AllowedPrefix>> Provider::caller_prefixes(uint64_t service, uint64_t call,
+                                                             const std::string& permission) {
   const Call* running = find_running(service, call);
   if (running == nullptr) return call_has_ended();
-  std::vector<AllowedPrefix> allowed;
-  for (Bytes& prefix : sessions_.at(running->session).membership.prefixes(asked.front().permission))
-    allowed.push_back({std::move(prefix)});
-  return allowed;
+  return allowed_prefixes(sessions_.at(running->session).membership, permission);
 }
 
 }  // namespace aspen::rpc

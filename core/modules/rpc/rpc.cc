@@ -10,7 +10,7 @@ namespace {
 class RpcModule final : public Rpc {
  public:
   RpcModule(const module::Context& context, mesh::Mesh& mesh)
-      : client_(context, mesh), server_(context, mesh) {
+      : identity_(context.identity), client_(context, mesh), server_(context, mesh) {
     mesh.listen([this](const mesh::Change& change) {
       client_.on_change(change);
       server_.on_change(change);
@@ -84,6 +84,9 @@ class RpcModule final : public Rpc {
                                                                std::string permission) override {
     co_return server_.provider().caller_prefixes(service, call, permission);
   }
+  rt::Task<Result<std::vector<AllowedPrefix>>> own_prefixes(rt::Cx& /*cx*/, std::string permission) override {
+    co_return allowed_prefixes(identity_.membership, permission);
+  }
   void reply(uint64_t service, uint64_t call, Bytes data, Encoding encoding) override {
     server_.provider().reply(service, call, {data, encoding});
   }
@@ -109,6 +112,7 @@ class RpcModule final : public Rpc {
   rt::Task<Result<>> drain(rt::Cx& cx) override { return server_.drain(cx); }
 
  private:
+  const module::Identity& identity_;
   Client client_;
   Server server_;
 };

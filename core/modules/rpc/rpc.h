@@ -42,6 +42,7 @@ class Rpc : public module::Module {
   // Cancels the call if it still runs.
   virtual void close_stream(uint64_t stream) = 0;
   virtual rt::Task<Result<std::vector<ServiceInfo>>> services(rt::Cx& cx) = 0;
+  virtual rt::Task<Result<std::vector<AllowedPrefix>>> own_prefixes(rt::Cx& cx, std::string permission) = 0;
 
   virtual rt::Task<Result<uint64_t>> serve(rt::Cx& cx, std::string name, std::vector<std::string> methods,
                                            ServeOptions options) = 0;

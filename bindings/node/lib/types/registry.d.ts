@@ -19,6 +19,10 @@ export interface EndpointOptions extends CallOptions {
   healthy?: boolean | undefined;
   /** How long the endpoint outlasts a dead node; 10 s by default. */
   ttlMs?: number | undefined;
+  /** This node checks the endpoint's health: `tcp`, `http`, or a tcp:// or http:// URL. */
+  probe?: string | undefined;
+  /** 5 s by default. */
+  probeIntervalMs?: number | undefined;
 }
 
 export type LookupOptions = LocalOptions & { includeUnhealthy?: boolean | undefined };

@@ -193,11 +193,14 @@ class RegistryCalls:
         metadata: Mapping[str, str] | None,
         healthy: bool,
         ttl: float | None,
+        probe: str,
+        interval: float | None,
         timeout: float | None,
     ) -> Call[None]:
         names = to_name(service, "service"), to_name(address, "address")
-        options = to_headers(metadata), not healthy, to_nanoseconds(ttl, "ttl"), to_nanoseconds(timeout)
-        arguments = *names, *options
+        options = to_headers(metadata), not healthy, to_nanoseconds(ttl, "ttl")
+        probing = to_name(probe, "probe"), to_nanoseconds(interval, "probe_interval")
+        arguments = *names, *options, *probing, to_nanoseconds(timeout)
         return Call(partial(_native.registry_register, self._node._native, *arguments), _nothing)
 
     def _deregister(self, service: str, address: str, timeout: float | None) -> Call[None]:

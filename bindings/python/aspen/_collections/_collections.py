@@ -222,10 +222,15 @@ class Registry(RegistryCalls):
         *,
         healthy: bool = True,
         ttl: float | None = None,
+        probe: str = "",
+        probe_interval: float | None = None,
         timeout: float | None = None,
     ) -> None:
-        """Adds or replaces an endpoint. It goes when this node closes, or `ttl` (10 s) after the node dies."""
-        run(self._register(service, address, metadata, healthy, ttl, timeout))
+        """Adds or replaces an endpoint. It goes when this node closes, or `ttl` (10 s) after the node dies.
+
+        With `probe` ("tcp", "http", or a URL), this node checks its health every `probe_interval` (5 s).
+        """
+        run(self._register(service, address, metadata, healthy, ttl, probe, probe_interval, timeout))
 
     def deregister(self, service: str, address: str, *, timeout: float | None = None) -> None:
         """Removes an endpoint. Errors: NotFound (this node did not register it)."""
