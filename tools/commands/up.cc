@@ -2,13 +2,19 @@
 //
 // With --dir it can be started again. Members know each other by address, so which ports the nodes had is
 // kept beside their data, in nodes.json; without it a restarted network would not find itself.
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 
+#include "tools/commands/plugin_command.h"
 #include "tools/commands/serve.h"
 #include "tools/support/bytes_text.h"
 #include "tools/support/log.h"
@@ -27,6 +33,7 @@ Examples:
   aspen up                              one node, temporary data
   aspen up --nodes 3                    three nodes, temporary data
   aspen up --nodes 3 --dir ./data       persistent; the same command restarts it
+  aspen up --ui                         also open the web console
   aspen up --restore-from ./monday      browse a backup, temporary data
   aspen up -o json | head -1            {"event":"ready","ticket":"...","nodes":[...]})";
 
@@ -37,6 +44,7 @@ struct UpArguments {
   size_t nodes = 0;  // 0: as many as there were, else 1
   std::string dir;
   std::string restore_from;
+  bool ui = false;
 };
 
 std::string node_dir(const std::string& dir, size_t index) {
@@ -189,7 +197,35 @@ void announce(const Up& up, const Common& common, bool kept) {
              up.ticket.substr(0, 12));
 }
 
+// Runs `aspen ui` on the network. Its URL goes to stderr, or with -o json to stdout as a second line.
+Result<pid_t> start_console(const std::string& ticket, bool json) {
+  const std::string variable = "ASPEN_TICKET=" + ticket;
+  std::vector<const char*> environment{variable.c_str()};
+  for (char** each = environ; *each != nullptr; ++each) {
+    if (!std::string_view(*each).starts_with("ASPEN_TICKET=")) environment.push_back(*each);
+  }
+  environment.push_back(nullptr);
+  const std::vector<const char*> argv{"aspen", "ui", json ? "--output=json" : "--open", nullptr};
+  sigset_t none;
+  sigemptyset(&none);
+  const pid_t parent = getpid();
+  const pid_t pid = fork();
+  if (pid < 0) return fail(ASPEN_IO, "cannot start the console: {}", std::strerror(errno));
+  if (pid > 0) return pid;
+  // Only async-signal-safe calls from here to exec.
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (getppid() != parent) _exit(1);
+  sigprocmask(SIG_SETMASK, &none, nullptr);
+  if (!json) dup2(STDERR_FILENO, STDOUT_FILENO);
+  execve("/proc/self/exe", const_cast<char**>(argv.data()), const_cast<char**>(environment.data()));
+  _exit(127);
+}
+
 Result<int> run_up(const Common& common, const UpArguments& arguments) {
+  if (arguments.ui && !plugin_commands().contains("ui")) {
+    return fail_hint(ASPEN_UNSUPPORTED, "--ui needs the plug-in console: " + missing_plugin("console"),
+                     "install a package of aspen, or run scripts/setup and `make build`");
+  }
   Signals signals;
   aspen_cq_t* queue = nullptr;
   if (const int32_t status = aspen_cq_new(&queue); status != ASPEN_OK)
@@ -220,8 +256,13 @@ Result<int> run_up(const Common& common, const UpArguments& arguments) {
   TOOLS_CHECK(up.open(addresses, std::max<size_t>(arguments.nodes, 1)));
   announce(up, common, !temporary);
   TOOLS_CHECK(flush_answer());  // nobody could use the network without its ticket
+  pid_t console = 0;
+  if (arguments.ui) {
+    TOOLS_TRY(console, start_console(up.ticket, common.format == Format::JSON));
+  }
   while (!signals.wait(nullptr, -1)) continue;
   log_event(ASPEN_LOG_INFO, "aspen: closing");
+  if (console != 0 && kill(console, SIGTERM) == 0) waitpid(console, nullptr, 0);
   close_nodes(up.nodes, signals);
   return kExitOk;
 }
@@ -240,6 +281,7 @@ void add_up(Program& program) {
   command->add_option("--dir", arguments->dir, "data directory (default: a temporary one)")
       ->option_text("DIR");
   command->add_option("--restore-from", arguments->restore_from, "restore this backup")->option_text("DIR");
+  command->add_flag("--ui", arguments->ui, "serve the web console, and open it in a browser");
   program.add_log(command);
   program.add_output(command);
 }
