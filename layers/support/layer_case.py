@@ -195,7 +195,7 @@ class Cluster:
         volume = os.statvfs(disk)
         with (disk / "other").open("wb") as file:
             os.posix_fallocate(file.fileno(), 0, volume.f_bavail * volume.f_frsize - 24 * MIB)
-        until(lambda: self.run("kv", "put", "disk-probe", "x").returncode != 0)
+        until(lambda: b"is full" in self.run("kv", "put", "disk-probe", "x", "--timeout", "1s").stderr)
 
         def free() -> None:
             (disk / "other").unlink()
