@@ -1,0 +1,7 @@
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(FUSE3 QUIET IMPORTED_TARGET fuse3>=3.12)
+if(NOT FUSE3_FOUND)
+  message(STATUS "layers/fuse is not built: it needs libfuse 3.12 or later")
+  return()
+endif()
+aspen_layer(PkgConfig::FUSE3)

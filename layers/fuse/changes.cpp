@@ -1,0 +1,80 @@
+#include "layers/fuse/changes.hpp"
+
+#include <algorithm>
+
+namespace layers::fuse {
+namespace {
+
+uint64_t end_of(const Changes::Extents::value_type& extent) {
+  return extent.first + extent.second.size();
+}
+
+}  // namespace
+
+void Changes::write(uint64_t offset, std::string_view data) {
+  movable_ = false;
+  insert(offset, data);
+}
+
+void Changes::append(uint64_t stored_size, std::string_view data) {
+  insert(size(stored_size), data);
+}
+
+// Overwrites the extents that exist, and fills the gaps between them.
+void Changes::insert(uint64_t offset, std::string_view data) {
+  while (!data.empty()) {
+    const auto next = extents_.upper_bound(offset);
+    const auto before = next == extents_.begin() ? extents_.end() : std::prev(next);
+    size_t count = next == extents_.end() ? data.size() : std::min<uint64_t>(data.size(), next->first - offset);
+    if (before == extents_.end() || end_of(*before) < offset) {
+      extents_.emplace(offset, data.substr(0, count));
+      bytes_ += count;
+    } else if (end_of(*before) == offset) {
+      before->second.append(data.substr(0, count));
+      bytes_ += count;
+    } else {
+      count = std::min<uint64_t>(count, end_of(*before) - offset);
+      data.copy(before->second.data() + (offset - before->first), count);
+    }
+    offset += count;
+    data.remove_prefix(count);
+  }
+}
+
+void Changes::truncate(uint64_t size) {
+  movable_ = false;
+  cut_ = std::min(cut_, size);
+  truncated_size_ = size;
+  while (!extents_.empty() && end_of(*extents_.rbegin()) > size) {
+    auto& [offset, data] = *extents_.rbegin();
+    const uint64_t kept = size - std::min(size, offset);
+    bytes_ -= data.size() - kept;
+    data.resize(kept);
+    if (kept == 0) extents_.erase(std::prev(extents_.end()));
+  }
+}
+
+void Changes::rebase(uint64_t stored_size) {
+  if (!movable_ || extents_.empty()) return;
+  auto appended = extents_.extract(extents_.begin());
+  appended.key() = stored_size;
+  extents_.insert(std::move(appended));
+}
+
+uint64_t Changes::size(uint64_t stored_size) const {
+  return std::max(cut_ == kNoCut ? stored_size : truncated_size_,
+                  extents_.empty() ? 0 : end_of(*extents_.rbegin()));
+}
+
+void Changes::overlay(uint64_t offset, std::span<char> bytes) const {
+  const uint64_t end = offset + bytes.size();
+  if (cut_ < end) std::ranges::fill(bytes.subspan(cut_ - std::min(cut_, offset)), '\0');
+  auto extent = extents_.upper_bound(offset);
+  if (extent != extents_.begin()) --extent;
+  for (; extent != extents_.end() && extent->first < end; ++extent) {
+    const uint64_t from = std::max(offset, extent->first), to = std::min(end, end_of(*extent));
+    if (from < to) extent->second.copy(bytes.data() + (from - offset), to - from, from - extent->first);
+  }
+}
+
+}  // namespace layers::fuse

@@ -1,0 +1,51 @@
+// The writes and truncations of a file that are not stored yet. They are kept apart from the stored bytes, so
+// they can be applied again to a version that another mount has stored meanwhile.
+//
+// Invariants: extents do not overlap, are not empty, and end at or before size().
+// Thread safety: none.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+
+namespace layers::fuse {
+
+class Changes {
+ public:
+  using Extents = std::map<uint64_t, std::string>;
+  static constexpr uint64_t kNoCut = UINT64_MAX;
+
+  void write(uint64_t offset, std::string_view data);
+  // A write at the end of the file. As long as there are only these, rebase() moves them.
+  void append(uint64_t stored_size, std::string_view data);
+  void truncate(uint64_t size);
+  // The stored file has a new size.
+  void rebase(uint64_t stored_size);
+  // A commit may or may not have stored the changes. Moving them now could store them twice.
+  void fix_offsets() { movable_ = false; }
+
+  bool empty() const { return extents_.empty() && cut_ == kNoCut; }
+  uint64_t size(uint64_t stored_size) const;
+  // Stored bytes from this offset on are discarded.
+  uint64_t cut() const { return cut_; }
+  // The memory in use.
+  uint64_t bytes() const { return bytes_ + kExtentOverheadBytes * extents_.size(); }
+  const Extents& extents() const { return extents_; }
+  // Turns the stored bytes at `offset` into the current ones.
+  void overlay(uint64_t offset, std::span<char> bytes) const;
+
+ private:
+  static constexpr uint64_t kExtentOverheadBytes = 96;
+
+  void insert(uint64_t offset, std::string_view data);
+
+  Extents extents_;
+  uint64_t bytes_ = 0;
+  uint64_t cut_ = kNoCut;
+  uint64_t truncated_size_ = 0;
+  bool movable_ = true;
+};
+
+}  // namespace layers::fuse

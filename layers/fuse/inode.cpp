@@ -1,0 +1,384 @@
+#include "layers/fuse/inode.hpp"
+
+#include <deque>
+
+namespace layers::fuse {
+namespace {
+
+// A written chunk takes three of the 256 pin operations of a batch, and a dropped one takes one.
+constexpr size_t kWrittenChunksMax = 48;
+constexpr size_t kDroppedChunksMax = 100;
+constexpr uint64_t kUnstoredFileBytesMax = 32 << 20;
+constexpr size_t kUploadsAtOnce = 4;
+constexpr uint64_t kChunksReadAhead = 3;
+constexpr size_t kSaltBytes = 16;
+constexpr aspen::Duration kUploadTtl = 1h;
+
+// A blob that has lost its pin is collected, or can no longer be read with a restricted ticket.
+bool is_unpinned(const aspen::Error& error) {
+  return error.code == aspen::Code::kNotFound || error.code == aspen::Code::kPermissionDenied;
+}
+
+void add_salt(std::string& data) {
+  std::random_device random;
+  for (size_t i = 0; i < kSaltBytes; i += 8) data += encode_number(uint64_t{random()} << 32 | random());
+}
+
+struct WrittenSpan {
+  uint64_t begin = kChunkBytes, end = 0, bytes = 0;
+};
+
+std::map<uint64_t, WrittenSpan> spans_by_chunk(const Changes& changes) {
+  std::map<uint64_t, WrittenSpan> spans;
+  for (const auto& [start, data] : changes.extents()) {
+    for (uint64_t at = start, end = start + data.size(); at < end;) {
+      const uint64_t inside = at % kChunkBytes, count = std::min(end - at, kChunkBytes - inside);
+      WrittenSpan& span = spans[at / kChunkBytes];
+      span = {std::min(span.begin, inside), inside + count, span.bytes + count};
+      at += count;
+    }
+  }
+  return spans;
+}
+
+}  // namespace
+
+void Inode::start_new(const Place& place, const Attributes& attributes, bool replace) {
+  new_place_ = place;
+  row_ = attributes;
+  replace_ = replace;
+  chunks_.emplace();
+}
+
+void Inode::load(bool with_chunks) {
+  const Layout& layout = volume_.layout;
+  const std::string key = layout.inode(id), time_key = layout.time(id);
+  const Clock::time_point began = Clock::now();
+  std::optional<Attributes> row;
+  uint64_t revision = 0;
+  int64_t entries_changed_ns = 0;
+  Chunks chunks;
+  volume_.store.scan({.start = key, .end = with_chunks ? prefix_end(key) : key + "/"}, [&](const aspen::Entry& entry) {
+    if (entry.key == key) {
+      row = Attributes::decode(entry), revision = entry.mod_revision;
+    } else if (entry.key == time_key) {
+      entries_changed_ns = static_cast<int64_t>(decode_number(entry));
+    } else {
+      chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
+    }
+  });
+  if (row && row->content_version != row_.content_version) {
+    if (!with_chunks && opens_ != 0) return load(true);
+    chunks_.reset();
+    changed_elsewhere_ = true;
+  }
+  read_at_ = began;
+  gone_ = !row && !new_place_;
+  if (!row) return;
+  new_place_.reset();  // a commit that timed out has been applied
+  row_ = std::move(*row), revision_ = revision, entries_changed_ns_ = entries_changed_ns;
+  changes_.rebase(row_.size);
+  if (with_chunks) chunks_ = std::move(chunks);
+}
+
+void Inode::refresh(bool with_chunks) {
+  if (new_place_) return;
+  if (!with_chunks || chunks_) load(false);
+  if (with_chunks && !chunks_) load(true);
+}
+
+void Inode::refresh_if_old() {
+  if (Clock::now() - read_at_ > 1s) refresh();
+}
+
+Attributes Inode::attributes() const {
+  Attributes now = row_;
+  now.size = changes_.size(row_.size);
+  if (written_ns_ != 0) now.mtime_ns = written_ns_;
+  now.ctime_ns = std::max(now.ctime_ns, written_ns_);
+  return now;
+}
+
+Stat Inode::stat() const {
+  const Attributes now = attributes();
+  Stat stat{};
+  stat.st_ino = id;
+  stat.st_mode = static_cast<mode_t>(now.mode);
+  stat.st_nlink = gone_ ? 0 : now.links;
+  stat.st_uid = static_cast<uid_t>(now.uid);
+  stat.st_gid = static_cast<gid_t>(now.gid);
+  stat.st_rdev = now.device;
+  stat.st_size = static_cast<off_t>(now.size);
+  stat.st_blksize = 128 << 10;
+  stat.st_blocks = (stat.st_size + 511) / 512;
+  stat.st_atim = to_timespec(now.atime_ns);
+  stat.st_mtim = to_timespec(entries_changed_ns_ != 0 ? entries_changed_ns_ : now.mtime_ns);
+  stat.st_ctim = to_timespec(std::max(now.ctime_ns, entries_changed_ns_));
+  return stat;
+}
+
+void Inode::account() {
+  volume_.unstored_bytes += changes_.bytes() - accounted_bytes_;
+  accounted_bytes_ = changes_.bytes();
+}
+
+void Inode::discard_changes() {
+  changes_ = {};
+  written_chunks_.clear();
+  written_ns_ = 0;
+  failed_ = false;
+  new_place_.reset();
+  account();
+}
+
+void Inode::close() {
+  if (opens_ != 0 && --opens_ != 0) return;
+  if (dirty()) changed_elsewhere_ = true, expire();  // the kernel's pages have the discarded bytes
+  discard_changes();
+  if (Clock::now() > keep_chunks_until) chunks_.reset();
+}
+
+void Inode::copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> bytes) {
+  if (offset < chunk.blob_bytes) {
+    const uint64_t count = std::min<uint64_t>(bytes.size(), chunk.blob_bytes - offset);
+    volume_.blobs.read(chunk, offset, count).view.copy(bytes.data(), count);
+    offset += count;
+    bytes = bytes.subspan(count);
+  }
+  if (!bytes.empty() && offset < chunk.size()) chunk.tail.copy(bytes.data(), bytes.size(), offset - chunk.blob_bytes);
+}
+
+Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
+  const uint64_t end = std::min(offset + size, changes_.size(row_.size));
+  if (offset >= end) return {};
+  std::string data;
+  for (auto each = chunks_->lower_bound(offset / kChunkBytes);
+       each != chunks_->end() && each->first * kChunkBytes < std::min(end, changes_.cut()); ++each) {
+    const uint64_t start = each->first * kChunkBytes, from = std::max(offset, start);
+    if (changes_.empty() && start <= offset && end <= start + each->second.blob_bytes)
+      return volume_.blobs.read(each->second, offset - start, end - offset);
+    data.resize(end - offset);
+    copy_chunk(each->second, from - start, std::span(data).subspan(from - offset));
+  }
+  data.resize(end - offset);
+  changes_.overlay(offset, data);
+  return Bytes::of(std::move(data));
+}
+
+Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
+  if (sequential) {
+    const uint64_t index = offset / kChunkBytes, last = index + std::min(kChunksReadAhead, offset >> 20);
+    for (auto each = chunks_->lower_bound(index); each != chunks_->end() && each->first <= last; ++each)
+      volume_.blobs.prefetch(each->second);
+  }
+  for (;;) {
+    try {
+      return read_chunks(offset, size);
+    } catch (const aspen::Error& error) {
+      if (!is_unpinned(error)) throw;
+      const uint64_t version = row_.content_version;
+      refresh();
+      if (gone_) throw Errno(ESTALE, "another mount has removed it");
+      if (row_.content_version == version) throw;
+    }
+  }
+}
+
+void Inode::write(std::optional<uint64_t> offset, std::string_view data) {
+  const uint64_t at = offset.value_or(changes_.size(row_.size));
+  if (at + data.size() > kFileBytesMax) throw Errno(EFBIG);
+  if (offset) {
+    changes_.write(at, data);
+  } else {
+    changes_.append(row_.size, data);
+  }
+  written_chunks_.insert({at / kChunkBytes, (at + data.size()) / kChunkBytes});
+  written_ns_ = now_ns();
+  failed_ = false;
+  account();
+}
+
+void Inode::truncate(uint64_t size) {
+  if (size > kFileBytesMax) throw Errno(EFBIG);
+  changes_.truncate(size);
+  written_ns_ = now_ns();
+  failed_ = false;
+  account();
+}
+
+bool Inode::full() const {
+  return changes_.bytes() >= kUnstoredFileBytesMax || written_chunks_.size() >= kWrittenChunksMax ||
+         (volume_.unstored_bytes >= kUnstoredBytesMax && !changes_.empty());
+}
+
+Chunk Inode::base_chunk(uint64_t index) const {
+  const auto found = chunks_->find(index);
+  if (found == chunks_->end()) return {};
+  return found->second.clipped(changes_.cut() - std::min(changes_.cut(), index * kChunkBytes));
+}
+
+// The chunks that the changes replace, with their blobs uploaded. An empty one is to be deleted.
+Inode::Chunks Inode::changed_chunks(Uploads& uploads) {
+  Chunks changed;
+  if (changes_.empty()) return changed;
+  for (auto each = chunks_->lower_bound(changes_.cut() / kChunkBytes); each != chunks_->end(); ++each)
+    changed[each->first] = base_chunk(each->first);
+
+  Store& store = volume_.store;
+  std::deque<std::pair<uint64_t, aspen::Op<aspen::BlobInfo>>> running;
+  const auto finish_upload = [&] {
+    const uint64_t index = running.front().first;
+    changed[index].digest = store.wait(running.front().second).digest;
+    uploads[index] = {base_chunk(index), changed[index]};
+    running.pop_front();
+  };
+  const uint64_t last_index = (changes_.size(row_.size) - 1) / kChunkBytes;
+  for (const auto& [index, span] : spans_by_chunk(changes_)) {
+    Chunk& chunk = changed[index] = base_chunk(index);
+    const uint64_t start = index * kChunkBytes, size = std::max(chunk.size(), span.end);
+    if (index == last_index && span.begin >= chunk.blob_bytes && size - chunk.blob_bytes <= kTailBytesMax) {
+      chunk.tail.resize(size - chunk.blob_bytes);
+      changes_.overlay(start + chunk.blob_bytes, chunk.tail);
+    } else if (const auto done = uploads.find(index); done != uploads.end() && done->second.first == chunk) {
+      chunk = done->second.second;
+    } else {
+      std::string data;
+      data.reserve(size + kSaltBytes);
+      data.resize(size);
+      if (span.bytes < size) copy_chunk(chunk, 0, data);
+      changes_.overlay(start, data);
+      add_salt(data);
+      chunk = {.blob_bytes = size};
+      if (running.size() == kUploadsAtOnce) finish_upload();
+      running.emplace_back(index, store.node.blob_put(data, {.timeout = store.options().timeout,
+                                                             .pin = volume_.layout.upload_pin(),
+                                                             .ttl = kUploadTtl}));
+    }
+  }
+  while (!running.empty()) finish_upload();
+  return changed;
+}
+
+// The first attempt assumes that the name is free, which saves a read. False after a conflict.
+bool Inode::claim_name(Update& update, bool first) {
+  if (first) {
+    update.batch.check(volume_.layout.entry(*new_place_), aspen::If::absent());
+  } else if (const std::optional<Link> taken = update.link(*new_place_)) {
+    if (!replace_) throw Errno(EEXIST);
+    const std::optional<Attributes> other = update.inode(taken->id);
+    if (!other || taken->id == id) return false;
+    if (!S_ISREG(other->mode) || (other->uid != row_.uid && row_.uid != 0))
+      throw Errno(EEXIST, "another mount has created this name meanwhile, for another user or as another type");
+    update.drop_link(taken->id, *other, 0);
+  }
+  update.set_entry(*new_place_, Link{id, row_.mode & S_IFMT});
+  if (row_.directory()) update.add_links(new_place_->directory, 1);
+  return true;
+}
+
+bool Inode::store(Update& update, Attributes next, Chunks changed) {
+  const Layout& layout = volume_.layout;
+  update.batch.check(layout.inode(id), new_place_ ? aspen::If::absent() : aspen::If::revision(revision_));
+  for (const auto& [index, chunk] : changed) {
+    const auto before = chunks_->find(index);
+    const std::string old_digest = before == chunks_->end() ? "" : before->second.digest;
+    if (chunk.digest != old_digest) {
+      if (!chunk.digest.empty()) update.batch.pin(chunk.digest, layout.data_pin()).unpin(chunk.digest, layout.upload_pin());
+      if (!old_digest.empty()) update.batch.unpin(old_digest, layout.data_pin());
+    }
+    if (chunk.size() == 0) {
+      update.batch.erase(layout.chunk(id, index));
+    } else {
+      update.batch.put(layout.chunk(id, index), chunk.encode());
+    }
+    if (index != 0 || chunk.blob_bytes != 0) next.large = 1;
+  }
+  if (!changes_.empty()) ++next.content_version;
+  update.put(id, next);
+  const uint64_t revision = update.commit();
+  if (revision == 0) return false;
+  if (new_place_) read_at_ = Clock::now();
+  row_ = std::move(next), revision_ = revision;
+  for (auto& [index, chunk] : changed) {
+    if (chunk.size() == 0) {
+      chunks_->erase(index);
+    } else {
+      (*chunks_)[index] = std::move(chunk);
+    }
+  }
+  return true;
+}
+
+// A truncation that drops more chunks than fit a batch shortens the file in steps. False after a conflict.
+bool Inode::shorten() {
+  while (changes_.cut() != Changes::kNoCut) {
+    Chunks dropped;
+    for (auto each = chunks_->rbegin();
+         each != chunks_->rend() && each->first * kChunkBytes >= changes_.cut() && dropped.size() < kDroppedChunksMax; ++each)
+      dropped[each->first] = {};
+    if (dropped.size() < kDroppedChunksMax) break;
+    Attributes next = row_;
+    next.size = dropped.begin()->first * kChunkBytes;
+    Update update(volume_.store, volume_.layout);
+    if (!store(update, std::move(next), std::move(dropped))) return false;
+  }
+  return true;
+}
+
+bool Inode::attempt(const Edit& edit, Uploads& uploads, bool first) {
+  if (gone_) throw Errno(ESTALE, dirty() ? "it was removed while it was open" : "");
+  if (!shorten()) return false;
+  Attributes next = attributes();
+  if (next.size > kFileBytesMax) throw Errno(EFBIG);
+  // The time of a directory's entries is in another row, which a new modification time must replace.
+  if (entries_changed_ns_ != 0) next.mtime_ns = entries_changed_ns_;
+  const int64_t mtime_ns = next.mtime_ns;
+  if (edit) edit(next);
+  Chunks changed = changed_chunks(uploads);
+  Update update(volume_.store, volume_.layout);
+  if (new_place_ && !claim_name(update, first)) return false;
+  const bool new_time = next.directory() && next.mtime_ns != mtime_ns;
+  if (new_time) update.batch.erase(volume_.layout.time(id));
+  try {
+    if (!store(update, std::move(next), std::move(changed))) return false;
+  } catch (const aspen::Error& error) {
+    if (error.applied == aspen::Applied::kMaybe) changes_.fix_offsets();
+    throw;
+  }
+  if (new_time) entries_changed_ns_ = 0;
+  discard_changes();
+  return true;
+}
+
+void Inode::commit(const Edit& edit) {
+  Uploads uploads;
+  bool first = true;
+  failed_ = true;
+  volume_.store.retry([&] {
+    const uint64_t size = row_.size, version = row_.content_version;
+    if (!first) load(false);
+    if (row_.size != size) uploads.clear();  // appends have moved
+    try {
+      return attempt(edit, uploads, std::exchange(first, false));
+    } catch (const aspen::Error& error) {
+      // An upload was swept, or another mount has replaced a chunk that was to be rewritten.
+      if (!is_unpinned(error)) throw;
+      const bool swept = error.code == aspen::Code::kNotFound && !uploads.empty();
+      uploads.clear();
+      load(false);
+      if (!swept && !gone_ && row_.content_version == version) throw;
+      return false;
+    }
+  });
+}
+
+void Inode::edit(const Edit& edit) {
+  if (!new_place_) return commit(edit);
+  row_ = attributes();
+  edit(row_);
+  row_.size = 0;
+  written_ns_ = 0;
+  failed_ = false;
+}
+
+}  // namespace layers::fuse

@@ -1,0 +1,115 @@
+#include "layers/fuse/rows.hpp"
+
+#include <charconv>
+
+namespace layers::fuse {
+namespace {
+
+constexpr size_t kDigits = 16;
+constexpr size_t kDigestBytes = 64;
+
+class RowReader {
+ public:
+  explicit RowReader(const aspen::Entry& row) : key_(row.key), rest_(row.value) {}
+
+  void require(bool valid) const {
+    if (!valid) throw Errno(EIO, "the key `" + key_ + "` does not hold a row of a volume");
+  }
+  std::string_view take(size_t count) {
+    require(rest_.size() >= count);
+    return std::exchange(rest_, rest_.substr(count)).substr(0, count);
+  }
+  uint64_t number() {
+    const std::string_view bytes = take(8);
+    uint64_t value = 0;
+    for (size_t i = 0; i < 8; ++i) value |= uint64_t{static_cast<unsigned char>(bytes[i])} << (8 * i);
+    return value;
+  }
+  std::string_view rest() const { return rest_; }
+
+ private:
+  const std::string& key_;
+  std::string_view rest_;
+};
+
+}  // namespace
+
+std::string encode_number(uint64_t number) {
+  std::string bytes(8, '\0');
+  for (size_t i = 0; i < 8; ++i) bytes[i] = static_cast<char>(number >> (8 * i));
+  return bytes;
+}
+
+uint64_t decode_number(const aspen::Entry& row) {
+  return RowReader(row).number();
+}
+
+std::string Attributes::encode() const {
+  std::string bytes;
+  for (const uint64_t field : {mode, uid, gid, links, size, device, parent, content_version, large})
+    bytes += encode_number(field);
+  for (const int64_t time : {atime_ns, mtime_ns, ctime_ns}) bytes += encode_number(time);
+  return bytes + target;
+}
+
+Attributes Attributes::decode(const aspen::Entry& row) {
+  RowReader reader(row);
+  Attributes a;
+  for (uint64_t* field : {&a.mode, &a.uid, &a.gid, &a.links, &a.size, &a.device, &a.parent, &a.content_version, &a.large})
+    *field = reader.number();
+  for (int64_t* time : {&a.atime_ns, &a.mtime_ns, &a.ctime_ns}) *time = static_cast<int64_t>(reader.number());
+  a.target = reader.rest();
+  reader.require(a.size <= kFileBytesMax && a.mode <= (S_IFMT | ALLPERMS));
+  return a;
+}
+
+Chunk Chunk::clipped(uint64_t size_max) const {
+  if (size_max == 0) return {};
+  if (size_max <= blob_bytes) return {digest, size_max};
+  return {digest, blob_bytes, tail.substr(0, size_max - blob_bytes)};
+}
+
+std::string Chunk::encode() const {
+  return encode_number(blob_bytes) + digest + tail;
+}
+
+Chunk Chunk::decode(const aspen::Entry& row) {
+  RowReader reader(row);
+  Chunk chunk;
+  chunk.blob_bytes = reader.number();
+  if (chunk.blob_bytes != 0) chunk.digest = reader.take(kDigestBytes);
+  chunk.tail = reader.rest();
+  reader.require(chunk.blob_bytes <= kChunkBytes && chunk.size() <= kChunkBytes);
+  return chunk;
+}
+
+std::string Link::encode() const {
+  return encode_number(id) + encode_number(type);
+}
+
+Link Link::decode(const aspen::Entry& row) {
+  RowReader reader(row);
+  const Link link{reader.number(), reader.number()};
+  reader.require(link.id > kRoot);
+  return link;
+}
+
+bool Layout::is_chunk(std::string_view key) const {
+  key.remove_prefix(std::min(key.size(), home_.size() + kDigits));
+  return key.starts_with("/i/") && key.size() == 3 + kDigits + 1 + kDigits;
+}
+
+std::string Layout::digits(uint64_t number) {
+  std::string text(kDigits, '0');
+  for (size_t i = kDigits; number != 0; number >>= 4) text[--i] = "0123456789abcdef"[number & 15];
+  return text;
+}
+
+uint64_t Layout::last_number(std::string_view key) {
+  key.remove_prefix(key.size() - std::min(key.size(), kDigits));
+  uint64_t number = 0;
+  std::from_chars(key.begin(), key.end(), number, 16);
+  return number;
+}
+
+}  // namespace layers::fuse

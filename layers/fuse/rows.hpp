@@ -1,0 +1,94 @@
+// The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian, in
+// values. The key PREFIX/NAME/volume holds a random id, and all other rows are under PREFIX/NAME/ID/:
+//
+//   n               the next free inode number
+//   i/INODE         Attributes
+//   i/INODE.t       when a directory's entries last changed. It is written without a comparison, so that
+//                   creates in one directory do not conflict.
+//   i/INODE/INDEX   a Chunk. Bytes of the file that no chunk has are zeros.
+//   e/INODE/NAME    a Link
+//   o/INODE         an orphan: an inode without links, whose rows are still to be deleted
+//   h/INODE         under the lease of the mount that has this orphan open
+//
+// Invariant: a blob has the volume's data pin exactly while a chunk row names it, because both change in one
+// batch. Each blob ends in random bytes, so no two rows name the same one.
+#pragma once
+
+#include "layers/fuse/file_system.hpp"
+
+namespace layers::fuse {
+
+inline constexpr uint64_t kChunkBytes = 4 << 20;
+inline constexpr uint64_t kTailBytesMax = 64 << 10;
+inline constexpr uint64_t kFileBytesMax = uint64_t{1} << 40;
+
+struct Attributes {
+  uint64_t mode{}, uid{}, gid{}, links{}, size{}, device{};
+  InodeId parent{};            // of a directory
+  uint64_t content_version{};  // rises with each change of the size or the chunks
+  uint64_t large{};            // 1 once it has had a blob, or a second chunk
+  int64_t atime_ns{}, mtime_ns{}, ctime_ns{};
+  std::string target{};  // of a symbolic link
+
+  bool directory() const { return S_ISDIR(mode); }
+  std::string encode() const;
+  static Attributes decode(const aspen::Entry& row);
+};
+
+// The start of a blob, followed by a tail that is in the row. A small file has only a tail, and small appends
+// and truncations need no new blob.
+struct Chunk {
+  std::string digest{};
+  uint64_t blob_bytes{};
+  std::string tail{};
+
+  bool operator==(const Chunk&) const = default;
+  uint64_t size() const { return blob_bytes + tail.size(); }
+  Chunk clipped(uint64_t size_max) const;
+  std::string encode() const;
+  static Chunk decode(const aspen::Entry& row);
+};
+
+struct Link {
+  InodeId id{};
+  uint64_t type{};
+
+  std::string encode() const;
+  static Link decode(const aspen::Entry& row);
+};
+
+std::string encode_number(uint64_t number);
+uint64_t decode_number(const aspen::Entry& row);
+
+class Layout {
+ public:
+  // `home` is PREFIX/NAME/.
+  Layout(std::string home, std::string id) : home_(std::move(home)), id_(std::move(id)), root_(home_ + id_ + "/") {}
+
+  const std::string& home() const { return home_; }
+  const std::string& id() const { return id_; }
+  const std::string& root() const { return root_; }
+  std::string volume() const { return home_ + "volume"; }
+  std::string counter() const { return root_ + "n"; }
+  std::string inodes() const { return root_ + "i/"; }
+  std::string orphans() const { return root_ + "o/"; }
+  std::string inode(InodeId id) const { return inodes() + digits(id); }
+  std::string time(InodeId id) const { return inode(id) + ".t"; }
+  std::string chunk(InodeId id, uint64_t index) const { return inode(id) + "/" + digits(index); }
+  std::string entry(const Place& place) const { return root_ + "e/" + digits(place.directory) + "/" + place.name; }
+  std::string orphan(InodeId id) const { return orphans() + digits(id); }
+  std::string hold(InodeId id) const { return root_ + "h/" + digits(id); }
+  std::string data_pin() const { return home_ + "data"; }
+  std::string upload_pin() const { return home_ + "upload"; }
+
+  // Also for the rows of an earlier volume of this name.
+  bool is_chunk(std::string_view key) const;
+  static std::string digits(uint64_t number);
+  // The number at the end of a key.
+  static uint64_t last_number(std::string_view key);
+
+ private:
+  std::string home_, id_, root_;
+};
+
+}  // namespace layers::fuse

@@ -1,0 +1,100 @@
+#include "layers/fuse/store.hpp"
+
+#include <cstdio>
+
+#include "layers/support/text.hpp"
+
+namespace layers::fuse {
+namespace {
+
+int error_number(const aspen::Error& error) {
+  switch (error.code) {
+    case aspen::Code::kPermissionDenied:
+    case aspen::Code::kNotAMember:
+    case aspen::Code::kGrantExpired:
+      return EACCES;
+    case aspen::Code::kQuotaExceeded:
+      return std::string_view(error.what()).find("quota of") == std::string_view::npos ? ENOSPC : EDQUOT;
+    default:
+      return EIO;
+  }
+}
+
+}  // namespace
+
+void warn(const std::string& text) {
+  static std::mutex mutex;
+  static Clock::time_point second;
+  static int lines = 0;
+  const std::lock_guard lock(mutex);
+  if (Clock::now() - second > 1s) second = Clock::now(), lines = 0;
+  if (++lines <= 10) std::fprintf(stderr, "aspen mount: %s\n", safe_message(text).c_str());
+}
+
+int report_failure(const std::function<std::string()>& subject) {
+  const auto logged = [&](const std::exception& error, int number) {
+    if (*error.what() != '\0') warn(subject() + ": " + error.what());
+    return number;
+  };
+  try {
+    throw;
+  } catch (const Errno& error) {
+    return logged(error, error.number);
+  } catch (const aspen::Error& error) {
+    return logged(error, error_number(error));
+  } catch (const std::exception& error) {
+    return logged(error, EIO);
+  }
+}
+
+std::string prefix_end(std::string prefix) {
+  while (prefix.ends_with('\xff')) prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
+  return prefix;
+}
+
+aspen::KvOptions Store::options() const {
+  if (Clock::now() < unreachable_until_.load())
+    throw Errno(EIO, "the cluster did not answer the previous call; see `aspen health`");
+  return {.timeout = timeout};
+}
+
+void Store::note(const aspen::Error& error) {
+  if (error.code == aspen::Code::kDeadlineExceeded || error.code == aspen::Code::kUnavailable)
+    unreachable_until_ = Clock::now() + 1s;
+}
+
+aspen::Page Store::range(aspen::RangeOptions range) {
+  range.timeout = options().timeout;
+  return wait(node.kv_range(range));
+}
+
+void Store::scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit) {
+  for (bool more = true; more;) {
+    aspen::Page page = this->range(range);
+    for (aspen::Entry& entry : page.entries) visit(entry);
+    if (range.revision == 0) range.revision = page.revision;
+    range.continuation = page.continuation;
+    more = page.more;
+  }
+}
+
+bool Store::any(const std::string& prefix) {
+  aspen::RangeOptions first{.prefix = prefix, .limit = 1, .keys_only = true};
+  for (;;) {
+    const aspen::Page page = range(first);
+    if (!page.entries.empty() || !page.more) return !page.entries.empty();
+    first.continuation = page.continuation;
+  }
+}
+
+void Store::retry(const std::function<bool()>& attempt) const {
+  if (attempt()) return;
+  const Clock::time_point deadline = Clock::now() + timeout;
+  for (unsigned pause_max_us = 500; !attempt(); pause_max_us = std::min(2 * pause_max_us, 20'000U)) {
+    if (Clock::now() > deadline) throw Errno(EIO, "other writers kept changing it until the timeout");
+    std::this_thread::sleep_for(std::chrono::microseconds(std::random_device()() % pause_max_us));
+  }
+}
+
+}  // namespace layers::fuse

@@ -1,0 +1,66 @@
+// The cluster as a file system needs it: every call has one timeout, and after a call has timed out the next
+// ones fail at once for a second. Otherwise requests that queue behind a lock would each wait in turn.
+//
+// Thread safety: full.
+#pragma once
+
+#include <aspen/node.hpp>
+#include <atomic>
+
+namespace layers::fuse {
+
+using Clock = std::chrono::steady_clock;
+using namespace std::chrono_literals;
+
+// An error for the calling program. One with a message is also logged.
+struct Errno : std::runtime_error {
+  explicit Errno(int error, const std::string& message = {}) : std::runtime_error(message), number(error) {}
+  int number;
+};
+
+// Logs the exception being handled, unless it is an Errno without a message, and returns its error number.
+int report_failure(const std::function<std::string()>& subject);
+// One line on standard error; at most ten a second.
+void warn(const std::string& text);
+
+// The first key after all that start with `prefix`; empty if there is none.
+std::string prefix_end(std::string prefix);
+
+class Store {
+ public:
+  Store(aspen::Node cluster, aspen::Duration limit) : node(std::move(cluster)), timeout(limit) {}
+
+  // The options of a call that starts now. Throws while the cluster counts as unreachable.
+  aspen::KvOptions options() const;
+  template <class T>
+  T wait(const aspen::Op<T>& op) {
+    try {
+      return op.get();
+    } catch (const aspen::Error& error) {
+      note(error);
+      throw;
+    }
+  }
+
+  aspen::Op<std::optional<aspen::Entry>> start_get(std::string_view key) const {
+    return node.kv_get(key, options());
+  }
+  std::optional<aspen::Entry> get(std::string_view key) { return wait(start_get(key)); }
+  aspen::Page range(aspen::RangeOptions range);
+  // All pages, at one revision.
+  void scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit);
+  bool any(const std::string& prefix);
+  aspen::Outcome apply(const aspen::Batch& batch) { return wait(node.kv_apply(batch, options())); }
+  // Repeats `attempt` with random pauses until it returns true, for at most the timeout.
+  void retry(const std::function<bool()>& attempt) const;
+
+  const aspen::Node node;
+  const aspen::Duration timeout;
+
+ private:
+  void note(const aspen::Error& error);
+
+  std::atomic<Clock::time_point> unreachable_until_{};
+};
+
+}  // namespace layers::fuse

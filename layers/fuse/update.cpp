@@ -1,0 +1,81 @@
+#include "layers/fuse/update.hpp"
+
+namespace layers::fuse {
+
+Update::Update(Store& store, const Layout& layout, bool frugal) : store_(store), layout_(layout), frugal_(frugal) {
+  batch.check(layout.volume(), aspen::If::value(layout.id()));
+}
+
+std::optional<aspen::Entry> Update::read(const std::string& key) {
+  std::optional<aspen::Entry> row = store_.get(key);
+  batch.check(key, row ? aspen::If::revision(row->mod_revision) : aspen::If::absent());
+  return row;
+}
+
+std::optional<Link> Update::link(const Place& place) {
+  const std::optional<aspen::Entry> row = read(layout_.entry(place));
+  return row ? std::optional(Link::decode(*row)) : std::nullopt;
+}
+
+std::optional<Attributes> Update::inode(InodeId id) {
+  const std::optional<aspen::Entry> row = read(layout_.inode(id));
+  return row ? std::optional(Attributes::decode(*row)) : std::nullopt;
+}
+
+void Update::set_entry(const Place& place, const std::optional<Link>& link) {
+  if (link) {
+    batch.put(layout_.entry(place), link->encode());
+  } else {
+    batch.erase(layout_.entry(place));
+  }
+  if (std::ranges::count(directories_, place.directory) != 0) return;
+  directories_.push_back(place.directory);
+  batch.check(layout_.inode(place.directory), aspen::If::present());
+  if (!frugal_) batch.put(layout_.time(place.directory), encode_number(time_ns));
+}
+
+void Update::add_links(InodeId directory, int count) {
+  // A count that stays too high only makes `find` look for a subdirectory that is not there.
+  if (count == 0 || frugal_) return;
+  std::optional<Attributes> attributes = inode(directory);
+  if (!attributes) throw Errno(ENOENT);
+  attributes->links += count;
+  put(directory, *attributes);
+}
+
+void Update::require_empty(InodeId directory) {
+  const std::string entries = layout_.entry({directory, ""});
+  if (store_.any(entries)) throw Errno(ENOTEMPTY);
+  batch.compare({.key = entries, .end = prefix_end(entries), .target = aspen::Comparison::Target::kExists});
+}
+
+bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
+  attributes.links = attributes.directory() ? 0 : attributes.links - 1;
+  attributes.ctime_ns = time_ns;
+  const std::string key = layout_.inode(id);
+  if (attributes.links != 0) {
+    put(id, attributes);
+  } else if (lease != 0) {
+    put(id, attributes);
+    batch.put(layout_.orphan(id), "").put(layout_.hold(id), "", lease);
+  } else if (attributes.large == 0) {
+    batch.erase(key).erase(attributes.directory() ? layout_.time(id) : layout_.chunk(id, 0));
+  } else {
+    batch.erase(key);
+    if (!frugal_) batch.put(layout_.orphan(id), "");
+    return true;
+  }
+  return false;
+}
+
+uint64_t Update::commit() {
+  const aspen::Outcome outcome = store_.apply(batch);
+  if (outcome.succeeded) return outcome.revision;
+  if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted");
+  for (const InodeId directory : directories_) {
+    if (!store_.get(layout_.inode(directory))) throw Errno(ENOENT);
+  }
+  return 0;
+}
+
+}  // namespace layers::fuse

@@ -1,0 +1,41 @@
+// One attempt at an atomic change of a volume. It commits only if the volume still exists and the rows that it
+// read are unchanged.
+#pragma once
+
+#include "layers/fuse/rows.hpp"
+
+namespace layers::fuse {
+
+class Update {
+ public:
+  // A `frugal` update leaves out every put that it can, so that a full disk or quota accepts a removal.
+  Update(Store& store, const Layout& layout, bool frugal = false);
+
+  std::optional<aspen::Entry> read(const std::string& key);
+  std::optional<Link> link(const Place& place);
+  std::optional<Attributes> inode(InodeId id);
+  void put(InodeId id, const Attributes& attributes) { batch.put(layout_.inode(id), attributes.encode()); }
+
+  // Adds or replaces an entry; without a link, removes it. The directory must exist.
+  void set_entry(const Place& place, const std::optional<Link>& link);
+  // Counts a subdirectory in or out of a directory's links.
+  void add_links(InodeId directory, int count);
+  void require_empty(InodeId directory);
+  // Takes a link from an inode. If that was its last, the inode is deleted, or kept under `lease` unless that
+  // is 0. Returns true if it leaves chunks that purge_orphan must delete.
+  bool drop_link(InodeId id, Attributes attributes, uint64_t lease);
+
+  // The revision, or 0 after a conflict.
+  uint64_t commit();
+
+  aspen::Batch batch;
+  const int64_t time_ns = now_ns();
+
+ private:
+  Store& store_;
+  const Layout& layout_;
+  const bool frugal_;
+  std::vector<InodeId> directories_;  // whose entries change
+};
+
+}  // namespace layers::fuse

@@ -1,0 +1,151 @@
+#include "layers/fuse/volumes.hpp"
+
+#include <unistd.h>
+
+#include <set>
+
+namespace layers::fuse {
+namespace {
+
+constexpr size_t kVolumeNameBytesMax = 64;
+constexpr size_t kPurgedRowsMax = 250;  // a batch has at most 256 unpins
+
+// Deletes a range of rows with their pins, for as long as `layout` describes the volume that has this name, or
+// none has it. Returns whether there were any.
+bool purge_range(Store& store, const Layout& layout, const std::string& start, const std::string& end) {
+  aspen::RangeOptions range{.start = start, .end = end, .limit = kPurgedRowsMax};
+  for (bool found = false;;) {
+    const aspen::Page page = store.range(range);
+    range.continuation = page.entries.empty() ? page.continuation : "";
+    if (page.entries.empty() && !page.more) return found;
+    if (page.entries.empty()) continue;
+    aspen::Batch batch;
+    batch.check(layout.volume(), layout.id().empty() ? aspen::If::absent() : aspen::If::value(layout.id()));
+    for (const aspen::Entry& row : page.entries) {
+      batch.check(row.key, aspen::If::revision(row.mod_revision)).erase(row.key);
+      if (!layout.is_chunk(row.key)) continue;
+      try {
+        if (const Chunk chunk = Chunk::decode(row); chunk.blob_bytes != 0) batch.unpin(chunk.digest, layout.data_pin());
+      } catch (const Errno& damaged) {
+        warn(damaged.what());
+      }
+    }
+    const aspen::Outcome outcome = store.apply(batch);
+    if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted or created meanwhile");
+    if (outcome.succeeded) range.start = page.entries.back().key;
+    found = true;
+  }
+}
+
+// The blobs that have one of the volume's pins, with that pin.
+std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const Layout& layout) {
+  std::set<std::pair<std::string, std::string>> pins;
+  for (std::string after;;) {
+    const std::vector<aspen::BlobInfo> page = store.wait(store.node.blob_list(after, {store.timeout}));
+    if (page.empty()) return pins;
+    for (const aspen::BlobInfo& blob : page) {
+      for (const std::string& pin : blob.pins) {
+        if (pin == layout.data_pin() || pin == layout.upload_pin()) pins.emplace(blob.digest, pin);
+      }
+    }
+    after = page.back().digest;
+  }
+}
+
+}  // namespace
+
+std::string volume_home(const std::string& prefix, const std::string& name) {
+  const auto allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; };
+  if (name.empty() || name.size() > kVolumeNameBytesMax || name[0] == '.' || !std::ranges::all_of(name, allowed)) {
+    throw aspen::Error(aspen::Code::kInvalidArgument,
+                       "a volume's name has 1 to 64 letters, digits, `-`, `_` and `.`, and does not start with `.`");
+  }
+  return prefix + name + "/";
+}
+
+std::optional<Layout> find_volume(Store& store, const std::string& home) {
+  const std::optional<aspen::Entry> row = store.get(Layout(home, "").volume());
+  return row ? std::optional(Layout(home, row->value)) : std::nullopt;
+}
+
+Layout create_volume(Store& store, const std::string& home) {
+  std::random_device random;
+  const Layout layout(home, Layout::digits(uint64_t{random()} << 32 | random()));
+  Attributes root{.mode = S_IFDIR | 0755, .uid = geteuid(), .gid = getegid(), .links = 2, .parent = kRoot};
+  root.atime_ns = root.mtime_ns = root.ctime_ns = now_ns();
+  aspen::Batch batch;
+  batch.check(layout.volume(), aspen::If::absent()).put(layout.volume(), layout.id());
+  batch.put(layout.inode(kRoot), root.encode()).put(layout.counter(), encode_number(kRoot + 1));
+  const aspen::Outcome outcome = store.apply(batch);
+  return outcome.succeeded ? layout : Layout(home, outcome.entries.at(0).value);
+}
+
+aspen::Strings list_volumes(Store& store, const std::string& prefix) {
+  aspen::Strings names;
+  aspen::RangeOptions range{.start = prefix, .end = prefix_end(prefix), .limit = 1, .keys_only = true};
+  for (bool more = true; more;) {
+    const aspen::Page page = store.range(range);
+    more = page.more;
+    range.continuation = page.continuation;
+    if (page.entries.empty()) continue;
+    const std::string& key = page.entries[0].key;
+    const size_t slash = key.find('/', prefix.size());
+    if (slash == std::string::npos) continue;
+    const std::string home = key.substr(0, slash + 1);
+    if (find_volume(store, home)) names.push_back(key.substr(prefix.size(), slash - prefix.size()));
+    range.start = prefix_end(home);
+    range.continuation.clear();
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
+bool delete_volume(Store& store, const std::string& home) {
+  const Layout none(home, "");
+  const bool existed = store.wait(store.node.kv_delete(none.volume(), store.options())).existed;
+  // Ids are hex digits, so this range leaves out the row of a volume that is created meanwhile.
+  return purge_range(store, none, home, none.volume()) || existed;
+}
+
+void purge_orphan(Store& store, const Layout& layout, InodeId id) {
+  purge_range(store, layout, layout.inode(id), prefix_end(layout.inode(id)));
+  store.apply(aspen::Batch().erase(layout.orphan(id)).erase(layout.hold(id)));
+}
+
+uint64_t sweep_orphans(Store& store, const Layout& layout) {
+  std::vector<InodeId> orphans;
+  store.scan({.prefix = layout.orphans()},
+             [&](const aspen::Entry& row) { orphans.push_back(Layout::last_number(row.key)); });
+  std::erase_if(orphans, [&](InodeId id) { return store.get(layout.hold(id)).has_value(); });
+  for (const InodeId id : orphans) purge_orphan(store, layout, id);
+  return orphans.size();
+}
+
+Swept sweep_volume(Store& store, const Layout& layout) {
+  Swept swept{.files = sweep_orphans(store, layout)};
+  // What an interrupted deletion has left of an earlier volume of this name.
+  purge_range(store, layout, layout.home(), layout.root());
+  purge_range(store, layout, prefix_end(layout.root()), layout.volume());
+
+  // Pins are read first. One whose row is missing afterwards can never get a row again. A mount that loses the
+  // pin of an upload uploads again.
+  std::set<std::pair<std::string, std::string>> leaked = volume_pins(store, layout);
+  std::set<InodeId> without_inode;
+  std::string inode_key = "none";
+  store.scan({.prefix = layout.inodes()}, [&](const aspen::Entry& row) {
+    const std::string owner = row.key.substr(0, layout.inode(kRoot).size());
+    if (row.key == owner) inode_key = owner;
+    if (owner != inode_key) without_inode.insert(Layout::last_number(owner));
+    if (layout.is_chunk(row.key)) leaked.erase({Chunk::decode(row).digest, layout.data_pin()});
+  });
+  for (const InodeId id : without_inode) purge_orphan(store, layout, id);
+  swept.files += without_inode.size();
+  for (const auto& [digest, pin] : leaked) {
+    if (!store.apply(aspen::Batch().check(layout.volume(), aspen::If::value(layout.id())).unpin(digest, pin)).succeeded)
+      throw Errno(ESTALE, "the volume was deleted meanwhile");
+    ++swept.blobs;
+  }
+  return swept;
+}
+
+}  // namespace layers::fuse
