@@ -1,0 +1,6 @@
+pkg_check_modules(ci_libraries IMPORTED_TARGET libmicrohttpd)
+if(NOT ci_libraries_FOUND)
+  message(STATUS "The layer ci needs libmicrohttpd-dev, and is left out")
+  return()
+endif()
+aspen_layer(PkgConfig::ci_libraries)

@@ -1,0 +1,220 @@
+// One attempt of a step. Its claim is a key under a lease: every write compares it, and the attempt stops when
+// it disappears. That covers a cancelled run, a dead runner and a partition alike.
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <set>
+
+#include "layers/ci/executor.hpp"
+#include "layers/ci/forge.hpp"
+#include "layers/ci/runner.hpp"
+
+namespace ci {
+namespace {
+
+// A transaction holds 256 pins.
+constexpr size_t kStepArtifactsMax = 250;
+constexpr size_t kRunArtifactsMax = 4000;
+constexpr size_t kSecretBytesMax = 64 << 10;
+constexpr size_t kStepErrorBytesMax = 1024;
+
+class Attempt {
+ public:
+  Attempt(const Ledger& ledger, Run run, const string& step, uint64_t lease, const RunnerOptions& options,
+          std::stop_token runner_stop)
+      : ledger_(ledger),
+        options_(options),
+        lease_(lease),
+        runner_stop_(std::move(runner_stop)),
+        run_(std::move(run)),
+        state_(run_.step(step)),
+        log_(ledger, run_.run, state_, lease) {}
+
+  // `kept` renews the lease.
+  void run(const aspen::Op<>& kept) {
+    Ending ending = Ending::kPassed;
+    string cause;
+    try {
+      const Step step = patient([&] { return read_step(); });
+      const std::jthread guard([&](const std::stop_token& done) { supervise(kept, step.timeout, done); });
+      execute(step);
+    } catch (const std::exception& error) {
+      ending = runner_stop_.stop_requested() ? Ending::kHandedBack : kept.done() ? Ending::kLost : Ending::kFailed;
+      cause = ending == Ending::kHandedBack ? "its runner was stopped"
+              : ending == Ending::kLost     ? "its runner lost the cluster"
+              : timed_out_                  ? "it exceeded its timeout"
+                                            : log_.masked(error.what()).substr(0, kStepErrorBytesMax);
+      log_.note(cause);
+    }
+    patiently(runner_stop_, warn, [&] { record(ending, cause); });
+    log_.drop_chunks();
+  }
+
+ private:
+  template <class Action>
+  std::invoke_result_t<Action> patient(Action action) {
+    return patiently(stop_.get_token(), [&](const string& text) { log_.note(text); }, action);
+  }
+
+  Step read_step() const {
+    const std::optional<aspen::Entry> entry = ledger_.node.kv_get(ledger_.pipeline_key(run_.run)).get();
+    const PipelineFile file{"the stored pipeline", entry ? entry->value : ""};
+    for (Step& step : steps_of(parse_json_pipeline(file), file)) {
+      if (step.name == state_.name) return std::move(step);
+    }
+    throw Error(Code::kCorrupt, "the stored pipeline lacks this step");
+  }
+
+  void supervise(const aspen::Op<>& kept, Duration timeout, const std::stop_token& done) {
+    const Clock::time_point deadline = Clock::now() + timeout;
+    const string claim = ledger_.claim(run_.run, state_.name);
+    for (int tick = 1; !aspen::Cancellable(done).wait_cancelled(100ms); ++tick) {
+      log_.flush();
+      timed_out_ = Clock::now() > deadline;
+      bool gone = kept.done();
+      if (tick % 5 == 0) {
+        const auto entry = ledger_.node.kv_get(claim, {.timeout = 1s}).result();
+        gone = gone || (entry && (!*entry || (*entry)->lease != lease_));
+      }
+      if (gone || timed_out_) stop_.request_stop();
+    }
+  }
+
+  Headers environment(const Step& step) {
+    Headers env = options_.host.env;
+    for (const auto& [name, value] : step.env) env[name] = value;
+    env["CI"] = "true", env["CI_REPO"] = run_.repo, env["CI_RUN"] = std::to_string(run_.run);
+    env["CI_STEP"] = step.name, env["CI_ATTEMPT"] = std::to_string(state_.attempt);
+    env["CI_REF"] = run_.ref, env["CI_COMMIT"] = run_.commit;
+    if (step.secrets.empty()) return env;
+    if (!run_.trusted) {
+      log_.note("secrets are withheld; they go to the default branch, protected branches and reviewed patches");
+      return env;
+    }
+    if (options_.host.vault.empty()) throw Error(Code::kUnsupported, "the step has secrets; give the runner --vault");
+    for (const string& name : step.secrets) {
+      const string path = options_.host.vault + "/" + run_.repo + "/" + name;
+      const string value = patient([&] { return await(ledger_.node.plugin_call("secrets.read", path), stop_.get_token()).data; });
+      if (value.size() > kSecretBytesMax || value.find('\0') != value.npos)
+        throw Error(Code::kInvalidArgument, "the secret " + path + " must be at most 64 KiB, without NUL characters");
+      log_.hide(value);
+      env[name] = value;
+    }
+    return env;
+  }
+
+  void execute(const Step& step) {
+    if (step.network && !options_.host.network)
+      throw Error(Code::kPermissionDenied, "the step asks for the network; give the runner --network");
+    patient([&] { Forge(ledger_.node, run_, stop_.get_token()).check_out(folder_.emplace(options_.directory).path() + "/work"); });
+    for (const string& name : state_.needs) {
+      for (const Artifact& artifact : run_.step(name).artifacts) patient([&] { download(artifact); });
+    }
+    const Execution execution{options_.host, ledger_, step, run_.trusted, *folder_, environment(step), log_, stop_.get_token()};
+    if (step.executor == "shell") run_shell(execution);
+    if (step.executor == "nix") outputs_ = run_nix(execution);
+    if (step.executor == "vm") run_vm(execution);
+    for (const string& path : artifact_paths(step)) artifacts_.push_back(patient([&] { return upload(path); }));
+  }
+
+  void download(const Artifact& artifact) const {
+    if (!is_inner_path(artifact.path)) throw Error(Code::kCorrupt, "an artifact's path leaves the checkout");
+    const layers::Fd file = folder_->create("work/" + artifact.path, artifact.executable);
+    const auto write = [&](string_view bytes) {
+      if (!layers::write_all(file.get(), bytes)) fail_with_errno("cannot write " + artifact.path);
+    };
+    ledger_.read_artifact(artifact, run_.run, write, stop_.get_token());
+  }
+
+  std::set<string> artifact_paths(const Step& step) const {
+    namespace fs = std::filesystem;
+    const string root = folder_->path() + "/work/";
+    std::set<string> paths;
+    const auto add = [&](const string& path) {
+      paths.insert(path);
+      if (paths.size() > kStepArtifactsMax) throw Error(Code::kLimitExceeded, "it has more than 250 artifacts; pack them with tar");
+    };
+    for (const string& path : step.artifacts) {
+      if (std::error_code ignored; !fs::is_directory(root + path, ignored) || fs::canonical(root + path) != root + path) {
+        add(path);
+        continue;
+      }
+      for (const fs::directory_entry& entry : fs::recursive_directory_iterator(root + path)) {
+        if (!fs::is_directory(entry.symlink_status())) add(entry.path().string().substr(root.size()));
+      }
+    }
+    return paths;
+  }
+
+  Artifact upload(const string& path) const {
+    const layers::Fd file = folder_->open("work/" + path);
+    struct stat found = {};
+    if (!is_inner_path(path)) throw Error(Code::kInvalidArgument, "the artifact " + backquoted(path) + " needs a path of at most 255 bytes of UTF-8");
+    if (!file || fstat(file.get(), &found) != 0)
+      throw Error(Code::kNotFound, "the artifact " + backquoted(path) + " is missing, or is a link or another special file");
+    const std::stop_token stop = stop_.get_token();
+    const aspen::BlobWriter writer = await(ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}), stop);
+    for (string part; !(part = read_up_to(file.get(), 1 << 20)).empty();) await(writer.write(part), stop);
+    const aspen::BlobInfo blob = await(writer.finish(), stop);
+    return {path, blob.digest, blob.size, (found.st_mode & S_IXUSR) != 0};
+  }
+
+  void record(Ending ending, const string& cause) {
+    log_.seal();
+    ledger_.update(run_.run, [&](Run& run, aspen::Transaction& txn) {
+      const std::optional<aspen::Entry> claim = txn.get(ledger_.claim(run.run, state_.name)).get();
+      if (!claim || claim->lease != lease_) return log_.disown();
+      log_.commit(txn);
+      StepState& step = run.step(state_.name);
+      size_t count = artifacts_.size();
+      for (const StepState& other : run.steps) count += other.artifacts.size();
+      if (ending == Ending::kPassed && count > kRunArtifactsMax)
+        return step.end_attempt(Ending::kFailed, "the run has more than 4,000 artifacts; pack them with tar", now_ms());
+      step.end_attempt(ending, cause, now_ms());
+      if (ending != Ending::kPassed) return;
+      step.artifacts = artifacts_;
+      step.outputs = outputs_;
+      for (const Artifact& artifact : artifacts_) txn.pin(artifact.digest, ledger_.pin(run.run));
+    });
+  }
+
+  const Ledger& ledger_;
+  const RunnerOptions& options_;
+  const uint64_t lease_;
+  const std::stop_token runner_stop_;
+  std::stop_source stop_;
+  const std::stop_callback<std::function<void()>> follow_runner_{runner_stop_, [this] { stop_.request_stop(); }};
+  Run run_;
+  const StepState& state_;
+  StepLog log_;
+  bool timed_out_ = false;
+  std::optional<Folder> folder_;  // deleted last, so that the result does not wait for that
+  std::vector<Artifact> artifacts_;
+  Strings outputs_;
+};
+
+}  // namespace
+
+bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, const RunnerOptions& options,
+                  const std::stop_token& stop) {
+  const uint64_t lease = await(ledger.node.lease_grant(options.lease), stop).id;
+  const aspen::Op<> kept = ledger.node.lease_keep(lease);
+  bool claimed = false;
+  Run run = ledger.update(number, [&](Run& found, aspen::Transaction& txn) {
+    claimed = false;
+    StepState& step = found.step(name);
+    if (!step.active()) return txn.erase(ledger.work(number, name));
+    if (txn.get(ledger.claim(number, name)).get()) return;
+    if (step.state == "running") step.end_attempt(Ending::kLost, "its runner was lost 3 times", now_ms());
+    if (step.ended()) return;
+    step.begin_attempt(ledger.node.id(), now_ms());
+    txn.put(ledger.claim(number, name), "", lease);
+    claimed = true;
+  });
+  if (claimed) Attempt(ledger, std::move(run), name, lease, options, stop).run(kept);
+  static_cast<void>(ledger.node.lease_revoke(lease, {.timeout = 1s}).result());
+  return claimed;
+}
+
+}  // namespace ci

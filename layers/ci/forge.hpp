@@ -1,0 +1,30 @@
+// The calls to the plug-in `forge`, for one repository. They fail with kNotFound once it has been deleted.
+#pragma once
+
+#include "layers/ci/run.hpp"
+
+namespace ci {
+
+class Forge {
+ public:
+  Forge(aspen::Node node, const Run& run, std::stop_token stop)
+      : node_(std::move(node)), run_(run), stop_(std::move(stop)) {}
+
+  // Starts a call, so that several can overlap.
+  aspen::Op<aspen::PluginBody> start(const string& method, Json request = Json::object()) const {
+    request["repo"] = run_.repo;
+    request["repo_id"] = run_.repo_id;
+    return node_.plugin_call("forge." + method, layers::json_text(request), true, {.timeout = 1h});
+  }
+  Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(await(call, stop_).data); }
+  Json call(const string& method, Json request) const { return reply(start(method, std::move(request))); }
+
+  void check_out(const string& directory) const { call("checkout", {{"rev", run_.commit}, {"directory", directory}}); }
+
+ private:
+  const aspen::Node node_;
+  const Run& run_;
+  const std::stop_token stop_;
+};
+
+}  // namespace ci

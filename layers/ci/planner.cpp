@@ -1,0 +1,104 @@
+// From a push to a run: finds the pipeline, checks it, and decides whether the run is trusted.
+#include "layers/ci/forge.hpp"
+#include "layers/ci/nickel.hpp"
+#include "layers/ci/nix_cache.hpp"
+#include "layers/ci/runner.hpp"
+
+namespace ci {
+namespace {
+
+constexpr size_t kRunErrorBytesMax = 4096;
+
+std::optional<PipelineFile> find_pipeline(const Forge& forge, const Run& run) {
+  for (const char* name : {".aspen/ci.json", ".aspen/ci.ncl"}) {
+    Json file;
+    try {
+      file = forge.call("file", {{"rev", run.commit}, {"path", name}});
+    } catch (const Error& error) {
+      if (error.code == Code::kNotFound) continue;
+      throw;
+    }
+    if (file.at("size") > kPipelineBytesMax) throw PipelineError(string(name) + ": it is larger than 1 MiB");
+    const string bytes = file.contains("base64") && file["base64"].is_string()
+                             ? layers::from_base64(file["base64"].get<string>()).value()
+                             : file.at("text").get<string>();
+    try {
+      return PipelineFile{name, layers::decode_text_file(bytes)};
+    } catch (const aspen::UsageError& error) {
+      throw PipelineError(string(name) + ": " + error.what());
+    }
+  }
+  return std::nullopt;
+}
+
+Json document_of(const PipelineFile& file, const Forge& forge, const RunnerOptions& options, const std::stop_token& stop) {
+  if (file.name.ends_with(".json")) return parse_json_pipeline(file);
+  const Folder folder(options.directory);
+  forge.check_out(folder.path() + "/work");
+  layers::write_all(folder.create("work/" + file.name, false).get(), file.text);  // as UTF-8
+  return evaluate_nickel(Sandbox(folder), folder, file.name, options.host, stop);
+}
+
+// Whoever can open a patch can also push a branch, so an ordinary branch earns no more trust than a patch.
+bool is_trusted(const Json& push, const Run& run, const Json& repo, const Forge& forge, const RunnerOptions& options) {
+  if (!run.patch.empty()) return forge.call("reviewed", {{"patch", run.patch}, {"commit", run.commit}}).at("reviewed");
+  return layers::field(push, "protected", false) || ref_matches(options.trusted_refs, run.ref) ||
+         run.ref == "refs/heads/" + repo.at("default_branch").get<string>();
+}
+
+// Fills in the run. False if there is nothing to run.
+bool plan(const Json& push, Run& run, Json& document, const Forge& forge, const RunnerOptions& options,
+          const std::stop_token& stop) {
+  const auto repo = forge.start("repo"), log = forge.start("log", {{"rev", run.commit}, {"limit", 1}});
+  try {
+    const std::optional<PipelineFile> file = find_pipeline(forge, run);
+    if (!file) return false;
+    document = document_of(*file, forge, options, stop);
+    for (const Step& step : steps_for(steps_of(document, *file), run.ref))
+      run.steps.push_back({.name = step.name, .executor = step.executor, .stage = step.stage, .needs = step.needs, .retries = step.retries});
+    if (run.steps.empty()) return false;
+    run.trusted = is_trusted(push, run, forge.reply(repo), forge, options);
+  } catch (const PipelineError& error) {
+    run.error = error.what();
+  } catch (const Error& error) {
+    if (is_transient(error) || stop.stop_requested() || error.code == Code::kPermissionDenied) throw;
+    run.error = string("cannot read the pipeline: ") + error.what();
+  }
+  if (!run.error.empty()) run.steps.clear();
+  run.error.resize(std::min(run.error.size(), kRunErrorBytesMax));
+  run.subject = forge.reply(log).at("commits").at(0).at("subject").get<string>().substr(0, 200);
+  return true;
+}
+
+}  // namespace
+
+void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspen::QueueItem& item,
+               const std::stop_token& stop) {
+  const string queue = options.forge_prefix + ".pushes";
+  const Json push = layers::parse_json(item.data);
+  Run run{.repo = layers::field<string>(push, "repo"),
+          .repo_id = layers::field<string>(push, "repo_id"),
+          .ref = layers::field<string>(push, "ref"),
+          .commit = layers::field<string>(push, "commit", ""),
+          .patch = layers::field<string>(push, "patch", ""),
+          .created_ms = now_ms()};
+  const Ledger ledger(node, options.prefix, run.repo);
+  Json document;
+  bool wanted = false;
+  try {
+    wanted = !run.commit.empty() && plan(push, run, document, Forge(node, run, stop), options, stop);
+  } catch (const Error& error) {
+    if (error.code != Code::kNotFound) throw;  // the repository or the commit is gone
+  }
+  if (!wanted) return node.queue_ack(queue, {item.receipt}).get();
+  if (const string before = ledger.repo_id(); !before.empty() && before != run.repo_id) {
+    ledger.prune(0);
+    NixCache(ledger).evict([](const CachedPath&) { return true; });
+  }
+  node.transact([&](aspen::Transaction& txn) {
+    ledger.add(txn, run, document);
+    txn.ack(queue, item.receipt);
+  });
+}
+
+}  // namespace ci

@@ -1,0 +1,37 @@
+// A runner turns pushes into runs, runs their steps, and reports their results to the forge. Any number of them
+// share the work through the store, and hold nothing that another could not take over.
+#pragma once
+
+#include "layers/ci/host.hpp"
+#include "layers/ci/ledger.hpp"
+
+namespace ci {
+
+struct RunnerOptions {
+  string prefix;
+  string forge_prefix = "forge/";
+  string secrets_prefix = "secrets/";
+  Strings repos;      // none: all, and it takes the pushes too
+  Strings executors;  // none: all that the host has
+  Strings trusted_refs;
+  string directory;
+  uint64_t slots = 2;
+  uint64_t keep = 100;
+  Duration lease = 10s;
+  Duration grace = 10s;
+  Host host;
+};
+
+// Calls `ready` with its executors, and works until `stop`. Throws if its ticket no longer allows that.
+void run_runner(const aspen::Node& node, const RunnerOptions& options, const std::stop_token& stop,
+                const std::function<void(const Strings&)>& ready);
+
+// Adds the run for a push, if it has a pipeline, and acknowledges the push in the same transaction.
+void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspen::QueueItem& push,
+               const std::stop_token& stop);
+
+// Claims a step, runs it and records the result. False if it was not to be had. After `stop` it is handed back.
+bool attempt_step(const Ledger& ledger, uint64_t run, const string& step, const RunnerOptions& options,
+                  const std::stop_token& stop);
+
+}  // namespace ci
