@@ -1,0 +1,1 @@
+aspen_layer(PkgConfig::sodium)

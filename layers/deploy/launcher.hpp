@@ -1,0 +1,77 @@
+// The parent of a member or of a user's program, which a rollout does not replace. It takes its host's steps
+// of each rollout. It judges a new release and goes back by its own clock, because a broken release may cut
+// it off from the cluster.
+#pragma once
+
+#include "layers/deploy/member.hpp"
+#include "layers/deploy/program.hpp"
+#include "layers/deploy/target.hpp"
+
+namespace deploy {
+
+struct LaunchOptions {
+  std::string target, prefix, state, trust, name, check;
+  aspen::Strings command;  // for members, the options of `aspen node`
+};
+
+class Launcher {
+ public:
+  Launcher(LaunchOptions options, const aspen::PluginCommand& command, std::stop_token stop);
+  // Until it is told to stop.
+  void run();
+
+ private:
+  struct Stopped {};
+  using Check = std::function<std::string()>;  // returns a problem, or nothing
+
+  const Memory& memory() const { return state_.memory(); }
+  void pause(Milliseconds time) const;
+  // Returns the error that `action` throws, or nothing.
+  static std::string attempt(const std::function<void()>& action);
+  const Target& target();
+  void start_program();
+  void stop_program();
+
+  void observe();
+  std::string own_problem(const Program::Status& status);
+  void report(const std::string& waiting_for = "");
+  bool is_down() const;
+  std::string cluster_problem();
+  std::string neighbour_problem(const Rollout& rollout, bool only_deployed);
+  // Whether the program may be stopped now. Otherwise it reports why not.
+  bool may_stop(const Rollout& rollout);
+
+  // True while a rollout is active.
+  bool step();
+  bool mark(const Rollout& rollout, Stage stage);
+  void abandon(const Rollout& rollout, const std::string& why);
+  // Returns why the release is refused, or nothing. Throws if trying again may help.
+  std::string prepare(const Release& release, const Limits& limits);
+  void roll_forward(const Rollout& rollout);
+  void roll_back(const Rollout& rollout);
+  void catch_up(const Rollout& rollout);
+
+  void begin_trial(const Release& release, const std::string& token, uint64_t id, const Limits& limits);
+  void judge_trial();
+  void go_back();
+  std::string restore_member();
+  // Returns why the program did not become and stay healthy, or nothing.
+  std::string await_health(Milliseconds within, Milliseconds stable, const Check& also, const Check& abort);
+
+  LaunchOptions options_;
+  const aspen::PluginCommand& command_;
+  const std::stop_token stop_;
+  StateDirectory state_;
+  std::optional<Member> member_;
+  std::optional<Target> target_;
+  std::optional<Program> program_;
+  Host host_;
+  std::string reported_;
+  uint64_t lease_ = 0;
+  std::optional<aspen::Op<>> keeping_lease_;
+  Clock::time_point check_again_, report_again_;
+  pid_t checked_pid_ = 0;
+  std::string refused_;  // the release with which it could not catch up
+};
+
+}  // namespace deploy

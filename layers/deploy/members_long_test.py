@@ -1,0 +1,97 @@
+"""Rollouts over three members that meet a second fault."""
+
+import os
+import signal
+import unittest
+
+from launched_cluster import end, free_address, until
+from members_test import DAMAGES_ITS_DATA, MembersCase
+
+
+class Faults(MembersCase):
+    def setUp(self):
+        self.cluster.wait_until_healthy()
+
+    def stage_of(self, name):
+        return next(step["state"] for step in self.cluster.status()["rollout"]["steps"] if step["host"] == name)
+
+    def test_a_failure_on_the_last_member_takes_all_back_one_at_a_time(self):
+        before = len(self.set_aside())
+        self.assert_reverted(self.release("m3", DAMAGES_ITS_DATA), "m3: the new release exited with status 7")
+        self.assertEqual(len(self.set_aside()), before + 3)
+
+    def test_the_same_format_goes_back_on_its_data(self):
+        before = self.running(), self.set_aside()
+        with self.cluster.writing():
+            self.assertEqual(self.deploy(self.release(), "--same-format")["state"], "deployed")
+            self.cluster.ok("deploy", "revert", "members")
+        self.assertEqual((self.running(), self.set_aside()), before)
+
+    def test_no_member_is_stopped_while_another_is_frozen(self):
+        pids = {name: host["pid"] for name, host in self.cluster.hosts().items()}
+        self.cluster.ok("member", "lead", self.cluster.hosts()["m1"]["node_id"])
+        os.kill(pids["m3"], signal.SIGSTOP)
+        try:
+            with self.cluster.writing():
+                rollout = self.deploy(self.release(), "--deadline", "30s")
+        finally:
+            os.kill(pids["m3"], signal.SIGCONT)
+        self.assertEqual(rollout["state"], "reverted", rollout["cause"])
+        self.assertIn("it cannot be stopped, because the cluster is not healthy", rollout["cause"])
+        self.assertEqual({name: host["pid"] for name, host in self.cluster.hosts().items()}, pids)
+
+    def test_it_resumes_after_each_launcher_is_killed_in_its_turn(self):
+        with self.cluster.writing():
+            self.deploy(self.release(), "--detach", "--stable", "5s")
+            for name in "m1", "m2", "m3":
+                until(lambda name=name: self.stage_of(name) != "waiting" != self.stage_of("m3"), "all have it")
+                until(lambda name=name: self.stage_of(name) != "prepared", f"{name} switches")
+                end(self.cluster.processes[name], signal.SIGKILL)
+                self.cluster.launch(name)
+            self.cluster.ok("deploy", "wait", "members")
+
+    def test_a_revert_resumes_after_the_launcher_is_killed(self):
+        before, aside = self.running(), self.set_aside()
+        with self.cluster.writing():
+            self.deploy(self.release("m1", DAMAGES_ITS_DATA), "--detach")
+            until(lambda: self.set_aside() != aside, "the data is set aside")
+            end(self.cluster.processes["m1"], signal.SIGKILL)
+            self.cluster.launch("m1")
+            self.assertIn("is reverted", self.cluster.run("deploy", "wait", "members").stderr)
+        self.assertEqual(self.running(), before)
+
+    def test_the_only_replica_of_a_log_is_not_set_aside(self):
+        self.cluster.ok("log", "create", "single", "--replicas", "1")
+        self.addCleanup(self.cluster.ok, "log", "remove", "single")
+        self.cluster.ok("log", "append", "single", "precious")
+        self.cluster.wait_until_healthy()
+        (holder,) = self.cluster.json("log", "info", "single")["nodes"]
+        (name,) = (name for name, (_, node_id) in self.running().items() if node_id == holder)
+        before = sorted(self.folder.glob(f"{name}-data/reverted-*"))
+        rollout = self.deploy(self.release(name, 'touch "$folder/$DEPLOY_HOST-data/node"; exit 1'))
+        self.assertEqual(rollout["state"], "reverted", rollout["cause"])
+        self.assertEqual(sorted(self.folder.glob(f"{name}-data/reverted-*")), before)
+        self.assertIn("precious", self.cluster.ok("log", "read", "single"))
+
+    def test_a_member_without_a_launcher_is_named(self):
+        ticket = self.cluster.environment["ASPEN_TICKET"]
+        self.cluster.spawn("plain", "node", "--dir", self.folder / "plain", "--listen", free_address(), "--join", ticket)
+        known = {node_id for _, node_id in self.running().values()}
+        (new,) = until(lambda: {each["node_id"] for each in self.cluster.json("status")["members"]} - known, "it joins")
+        done = self.cluster.run("deploy", "start", "members", self.release(), "--key", self.cluster.key)
+        self.cluster.ok("member", "remove", new)
+        self.assertIn(f"the member {new[:8]} has no launcher", done.stderr)
+
+
+class Configured(MembersCase):
+    def test_a_founder_with_bootstrap_in_its_settings_file_rejoins(self):
+        _, directory, _, address, _ = self.cluster.options["m1"]
+        (self.folder / "aspen.toml").write_text(f'dir = "{directory}"\nlisten = "{address}"\nbootstrap = true\n')
+        end(self.cluster.processes["m1"])
+        self.cluster.options["m1"] = ["--config", self.folder / "aspen.toml"]
+        self.cluster.launch("m1")
+        self.assert_reverted(self.release("m1", DAMAGES_ITS_DATA), "the migration failed")
+
+
+if __name__ == "__main__":
+    unittest.main()

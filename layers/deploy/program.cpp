@@ -1,0 +1,156 @@
+#include "layers/deploy/program.hpp"
+
+#include <poll.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <fstream>
+#include <iterator>
+#include <sstream>
+
+#include "layers/support/text.hpp"
+
+namespace deploy {
+namespace {
+
+constexpr size_t kKeptOutputBytes = 64 << 10, kLastWordsBytes = 600;
+constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
+constexpr Milliseconds kPollPause(100), kRestartPauseMin(1000), kRestartPauseMax(30'000);
+
+std::string text_of(const fs::path& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
+
+// From /proc/PID/stat; empty for a zombie. Process ids are reused, but not with the same start time.
+std::string start_time_in(const std::string& stat) {
+  std::istringstream rest(stat.substr(stat.rfind(')') + 1));
+  const std::vector<std::string> fields(std::istream_iterator<std::string>(rest), {});
+  return fields.size() < 20 || (fields[0] == "Z" && fields[17] == "1") ? "" : fields[19];
+}
+
+}  // namespace
+
+void log_line(const std::string& text) {
+  layers::write_all(STDERR_FILENO, "aspen deploy: " + layers::safe_message(text) + "\n");
+}
+
+std::string last_words(std::string_view output) {
+  std::string text(output.substr(0, output.find_last_not_of(" \r\n") + 1));
+  std::ranges::replace(text, '\n', ' ');
+  text = layers::safe_message(text);  // first, because half of a ticket would not be recognised
+  if (text.size() > kLastWordsBytes) text = "..." + text.substr(text.size() - kLastWordsBytes);
+  return text.empty() ? "" : ": " + text;
+}
+
+Program::Program(layers::Spawn spawn, const fs::path& record) : spawn_(std::move(spawn)) {
+  // A full disk must not keep the program from starting.
+  const std::string script =
+      std::string("cat /proc/$$/stat ") + kBootId + R"( >"$RECORD"; unset RECORD; exec "$@")";
+  spawn_.arguments.insert(spawn_.arguments.begin(), {"/bin/sh", "-c", script, "launch"});
+  spawn_.environment["RECORD"] = record;
+  spawn_.input = layers::kNull;
+  spawn_.own_group = true;
+  thread_ = std::thread([this] { supervise(); });
+}
+
+Program::Status Program::status() const {
+  const std::lock_guard lock(mutex_);
+  return status_;
+}
+
+void Program::keep_running() {
+  const std::lock_guard lock(mutex_);
+  restarts_ = true;
+  changed_.notify_all();
+}
+
+void Program::stop(Milliseconds grace) {
+  if (!thread_.joinable()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    kill_at_ = Clock::now() + grace;
+    changed_.notify_all();
+  }
+  thread_.join();
+}
+
+void Program::supervise() {
+  for (Milliseconds pause = kRestartPauseMin;; pause = std::min(2 * pause, kRestartPauseMax)) {
+    const Clock::time_point began = Clock::now();
+    std::string ending;
+    try {
+      ending = run_once();
+    } catch (const std::exception& error) {
+      ending = std::string("did not start: ") + error.what();
+    }
+    if (Clock::now() - began > kRestartPauseMax) pause = kRestartPauseMin;
+    std::unique_lock lock(mutex_);
+    status_ = {.exits = status_.exits + 1, .last_exit = ending};
+    changed_.wait(lock, [this] { return kill_at_ || restarts_; });
+    if (kill_at_) return;
+    log_line("the program has ended; it restarts in " + std::to_string(pause.count() / 1000) + " s");
+    if (changed_.wait_for(lock, pause, [this] { return kill_at_.has_value(); })) return;
+  }
+}
+
+std::string Program::run_once() {
+  layers::Process process(spawn_);
+  output_.clear();
+  errors_.clear();
+  std::optional<int> ended;
+  for (bool asked = false; !ended;) {
+    std::unique_lock lock(mutex_);
+    status_.pid = process.pid();
+    if (status_.first_line.empty()) status_.first_line = output_.substr(0, output_.find('\n') + 1);
+    if (kill_at_ && !std::exchange(asked, true)) process.signal(SIGTERM);
+    if (kill_at_ && Clock::now() >= *kill_at_) process.signal(SIGKILL);
+    lock.unlock();
+    relay(process, process.output || process.errors ? kPollPause : Milliseconds(0));
+    ended = process.wait_for(process.output || process.errors ? Milliseconds(0) : kPollPause);
+  }
+  kill(-process.pid(), SIGKILL);  // whatever it started would hold its ports and files
+  for (int i = 0; i < 16 && relay(process, Milliseconds(0));) ++i;
+  return (*ended > 128 ? "was ended by signal " + std::to_string(*ended - 128)
+                       : "exited with status " + std::to_string(*ended)) +
+         last_words(errors_);
+}
+
+bool Program::relay(layers::Process& process, Milliseconds patience) {
+  std::array<pollfd, 2> pipes{{{process.output.get(), POLLIN, 0}, {process.errors.get(), POLLIN, 0}}};
+  if (poll(pipes.data(), pipes.size(), static_cast<int>(patience.count())) <= 0) return false;
+  for (const bool is_errors : {false, true}) {
+    if (pipes.at(is_errors ? 1 : 0).revents == 0) continue;
+    layers::Fd& pipe = is_errors ? process.errors : process.output;
+    std::array<char, 65536> buffer;
+    const ssize_t count = read(pipe.get(), buffer.data(), buffer.size());
+    if (count == 0) pipe.close();
+    if (count <= 0) continue;
+    const std::string_view bytes(buffer.data(), static_cast<size_t>(count));
+    layers::write_all(is_errors ? STDERR_FILENO : STDOUT_FILENO, bytes);
+    if (is_errors) errors_ += bytes;
+    if (!is_errors && output_.size() < kKeptOutputBytes) output_ += bytes;
+  }
+  if (errors_.size() > 2 * kKeptOutputBytes) errors_.erase(0, errors_.size() - kKeptOutputBytes);
+  return true;
+}
+
+void Program::end_orphan(const fs::path& record, Milliseconds grace) {
+  const std::string recorded = text_of(record), began = start_time_in(recorded);
+  pid_t pid = 0;
+  std::istringstream(recorded) >> pid;
+  const auto runs = [&] { return start_time_in(text_of("/proc/" + std::to_string(pid) + "/stat")) == began; };
+  if (pid <= 1 || began.empty() || !recorded.ends_with(text_of(kBootId)) || !runs()) return;
+  log_line("stopping process " + std::to_string(pid) + ", which an earlier launcher left running");
+  kill(-pid, SIGTERM);
+  for (const Clock::time_point kill_at = Clock::now() + grace; runs();
+       std::this_thread::sleep_for(kPollPause)) {
+    if (Clock::now() >= kill_at) kill(-pid, SIGKILL);
+  }
+  kill(-pid, SIGKILL);
+}
+
+}  // namespace deploy

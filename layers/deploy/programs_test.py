@@ -1,0 +1,247 @@
+"""Rollouts over the hosts of a user's program, bad input, and the eight events."""
+
+import hashlib
+import io
+import json
+import os
+import signal
+import tarfile
+import unittest
+from pathlib import Path
+
+from layer_case import Cluster, until
+
+# It notes when it starts and stops. Its check succeeds while the file `up` of its host exists.
+SERVER = """#!/bin/sh
+# {nonce}
+if [ "$DEPLOY_HOST" = {on} ]; then {does}; fi
+trap 'rm "$1/$DEPLOY_HOST.up"; echo "stop $DEPLOY_HOST" >>"$1/events"; exit' TERM
+echo "start $DEPLOY_HOST" >>"$1/events"
+touch "$1/$DEPLOY_HOST.up"
+sleep 600 &
+wait
+"""
+
+
+class Shop:
+    """A target with its own folder."""
+
+    def __init__(self, cluster, name):
+        self.cluster, self.name, self.folder = cluster, name, cluster.folder / name
+        self.folder.mkdir()
+        self.key, self.launchers = self.folder / "key", {}
+        cluster.ok("deploy", "keygen", self.key)
+
+    def launch(self, *names, ticket=None):
+        for name in names:
+            own = "--state", self.folder / name, "--trust", f"{self.key}.pub", "--name", name
+            check = "--check", f'test -e "{self.folder}/$DEPLOY_HOST.up"'
+            arguments = "deploy", "launch", self.name, *own, *check, "--", "./server", self.folder
+            self.launchers[name] = self.cluster.start(*arguments, ticket=ticket)
+        until(lambda: set(names) <= set(self.hosts()))
+
+    def close(self):
+        for launcher in self.launchers.values():
+            launcher.end()
+
+    def release(self, on="none", does=":"):
+        script = SERVER.format(nonce=os.urandom(8).hex(), on=on, does=does).encode()
+        path = self.folder / f"{os.urandom(4).hex()}.tar.gz"
+        with tarfile.open(path, "w:gz") as archive:
+            entry = tarfile.TarInfo("server")
+            entry.size, entry.mode = len(script), 0o755
+            archive.addfile(entry, io.BytesIO(script))
+        return path
+
+    def start(self, archive, *options, **more):
+        return self.cluster.run("deploy", "start", self.name, archive, "--stable", "0ms", *options, **more)
+
+    def deploy(self, archive, *options, state="deployed"):
+        done = self.start(archive, "--key", self.key, "-o", "json", *options)
+        assert done.stdout, done.stderr
+        rollout = json.loads(done.stdout)
+        assert rollout["state"] == state, rollout
+        assert done.returncode == (0 if state in ("deployed", "preparing") else 1), done.stderr
+        return rollout
+
+    def status(self):
+        return self.cluster.json("deploy", "status", self.name)["targets"][0]
+
+    def hosts(self):
+        return {host["name"]: host for host in self.status()["hosts"]}
+
+    def digests(self):
+        return {host["digest"] for host in self.hosts().values()}
+
+    def take_events(self):
+        events = (self.folder / "events").read_text().splitlines()
+        (self.folder / "events").write_text("")
+        return events
+
+
+def sha256(path):
+    return hashlib.sha256(path.read_bytes()).hexdigest()
+
+
+class Programs(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(1))
+
+    def shop(self, *hosts, cluster=None):
+        shop = Shop(cluster or self.cluster, self._testMethodName[5:25])
+        self.addCleanup(shop.close)
+        shop.launch(*hosts)
+        return shop
+
+    def assert_refused(self, done, text, status=1):
+        self.assertIn(text, done.stderr.decode())
+        self.assertEqual(done.returncode, status)
+
+    def test_hosts_switch_one_at_a_time_and_go_back_in_reverse(self):
+        shop = self.shop("a", "b")
+        first, second = shop.release(), shop.release()
+        shop.deploy(first)
+        shop.take_events()
+        self.cluster.ok("deploy", "sign", shop.name, second, "--key", shop.key, "--label", "2 \x1b[31m$(x)")
+        self.assertEqual(shop.start(second).returncode, 0)
+        self.assertEqual(shop.take_events(), ["stop a", "start a", "stop b", "start b"])
+        self.assertEqual(shop.digests(), {sha256(second)})
+        for command in "status", "history":
+            table = self.cluster.ok("deploy", command, shop.name)
+            self.assertIn("$(x)", table)
+            self.assertNotIn("\x1b", table)
+
+        self.cluster.ok("deploy", "revert", shop.name)
+        self.assertEqual(shop.take_events(), ["stop b", "start b", "stop a", "start a"])
+        self.assertEqual(shop.digests(), {sha256(first)})
+        self.assert_refused(self.cluster.run("deploy", "revert", shop.name), "reverted already")
+
+        shop.launch("late")
+        until(lambda: shop.hosts()["late"]["digest"] == sha256(first))
+
+        shop.take_events()
+        rollout = shop.deploy(shop.release("b", "echo cannot bind >&2; exit 9"), state="reverted")
+        self.assertEqual(rollout["cause"], "b: the new release exited with status 9: cannot bind")
+        self.assertEqual(shop.digests(), {sha256(first)})
+
+    def test_a_revert_that_fails_is_not_repeated(self):
+        shop = self.shop("a")
+        first = shop.release("a", 'if [ -e "$1/migrated" ]; then echo unknown schema >&2; exit 4; fi')
+        shop.deploy(first)
+        hangs = shop.release("a", 'touch "$1/migrated"; exec sleep 600')
+        rollout = shop.deploy(hangs, "--healthy-within", "1s", state="failed")
+        self.assertIn("the new release was not healthy within 1 s: its check fails", rollout["cause"])
+        self.assertIn("the previous release exited with status 4: unknown schema", rollout["cause"])
+        (shop.folder / "migrated").unlink()
+        until(lambda: shop.hosts()["a"]["healthy"])
+        self.assertEqual(shop.status()["rollout"], rollout)
+        self.assertEqual(shop.launchers["a"].errors().count("going back"), 1)
+
+    def test_killed_launcher_resumes_and_a_dead_one_misses_the_deadline(self):
+        shop = self.shop("a")
+        archive = shop.release("a", 'until [ -e "$1/go" ]; do sleep 0.1; done')
+        shop.deploy(archive, "--detach", state="preparing")
+        orphan = until(lambda: shop.hosts()["a"]["pid"])
+        self.assert_refused(shop.start(archive, "--key", shop.key), "is still rolling")
+        shop.launchers["a"].kill()
+        shop.launch("a")
+        until(lambda: shop.hosts()["a"]["pid"] not in (0, orphan))
+        (shop.folder / "go").touch()
+        self.cluster.ok("deploy", "wait", shop.name)
+        self.assertEqual(shop.take_events(), ["start a"])
+
+        launcher = shop.launchers["a"].process
+        launcher.send_signal(signal.SIGSTOP)
+        self.addCleanup(launcher.send_signal, signal.SIGCONT)
+        rollout = shop.deploy(shop.release(), "--deadline", "300ms", state="refused")
+        self.assertIn("a: the deadline passed", rollout["cause"])
+
+    def test_releases_that_are_not_trusted_change_nothing(self):
+        shop = self.shop("a")
+        good, other = shop.release(), shop.release()
+        shop.deploy(good)
+        pid, signature = shop.hosts()["a"]["pid"], Path(f"{other}.sig")
+        self.assert_refused(shop.start(other), "is not signed")
+        self.cluster.ok("deploy", "sign", "elsewhere", other, "--key", shop.key)
+        self.assert_refused(shop.start(other), "was signed for `elsewhere`")
+        signature.write_text(signature.read_text().replace("elsewhere", shop.name))
+        self.assert_refused(shop.start(other), "no valid signature")
+        manifest = self.cluster.json("deploy", "sign", shop.name, good, "--key", shop.key)
+        signature.write_text(json.dumps(manifest))
+        self.assert_refused(shop.start(other), "has changed since it was signed")
+        self.assertEqual(shop.status()["rollout"]["id"], 1)
+
+        self.cluster.ok("deploy", "keygen", shop.folder / "stranger")
+        self.assert_refused(shop.start(other, "--key", shop.folder / "stranger"), "a: it does not trust the key")
+        (shop.folder / "text").write_text("this is not an archive" * 100)
+        self.assert_refused(shop.start(shop.folder / "text", "--key", shop.key), "cannot unpack the release")
+        self.assertEqual(shop.hosts()["a"]["pid"], pid)
+
+        self.cluster.ok("deploy", "revert", shop.name)  # the last rollout that changed something
+        self.assertEqual(shop.digests(), {""})
+
+    def test_mistakes_are_named(self):
+        shop = self.shop("a")
+        launch = "deploy", "launch", shop.name, "--trust", f"{shop.key}.pub", "--state"
+        members = "deploy", "launch", "members", "--trust", f"{shop.key}.pub", "--state", shop.folder / "m", "--"
+        for arguments, text, status in [
+            (("deploy", "keygen", shop.key), "exists", 1),
+            (("deploy", "sign", "a/b", shop.release(), "--key", shop.key), "cannot name a target", 2),
+            (("deploy", "sign", "a", shop.folder, "--key", shop.key), "is not a file", 2),
+            (("deploy", "sign", "a", shop.release(), "--key", f"{shop.key}.pub"), "needs the secret key", 2),
+            (("deploy", "start", "nobody", shop.release(), "--key", shop.key), "has no host", 3),
+            (("deploy", "launch", "a", "--state", "s", "--trust", shop.key, "--", "x"), "line 1: this is a secret", 2),
+            ((*launch, shop.folder / "a", "--", "x"), "another launcher uses", 1),
+            ((*launch, shop.folder / "b"), "name the program", 2),
+            ((*members, "--listen", "127.0.0.1:0"), "--dir is required", 2),
+            ((*members, "--listen", "127.0.0.1:0", "--dir", shop.folder / "d"), "holds no node yet", 1),
+        ]:
+            with self.subTest(arguments):
+                self.assert_refused(self.cluster.run(*arguments), text, status)
+        twin = self.cluster.start(*launch, shop.folder / "twin", "--name", "a", "--", "x")
+        until(lambda: "another host is called a" in twin.errors())
+        twin.end()
+
+    def test_restricted_tickets_removal_and_revocation(self):
+        shop = self.shop()
+        keys = f"deploy/{shop.name}/"
+        reader = "kv-read:deploy/.plugin", f"kv-read:{keys}"
+        ticket = self.cluster.restricted(*reader, f"kv-write:{keys}", f"blob-read:{keys}")
+        shop.launch("a", ticket=ticket)
+        archive = shop.release()
+        self.assert_refused(shop.start(archive, "--key", shop.key, ticket=self.cluster.restricted(*reader)), "blob-write")
+        self.assert_refused(self.cluster.run("deploy", "status", "other", ticket=ticket), "kv-read")
+        first = shop.deploy(archive)
+
+        self.cluster.ok("deploy", "remove", shop.name)
+        self.assertNotIn(keys, self.cluster.ok("blob", "list", "-o", "json"))
+        second = shop.deploy(shop.release())
+        self.assertEqual(second["id"], first["id"])
+        self.assertEqual(shop.digests(), {second["release"]["digest"]})
+
+        self.cluster.revoke(ticket)
+        until(lambda: not shop.launchers["a"].running() and not (shop.folder / "a.up").exists())
+
+    def test_a_replaced_member_and_a_restored_backup_keep_the_release(self):
+        cluster = self.enterContext(Cluster(1))
+        shop = self.shop("a", cluster=cluster)
+        archive = shop.release()
+        shop.deploy(archive)
+        cluster.replace_member()
+        shop.cluster = cluster.restored()
+        shop.launch("new")
+        until(lambda: shop.hosts()["new"]["digest"] == sha256(archive))
+
+    def test_full_disk_refuses_a_release_and_allows_removal(self):
+        cluster = self.enterContext(Cluster(1, small_disk=True))
+        shop = self.shop("a", cluster=cluster)
+        shop.deploy(shop.release())
+        cluster.fill_disk()
+        self.assertEqual(shop.start(shop.release(), "--key", shop.key, "--timeout", "5s").returncode, 1)
+        cluster.ok("deploy", "remove", shop.name)
+        self.assertEqual(shop.take_events(), ["start a"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,246 @@
+#include "layers/deploy/target.hpp"
+
+#include "layers/support/text.hpp"
+
+namespace deploy {
+namespace {
+
+using aspen::Code;
+using aspen::Error;
+
+constexpr size_t kHostsMax = 256, kTargetsMax = 1000;
+
+template <class Row>
+Row parse_row(const aspen::Entry& entry) {
+  try {
+    Row row = layers::parse_json(entry.value).get<Row>();
+    if constexpr (std::is_same_v<Row, Rollout>) row.limits.check();
+    return row;
+  } catch (const std::exception&) {
+    throw Error(Code::kWrongKind,
+                "the key `" + layers::display(entry.key, 200) + "` was not written by this layer; delete it");
+  }
+}
+
+std::string problem_at_turn(const Rollout& rollout, const std::vector<Host>& hosts) {
+  const Step* step = rollout.turn();
+  const auto host = step == nullptr ? hosts.end() : std::ranges::find(hosts, step->host, &Host::name);
+  return host == hosts.end() ? "its launcher does not answer" : host->problem;
+}
+
+}  // namespace
+
+int64_t unix_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+Target::Target(aspen::Node node, const std::string& prefix, const std::string& name, aspen::Duration timeout)
+    : node_(std::move(node)), name_(name), keys_(prefix + name + "/"), timeout_(timeout) {
+  check_name("target", name);
+}
+
+aspen::Strings Target::names(const aspen::Node& node, const std::string& prefix) {
+  aspen::Strings found;
+  // Names start with a digit or a letter. '0' follows '/', so NAME0 is the first key after those of NAME.
+  for (std::string start = prefix + "0"; found.size() < kTargetsMax;) {
+    const aspen::Page page =
+        node.kv_range({.start = start, .end = prefix + "{", .limit = 1, .keys_only = true}).get();
+    if (page.entries.empty()) break;
+    const std::string rest = page.entries[0].key.substr(prefix.size());
+    const size_t slash = rest.find('/');
+    if (slash != std::string::npos) found.push_back(rest.substr(0, slash));
+    start = prefix + rest.substr(0, slash) + (slash != std::string::npos ? '0' : '\0');
+  }
+  return found;
+}
+
+std::string Target::key_of(uint64_t id) const {
+  const std::string number = std::to_string(id);
+  return keys_ + "rollouts/" + std::string(20 - number.size(), '0') + number;
+}
+
+std::vector<Host> Target::hosts() const {
+  std::vector<Host> all;
+  for (const aspen::Entry& entry : node_.kv_scan({.timeout = timeout_, .prefix = keys_ + "hosts/"})) {
+    all.push_back(parse_row<Host>(entry));
+    if (all.size() > kHostsMax) break;
+  }
+  return all;
+}
+
+void Target::report(const Host& host, uint64_t lease) const {
+  const std::string key = keys_ + "hosts/" + host.name;
+  const auto write = [&](aspen::Transaction& txn) {
+    const std::optional<aspen::Entry> entry = txn.get(key, {.timeout = timeout_}).get();
+    if (entry && parse_row<Host>(*entry).instance != host.instance)
+      throw Error(Code::kInUse, "another host is called " + host.name + "; choose another --name");
+    const std::string text = layers::json_text(host);
+    if (!entry || entry->value != text || entry->lease != lease) txn.put(key, text, lease);
+  };
+  node_.transact(write, {.timeout = timeout_});
+}
+
+std::vector<Rollout> Target::history(uint64_t count) const {
+  std::vector<Rollout> all;
+  const aspen::RangeOptions range{
+      .timeout = timeout_, .prefix = keys_ + "rollouts/", .limit = count, .reverse = true};
+  for (const aspen::Entry& entry : node_.kv_scan(range)) {
+    all.push_back(parse_row<Rollout>(entry));
+    if (all.size() == count) break;
+  }
+  return all;
+}
+
+std::optional<Rollout> Target::newest() const {
+  std::vector<Rollout> found = history(1);
+  return found.empty() ? std::nullopt : std::optional(std::move(found[0]));
+}
+
+bool Target::update(const Rollout& rollout, const std::function<bool(Rollout&)>& change) const {
+  const auto write = [&](aspen::Transaction& txn) {
+    const std::optional<aspen::Entry> entry = txn.get(key_of(rollout.id), {.timeout = timeout_}).get();
+    if (!entry) return false;
+    Rollout stored = parse_row<Rollout>(*entry);
+    if (stored.token != rollout.token || !change(stored)) return false;
+    txn.put(entry->key, layers::json_text(stored));
+    return true;
+  };
+  return node_.transact(write, {.timeout = timeout_});
+}
+
+void Target::enforce_deadline(Rollout& rollout) const {
+  if (!rollout.active() || unix_ms() < rollout.due_ms) return;
+  const std::vector<Host> all = hosts();
+  Rollout result = rollout;
+  update(rollout, [&](Rollout& stored) {
+    const bool expired = stored.expire(problem_at_turn(stored, all), unix_ms());
+    result = stored;
+    return expired;
+  });
+  rollout = result;
+}
+
+Json Target::status() const {
+  const std::vector<Host> all = hosts();
+  std::optional<Rollout> rollout = newest();
+  // As the next writer will store it: a reader's ticket need not allow that.
+  if (rollout) rollout->expire(problem_at_turn(*rollout, all), unix_ms());
+  return {{"name", name_},
+          {"release", rollout ? rollout->current() : Release()},
+          {"hosts", all},
+          {"rollout", rollout ? Json(*rollout) : Json()}};
+}
+
+void Target::require_idle() const {
+  std::optional<Rollout> last = newest();
+  if (last) enforce_deadline(*last);
+  if (!last || !last->active()) return;
+  throw Error(Code::kInUse, "rollout " + std::to_string(last->id) + " of `" + name_ + "` is still " +
+                                word_for(last->state) + "; use `aspen deploy wait` or `aspen deploy revert`");
+}
+
+void Target::check_members(const std::vector<Host>& hosts, bool allow_downtime) const {
+  const Json status = layers::parse_json(node_.status({.timeout = timeout_}).get());
+  size_t voters = 0;
+  for (const Json& member : status.at("members")) {
+    const std::string id = member.at("node_id");
+    voters += member.at("role") == "voter" ? 1 : 0;
+    if (std::ranges::count(hosts, id, &Host::node_id) > 0) continue;
+    throw Error(Code::kUnavailable, "the member " + id.substr(0, 8) +
+                                        " has no launcher; start it with `aspen deploy launch members`, or "
+                                        "remove it");
+  }
+  if (voters >= 3 || allow_downtime) return;
+  throw Error(Code::kInvalidArgument,
+              "with fewer than 3 voters the store stops during each restart, and a member cannot rejoin "
+              "empty; add members, or make a backup and pass --allow-downtime");
+}
+
+std::vector<Step> Target::plan(bool allow_downtime) const {
+  require_idle();
+  std::vector<Host> all = hosts();
+  if (all.empty()) {
+    throw Error(Code::kNotFound,
+                "`" + name_ + "` has no host; run `aspen deploy launch " + name_ + "` on each machine");
+  }
+  if (all.size() > kHostsMax) throw Error(Code::kLimitExceeded, "a target has at most 256 hosts");
+  if (name_ == kMembers) check_members(all, allow_downtime);
+  // Hosts that are down come first, because the others wait for them.
+  std::ranges::stable_sort(all, {}, &Host::healthy);
+  std::vector<Step> steps;
+  for (const Host& host : all) steps.push_back({host.name});
+  return steps;
+}
+
+Rollout Target::start(const Release& release, const Limits& limits, bool allow_downtime) const {
+  verify(release, name_);
+  limits.check();
+  const std::vector<Rollout> before = history();
+  return append({.token = random_hex(8),
+                 .release = release,
+                 .previous = before.empty() ? Release() : before[0].current(),
+                 .steps = plan(allow_downtime),
+                 .limits = limits},
+                before);
+}
+
+Rollout Target::revert() const {
+  const std::string why = "an operator asked for a revert";
+  if (std::optional<Rollout> last = newest(); last && last->active()) {
+    const auto stop = [&](Rollout& stored) {
+      const bool applies = stored.state == State::kReverting || stored.abandon("", why, unix_ms());
+      *last = stored;
+      return applies;
+    };
+    if (update(Rollout(*last), stop)) return *last;
+  }
+  const std::vector<Rollout> before = history();
+  const auto last = std::ranges::find_if(before, [](auto& each) { return each.state != State::kRefused; });
+  if (last == before.end()) throw Error(Code::kNotFound, "`" + name_ + "` has no rollout to revert");
+  if (last->state == State::kReverted) {
+    throw Error(Code::kInvalidArgument,
+                "rollout " + std::to_string(last->id) +
+                    " is reverted already; to go further back, start an older release");
+  }
+  Rollout again = *last;
+  again.state = State::kReverting;
+  again.cause = why;
+  for (Step& step : again.steps) {
+    if (step.state == Stage::kFailed) step.state = Stage::kDeployed;
+  }
+  return append(again, before);
+}
+
+Rollout Target::append(Rollout rollout, const std::vector<Rollout>& before) const {
+  rollout.id = before.empty() ? 1 : before[0].id + 1;
+  rollout.started_ms = unix_ms();
+  rollout.settle(rollout.started_ms);
+  aspen::Batch batch;
+  batch.check(key_of(rollout.id), aspen::If::absent()).put(key_of(rollout.id), layers::json_text(rollout));
+  if (!before.empty()) batch.check(key_of(before[0].id), aspen::If::present());
+  batch.pin(rollout.release.blob, keys_ + std::to_string(rollout.id));
+  if (rollout.previous) batch.pin(rollout.previous.blob, keys_ + std::to_string(rollout.id));
+  batch.unpin(rollout.release.blob, upload_pin());
+  if (before.size() == kRolloutsKept) forget(batch, before.back());
+  if ((before.empty() || !before[0].active()) && node_.kv_apply(batch, {.timeout = timeout_}).get().succeeded)
+    return rollout;
+  throw Error(Code::kInUse, "another rollout of `" + name_ + "` ran meanwhile; see `aspen deploy status`");
+}
+
+void Target::forget(aspen::Batch& batch, const Rollout& rollout) const {
+  batch.erase(key_of(rollout.id)).unpin(rollout.release.blob, keys_ + std::to_string(rollout.id));
+  if (rollout.previous) batch.unpin(rollout.previous.blob, keys_ + std::to_string(rollout.id));
+}
+
+void Target::remove() const {
+  require_idle();
+  const std::vector<Rollout> all = history();
+  if (all.empty()) throw Error(Code::kNotFound, "`" + name_ + "` has no rollouts");
+  aspen::Batch batch;
+  batch.check(key_of(all[0].id + 1), aspen::If::absent());
+  for (const Rollout& rollout : all) forget(batch, rollout);
+  if (all[0].active() || !node_.kv_apply(batch, {.timeout = timeout_}).get().succeeded)
+    throw Error(Code::kInUse, "a rollout of `" + name_ + "` has just started");
+}
+
+}  // namespace deploy
