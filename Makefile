@@ -2,7 +2,7 @@
 .DEFAULT_GOAL := help
 SEEDS ?= 10000..1000000000
 PREFIX ?= /usr/local
-.PHONY: install packages test-packages
+.PHONY: install packages test-packages dogfood
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
@@ -51,6 +51,10 @@ demo: setup ## count words in four languages through a live migration and a cras
 demo-kv: command ## three nodes, five languages, a killed leader, and no lost write
 	@cmake --build --preset release --target example_c example_cpp
 	@scripts/demo-kv
+
+dogfood: command ## three members host this repository, build it in their CI and deploy it to themselves
+	@scripts/setup --lint
+	@scripts/dogfood
 
 torture: build ## real processes under kills, partitions, full disks, clock jumps (TORTURE_SECONDS=600); needs root
 	@cmake --build --preset release --target torture_tools >build/torture.log 2>&1 || { cat build/torture.log; exit 1; }
