@@ -1,0 +1,2 @@
+aspen_layer()
+aspen_layer_program(git-remote-aspen git_remote)

@@ -1,0 +1,30 @@
+// The layer's commands.
+#pragma once
+
+#include "layers/forge/desk.hpp"
+#include "layers/support/cli.hpp"
+
+namespace forge {
+
+// The value of an option that was not given, where an empty one means something. No argument contains it.
+inline constexpr std::string_view kNotGiven{"\0", 1};
+
+int remote_helper(aspen::PluginCommand& command);
+int repo_command(aspen::PluginCommand& command);
+int issue_command(aspen::PluginCommand& command);
+int patch_command(aspen::PluginCommand& command);
+
+// The repository's name in aspen://[TICKET/]NAME[?prefix=PREFIX]. The other parts apply to the command.
+string use_url(aspen::PluginCommand& command, const string& url);
+
+// --key and --author.
+void add_signer_options(layers::Cli::Command& command, Signer& signer);
+// Fills in what those left open, from git's configuration.
+Signer complete_signer(Signer signer);
+
+// A member of a reply, for a terminal; null is empty.
+string cell(const Json& object, const char* name);
+string date_of(const Json& object, const char* name);
+void print_statuses(const Json& statuses);
+
+}  // namespace forge

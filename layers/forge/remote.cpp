@@ -1,0 +1,143 @@
+// git-remote-aspen (gitremote-helpers(7)). It offers only `connect`, so git talks to it as to any server and does
+// its own checks of fast-forwards and leases. A fetch is answered by stock git on a view. For a push this file
+// speaks the server's side of gitprotocol-pack(5).
+#include <unistd.h>
+
+#include <iostream>
+
+#include "layers/forge/commands.hpp"
+
+namespace forge {
+namespace {
+
+constexpr size_t kRefusalColumnsMax = 900;
+
+// Standard input is never read ahead, because a child process takes it over.
+string read_exactly(size_t size) {
+  string bytes;
+  while (bytes.size() < size) {
+    const string more = read_some(STDIN_FILENO, size - bytes.size());
+    if (more.empty()) break;
+    bytes += more;
+  }
+  return bytes;
+}
+
+string read_helper_line() {
+  string line;
+  for (string byte; line.size() < 256 && !(byte = read_exactly(1)).empty() && byte != "\n";) line += byte;
+  return line;
+}
+
+// Empty for a flush packet.
+string read_packet() {
+  const string head = read_exactly(4);
+  const size_t size = is_hex(head, 4) ? std::stoul(head, nullptr, 16) : 1;
+  if (size == 0) return "";
+  string content = read_exactly(size > 4 ? size - 4 : 0);
+  if (content.empty() || content.size() + 4 != size) throw Error(Code::kProtocol, "git's request was cut short");
+  if (content.ends_with('\n')) content.pop_back();
+  return content;
+}
+
+string packet(const string& line) {
+  const size_t size = line.size() + 5;
+  return layers::to_hex(string{static_cast<char>(size >> 8U), static_cast<char>(size)}) + line + "\n";
+}
+
+void send_to_git(const string& bytes) {
+  if (!layers::write_all(STDOUT_FILENO, bytes)) throw Error(Code::kIo, "git has ended");
+}
+
+string advertisement(const Refs& refs) {
+  string capabilities = '\0' + string("report-status delete-refs atomic ofs-delta object-format=sha1");
+  if (refs.empty()) return packet(kNoObject + (" capabilities^{}" + capabilities)) + "0000";
+  string all;
+  for (const auto& [name, id] : refs) all += packet(string(id).append(" ").append(name).append(std::exchange(capabilities, "")));
+  return all + "0000";
+}
+
+Push read_push() {
+  Push push;
+  for (string line; !(line = read_packet()).empty();) {
+    if (line.starts_with("shallow ")) continue;  // a pack that lacks history is refused
+    if (const size_t end = line.find('\0'); end != string::npos) {
+      push.atomic = std::ranges::count(split(line.substr(end + 1), ' '), "atomic") > 0;
+      line.resize(end);
+    }
+    if (line.size() < 83) throw Error(Code::kProtocol, "git sent the unknown command " + in_quotes(line));
+    push.updates.push_back({line.substr(82), line.substr(0, 40), line.substr(41, 40)});
+    if (push.updates.back().new_id != kNoObject) push.pack = STDIN_FILENO;
+  }
+  return push;
+}
+
+int serve_push(const Repository& repository) {
+  const Snapshot snapshot = repository.read();
+  send_to_git("\n" + advertisement(snapshot.refs));
+  Push push = read_push();
+  if (push.updates.empty()) return 0;
+  try {
+    submit(repository, snapshot, push);
+  } catch (const Error& error) {
+    for (Update& update : push.updates) update.refusal = explain(error);
+  }
+  // git reads the report only once it has written all of the pack.
+  while (push.pack >= 0 && !read_some(push.pack, 64 << 10).empty()) continue;
+  string report = packet("unpack ok");
+  for (const Update& update : push.updates) {
+    const string why = layers::display(layers::safe_message(update.refusal), kRefusalColumnsMax);
+    report += packet(why.empty() ? "ok " + update.ref : "ng " + update.ref + " " + why);
+  }
+  send_to_git(report + "0000");
+  return 0;
+}
+
+int serve_fetch(const Repository& repository, const string& service) {
+  const View view(repository);
+  layers::Spawn spawn = view.git.spawn({service, view.path()});
+  spawn.environment["GIT_PROTOCOL"] = "version=2";
+  spawn.input = STDIN_FILENO, spawn.output = STDOUT_FILENO, spawn.errors = STDERR_FILENO;
+  send_to_git("\n");
+  return layers::Process(spawn).wait();
+}
+
+}  // namespace
+
+string use_url(aspen::PluginCommand& command, const string& url) {
+  constexpr std::string_view kScheme = "aspen://", kPrefix = "?prefix=";
+  string name = url.starts_with(kScheme) ? url.substr(kScheme.size()) : url;
+  if (const size_t query = name.find(kPrefix); query != string::npos) {
+    command.settings["prefix"] = name.substr(query + kPrefix.size());
+    name.resize(query);
+  }
+  if (name.ends_with('/')) name.pop_back();
+  if (const size_t slash = name.find('/'); slash != string::npos && name.starts_with("aspen1")) {
+    setenv("ASPEN_TICKET", name.substr(0, slash).c_str(), 1);
+    name.erase(0, slash + 1);
+  }
+  return name;
+}
+
+int remote_helper(aspen::PluginCommand& command) {
+  if (command.arguments.size() != 2) {
+    std::cout << "Usage: aspen git_remote REMOTE URL\n\ngit runs this, as git-remote-aspen, for URLs such as aspen://NAME.\n"
+                 "The ticket is in ASPEN_TICKET.\n";
+    return command.arguments == Strings{"--help"} || command.arguments == Strings{"-h"} ? 0 : 2;
+  }
+  const string name = use_url(command, command.arguments[1]);
+  for (string line; !(line = read_helper_line()).empty();) {
+    if (line == "capabilities") {
+      send_to_git("connect\n\n");
+    } else if (line == "connect git-receive-pack") {
+      return serve_push(Repository(open_forge(command), name));
+    } else if (line == "connect git-upload-pack" || line == "connect git-upload-archive") {
+      return serve_fetch(Repository(open_forge(command), name), line.substr(line.find('-') + 1));
+    } else {
+      throw Error(Code::kProtocol, "git sent the unknown command " + in_quotes(line));
+    }
+  }
+  return 0;
+}
+
+}  // namespace forge

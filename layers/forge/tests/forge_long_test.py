@@ -1,0 +1,87 @@
+"""The forge on three members: many random sequences, racing pushers, a killed leader, and repacking under traffic."""
+
+import threading
+import unittest
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+from layer_case import until
+from sequences import SequenceCase
+
+SEQUENCES = 200
+
+
+class Long(SequenceCase):
+    members = 3
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.cluster.start("repo", "serve").line()
+
+    def restart_leader(self, meanwhile):
+        leader = self.cluster.leader()
+        leader.kill()
+        meanwhile()
+        leader.start()
+        self.cluster.wait_until_healthy()
+
+    def test_random_sequences_agree_with_a_file_remote(self):
+        statuses = Counter()
+
+        def run(seed):
+            statuses.update(self.run_sequence(seed, through_gate=seed % 4 == 1))
+
+        for seed in range(SEQUENCES):
+            if seed % 40 == 20:
+                killer = threading.Timer(0.3, self.restart_leader, [self.cluster.leader])
+                killer.start()
+                run(seed)
+                killer.join()
+            else:
+                run(seed)
+        print(f"{SEQUENCES} sequences; exit statuses: {dict(statuses)}")
+        self.assertGreater(min(statuses[0], statuses[1]), SEQUENCES)
+
+    def test_no_acknowledged_push_is_lost_to_races_repacking_or_a_killed_leader(self):
+        self.start()
+        users = [self.clone(ticket=ticket) for ticket in (None, None, self.ticket("write"))]
+        with ThreadPoolExecutor() as pool:
+            pushers = [pool.submit(self.keep_pushing, user, 15) for user in users]
+            rounds = 0
+            while not all(pusher.done() for pusher in pushers):
+                rounds += 1
+                if rounds in (2, 5):
+                    self.restart_leader(self.checked_mirror)
+                until(lambda: self.cluster.run("repo", "gc", self.name).returncode == 0)
+                self.cluster.ok("blob", "gc")
+                self.checked_mirror()
+            acknowledged = [commit for pusher in pushers for commit in pusher.result()]
+        print(f"{len(acknowledged)} pushes beside {rounds} rounds of repacking, sweeping and cloning")
+        history = self.checked_mirror().git("rev-list", "main").split()
+        self.assertLessEqual(set(acknowledged), set(history))
+        self.assertGreaterEqual(rounds, 2)
+        self.assertEqual([event["new"] for event in self.events()], history[::-1])
+
+    def test_packs_are_merged_under_pushes_to_many_branches(self):
+        self.start()
+        users = [self.clone() for _ in range(3)]
+
+        def push(user):
+            for _ in range(20):
+                commit = user.commit()
+                user.git("push", "origin", f"HEAD:refs/heads/user-{users.index(user)}")
+            return commit
+
+        with ThreadPoolExecutor() as pool:
+            pushers = [pool.submit(push, user) for user in users]
+            while not all(pusher.done() for pusher in pushers):
+                self.cluster.ok("blob", "gc")
+                self.checked_mirror()
+        heads = self.checked_mirror().git("rev-parse", "user-0", "user-1", "user-2").split()
+        self.assertEqual(heads, [pusher.result() for pusher in pushers])
+        self.assertLessEqual(self.call("repo")["packs"], 27)
+
+
+if __name__ == "__main__":
+    unittest.main()
