@@ -230,7 +230,7 @@ class KeyView final : public FileSystem {
  private:
   std::string key_of(const Place& place) const {
     const std::optional<KeyPart> part = part_of(place.name);
-    if (!part) throw Errno(EINVAL, "a name that starts with % stands for an unusual key; write %%25 for that %");
+    if (!part) throw Errno(EINVAL, "a leading % marks an escaped name; write it as %%25");
     const std::string key = nodes_.at(place.directory).path + part->bytes;
     if (key.size() > kKeyBytesMax) throw Errno(ENAMETOOLONG);
     return key;

@@ -7,20 +7,33 @@
 namespace layers::fuse {
 namespace {
 
+bool mentions(const aspen::Error& error, std::string_view word) {
+  return std::string_view(error.what()).find(word) != std::string_view::npos;
+}
+
+bool is_disk_full(const aspen::Error& error) {
+  return error.code == aspen::Code::kOverloaded && mentions(error, "disk");
+}
+
 int error_number(const aspen::Error& error) {
+  if (is_disk_full(error)) return ENOSPC;
   switch (error.code) {
     case aspen::Code::kPermissionDenied:
     case aspen::Code::kNotAMember:
     case aspen::Code::kGrantExpired:
       return EACCES;
     case aspen::Code::kQuotaExceeded:
-      return std::string_view(error.what()).find("quota of") == std::string_view::npos ? ENOSPC : EDQUOT;
+      return mentions(error, "quota") ? EDQUOT : ENOSPC;
     default:
       return EIO;
   }
 }
 
 }  // namespace
+
+bool is_out_of_space(const aspen::Error& error) {
+  return error.code == aspen::Code::kQuotaExceeded || is_disk_full(error);
+}
 
 void warn(const std::string& text) {
   static std::mutex mutex;
@@ -62,6 +75,7 @@ aspen::KvOptions Store::options() const {
 void Store::note(const aspen::Error& error) {
   if (error.code == aspen::Code::kDeadlineExceeded || error.code == aspen::Code::kUnavailable)
     unreachable_until_ = Clock::now() + 1s;
+  if (is_disk_full(error)) disk_full_until_ = Clock::now() + 1min;
 }
 
 aspen::Page Store::range(aspen::RangeOptions range) {

@@ -20,6 +20,8 @@ struct Errno : std::runtime_error {
 
 // Logs the exception being handled, unless it is an Errno without a message, and returns its error number.
 int report_failure(const std::function<std::string()>& subject);
+// A disk or a quota is full.
+bool is_out_of_space(const aspen::Error& error);
 // One line on standard error; at most ten a second.
 void warn(const std::string& text);
 
@@ -54,13 +56,18 @@ class Store {
   // Repeats `attempt` with random pauses until it returns true, for at most the timeout.
   void retry(const std::function<bool()>& attempt) const;
 
+  // A write was refused for a full disk within the last minute, and none has succeeded since. The cluster
+  // reports that only at the timeout, so it is worth remembering.
+  bool disk_full() const { return Clock::now() < disk_full_until_.load(); }
+  void note_free_space() { disk_full_until_ = Clock::time_point(); }
+
   const aspen::Node node;
   const aspen::Duration timeout;
 
  private:
   void note(const aspen::Error& error);
 
-  std::atomic<Clock::time_point> unreachable_until_{};
+  std::atomic<Clock::time_point> unreachable_until_{}, disk_full_until_{};
 };
 
 }  // namespace layers::fuse

@@ -96,9 +96,9 @@ void Tree::remove(const Place& place, bool directory) {
     });
   };
   try {
-    run(false);
+    run(volume_.store.disk_full());
   } catch (const aspen::Error& error) {
-    if (error.code != aspen::Code::kQuotaExceeded) throw;
+    if (!is_out_of_space(error)) throw;
     run(true);
   }
   changed(place.directory);

@@ -70,6 +70,7 @@ bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
 
 uint64_t Update::commit() {
   const aspen::Outcome outcome = store_.apply(batch);
+  if (outcome.succeeded && !frugal_) store_.note_free_space();
   if (outcome.succeeded) return outcome.revision;
   if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted");
   for (const InodeId directory : directories_) {

@@ -69,6 +69,7 @@ class Volume final : public FileSystem {
       return found.has_value();
     });
     if (reopening && found) note_lookup(caller, found->st_ino);
+    if (reopening && !found) take_reopening(caller);
     return found;
   }
 
