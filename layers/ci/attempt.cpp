@@ -54,7 +54,11 @@ class Attempt {
  private:
   template <class Action>
   std::invoke_result_t<Action> patient(Action action) {
-    return patiently(stop_.get_token(), [&](const string& text) { log_.note(text); }, action);
+    const auto report = [&](const string& text) {
+      log_.note(text);
+      warn(run_.title() + ": " + text);  // the log may be what cannot be stored
+    };
+    return patiently(stop_.get_token(), report, action);
   }
 
   Step read_step() const {

@@ -34,7 +34,8 @@ void show_on_commit(const Ledger& ledger, const Run& run, const std::stop_token&
   string description = "run " + std::to_string(run.run) + " " + run.state;
   const auto failed = std::ranges::find(run.steps, "failed", &StepState::state);
   if (run.state == "failed") description += ": " + (failed == run.steps.end() ? run.error : failed->name + ": " + failed->error);
-  const string context = "ci:" + run.ref.substr(run.ref.starts_with("refs/heads/") ? 11 : 5);
+  string context = run.patch.empty() ? "ci:" + run.ref.substr(5) : "ci:patch:" + run.patch.substr(0, 10);
+  std::ranges::replace(context, '/', ':');  // a context has no slash, and a ref no colon
   Forge(ledger.node, run, stop)
       .call("set_status", {{"commit", run.commit}, {"context", layers::display(context, 90).substr(0, 96)},
                            {"state", kStates.at(run.state)}, {"description", layers::display(description, 200)}});

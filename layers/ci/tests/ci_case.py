@@ -1,0 +1,102 @@
+"""Repositories and runners for the tests of the CI layer."""
+
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+from layer_case import Background, Cluster, until
+
+JUDGES = Path(__file__).resolve().parents[3] / "build/judges"
+_home = tempfile.TemporaryDirectory(prefix="aspen-ci-home-")
+os.environ.update(XDG_CACHE_HOME=_home.name, GIT_CONFIG_GLOBAL="/dev/null", GIT_CONFIG_NOSYSTEM="1")
+
+
+def require_sandbox() -> None:
+    if subprocess.run(["bwrap", "--unshare-all", "--ro-bind", "/", "/", "true"], capture_output=True).returncode:
+        raise unittest.SkipTest("this user may not create user namespaces")
+
+
+def start_runner(cluster: Cluster, *options: object, ticket: str | None = None) -> Background:
+    cluster.folder.chmod(0o711)  # Nix runs as nobody if the test is root
+    runner = cluster.start("ci", "runner", "--dir", cluster.folder / "steps", "--grace=0s", *options, ticket=ticket)
+    runner.line()
+    return runner
+
+
+def descendants(pid: int) -> list[int]:
+    children = [int(one) for file in Path(f"/proc/{pid}/task").glob("*/children") for one in _read(file).split()]
+    return children + [one for child in children for one in descendants(child)]
+
+
+def alive(pid: int) -> bool:
+    return _read(Path(f"/proc/{pid}/stat")).rpartition(") ")[2][:1] not in ("", "Z")
+
+
+def _read(file: Path) -> str:
+    try:
+        return file.read_text()
+    except OSError:
+        return ""
+
+
+class Repo:
+    """A repository of the forge, and a clone of it."""
+
+    def __init__(self, cluster: Cluster, name: str) -> None:
+        self.cluster, self.name = cluster, name
+        self.path = Path(tempfile.mkdtemp(dir=cluster.folder))
+        cluster.ok("repo", "create", name)
+        self.git("init", "-q", "-b", "main")
+        (self.path / ".aspen").mkdir()
+
+    def git(self, *words: str) -> str:
+        command = ["git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org", *words]
+        done = subprocess.run(command, cwd=self.path, env=self.cluster.environment(), capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def push(self, pipeline: object = None, ref: str = "refs/heads/main", message: str = "change") -> str:
+        """Commits all files and pushes them. Returns the commit."""
+        if pipeline is not None:
+            (self.path / ".aspen/ci.json").write_text(json.dumps(pipeline, indent=1))
+        self.git("add", "-A")
+        self.git("commit", "-q", "--allow-empty", "-m", message)
+        self.git("push", "-q", f"aspen://{self.name}", f"HEAD:{ref}")
+        return self.git("rev-parse", "HEAD")
+
+    def ci(self, command: str, *words: object, **options: Any) -> str:
+        return self.cluster.ok("ci", command, self.name, *words, **options)
+
+    def runs(self) -> Any:
+        return self.cluster.json("ci", "list", self.name)["runs"]
+
+    def wait(self, run: int, state: str = "passed") -> Any:
+        done = self.cluster.run("ci", "wait", self.name, run, "-o", "json", "--timeout=110s")
+        assert done.stdout, done.stderr.decode()
+        result = json.loads(done.stdout)
+        assert result["state"] == state, f"{result}\n{self.ci('logs', run)}"
+        assert done.returncode == (0 if state == "passed" else 3)
+        return result
+
+    def log(self, run: int, step: str) -> str:
+        return self.ci("logs", run, "--step", step, "--raw")
+
+    def await_log(self, run: int, step: str, text: str) -> None:
+        until(lambda: self.cluster.run("ci", "show", self.name, run).returncode == 0)
+        follower = self.cluster.start("ci", "logs", self.name, run, "--step", step, "--follow")
+        while text not in follower.line():
+            pass
+        follower.kill()
+
+
+def steps(**named: object) -> dict[str, object]:
+    """A pipeline. A text is a step with only that script."""
+    return {"steps": {name: {"run": step} if isinstance(step, str) else step for name, step in named.items()}}
+
+
+def states(run: Any) -> dict[str, str]:
+    return {step["name"]: step["state"] for step in run["steps"]}

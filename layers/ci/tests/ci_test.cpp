@@ -1,0 +1,118 @@
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "layers/ci/masker.hpp"
+#include "layers/ci/pipeline.hpp"
+#include "layers/ci/run.hpp"
+
+namespace ci {
+namespace {
+
+std::vector<Step> parsed(const string& text) {
+  const PipelineFile file{"ci.json", text};
+  return steps_of(parse_json_pipeline(file), file);
+}
+
+TEST(Pipeline, AMistakeIsReportedWithItsLine) {
+  // The first step mentions the second in its script, and has fields of the same names.
+  const string head = "{\"steps\": {\n\"a\": {\"run\": \"echo \\\"b\\\": {\", \"env\": {\"b\": \"1\"}},\n\"b\": {\n";
+  const std::vector<std::pair<string, string>> cases{
+      {R"("run": "x",)" "\n" R"("retries": -1)", "ci.json:5: steps.b.retries: must be a whole"},
+      {R"("run": "x", "nedes": [])", "ci.json:4: steps.b.nedes: is unknown"},
+      {R"("run": "x", "needs": ["c"])", "ci.json:4: steps.b.needs: there is no step `c`"},
+      {R"("run": "x", "needs": ["b"])", "ci.json:4: steps.b.needs: the step waits for itself"},
+      {R"("run": "x", "artifacts": ["../x"])", "ci.json:4: steps.b.artifacts: `../x` must be a path"},
+      {R"("run": "x", "artifacts": ["/x"])", "ci.json:4: steps.b.artifacts: `/x` must be a path"},
+      {R"("run": "x", "secrets": ["../other/A"])", "ci.json:4: steps.b.secrets:"},
+      {R"("run": "x", "timeout": "25h")", "ci.json:4: steps.b.timeout:"},
+      {R"("run": "x", "timeout": "soon")", "ci.json:4: steps.b.timeout:"},
+      {R"("run": "x\u0000")", "ci.json:4: steps.b.run: contains a NUL"},
+      {R"("run": "x", "stage": "late")", "ci.json:4: steps.b.stage: must be one of"},
+      {R"("executor": "nix", "flake": "github:a/b")", "ci.json:4: steps.b.flake: must be in the checkout"},
+      {R"("executor": "vm", "run": "x", "network": true)", "ci.json:4: steps.b.network:"},
+      {R"("env": {})", "ci.json:3: steps.b: needs `run`"},
+      {R"("run" "x")", "ci.json:4: "},
+  };
+  for (const auto& [body, expected] : cases) {
+    try {
+      parsed(head + body + "}}}");
+      ADD_FAILURE() << "accepted: " << body;
+    } catch (const PipelineError& error) {
+      EXPECT_EQ(string(error.what()).substr(0, expected.size()), expected) << error.what();
+    }
+  }
+  for (const char* text : {"", "[]", "{}", R"({"steps": {}})", R"({"steps": {"a": 1}})"})
+    EXPECT_THROW(parsed(text), PipelineError) << text;
+}
+
+TEST(Pipeline, ACycleThroughStagesIsRefused) {
+  EXPECT_THROW(parsed(R"({"stages": ["x", "y"], "steps": {"a": {"run": ":", "stage": "y"},
+      "b": {"run": ":", "stage": "x", "needs": ["a"]}}})"),
+               PipelineError);
+}
+
+TEST(Pipeline, AStepThatNeedsAnOmittedOneIsOmitted) {
+  const auto steps = parsed(R"({"stages": ["x", "y"], "steps": {
+      "sign": {"run": ":", "stage": "x", "refs": ["refs/tags/*"]}, "test": {"run": ":", "stage": "x"},
+      "publish": {"run": ":", "stage": "y", "needs": ["sign"]}, "report": {"run": ":", "stage": "y"}}})");
+  EXPECT_EQ(steps_for(steps, "refs/tags/v1").size(), 4U);
+  const auto branch = steps_for(steps, "refs/heads/main");
+  ASSERT_EQ(branch.size(), 2U);
+  EXPECT_EQ(branch[1].name, "report");
+  EXPECT_EQ(branch[1].needs, Strings{"test"});
+}
+
+TEST(Transitions, OnlyFailuresUseRetriesAndLossesHaveTheirOwnLimit) {
+  ci::Run run{.steps = {{.name = "a", .retries = 1}, {.name = "b", .needs = {"a"}}}};
+  const auto attempt = [&](Ending ending) {
+    run.steps[0].begin_attempt("r", 1);
+    run.steps[0].end_attempt(ending, "", 2);
+    run.advance(2);
+    return run.state + " " + run.steps[0].state + " " + run.steps[1].state;
+  };
+  for (const Ending ending : {Ending::kHandedBack, Ending::kFailed, Ending::kLost, Ending::kLost, Ending::kHandedBack})
+    EXPECT_EQ(attempt(ending), "running queued waiting");
+  EXPECT_THROW(run.retry(), Error);
+  EXPECT_EQ(attempt(Ending::kLost), "failed failed skipped");
+  run.retry();
+  EXPECT_EQ(attempt(Ending::kFailed), "running queued waiting");
+  EXPECT_EQ(attempt(Ending::kPassed), "running passed queued");
+}
+
+string masked_in_pieces(const Strings& secrets, const string& text, size_t piece) {
+  Masker masker;
+  for (const string& secret : secrets) masker.add(secret);
+  string shown;
+  for (size_t at = 0; at < text.size(); at += piece) shown += masker.feed(text.substr(at, piece));
+  return shown + masker.finish();
+}
+
+TEST(Masker, HidesLinesOfASecretButNotItsPunctuation) {
+  const string secret = "{\n  \"key\": \"opensesame\"\n}\n";
+  EXPECT_EQ(masked_in_pieces({secret}, "a " + secret + "{\n}\n> \"key\": \"opensesame\"\r\n", 1), "a ***\n{\n}\n> ***\r\n");
+  EXPECT_EQ(masked_in_pieces({"0123456789abcdef"}, "cut 0123456789a", 3), "cut ***");
+}
+
+TEST(Masker, AgreesWithMaskingTheWholeTextAtOnce) {
+  std::mt19937 random(1);
+  const auto word = [&](size_t size) {
+    string text;
+    while (text.size() < size) text += static_cast<char>('a' + random() % 2);
+    return text;
+  };
+  for (int round = 0; round < 500; ++round) {
+    const Strings secrets{word(3 + random() % 4), word(3 + random() % 4)};
+    const string text = word(40);
+    string expected = text;
+    for (const string& secret : secrets) {
+      for (size_t at = 0; (at = text.find(secret, at)) != text.npos; ++at) expected.replace(at, secret.size(), secret.size(), '#');
+    }
+    for (size_t at = 0; (at = expected.find('#')) != expected.npos;)
+      expected.replace(at, expected.find_first_not_of('#', at) - at, "***");
+    ASSERT_EQ(masked_in_pieces(secrets, text, 1 + random() % 9), expected) << text;
+  }
+}
+
+}  // namespace
+}  // namespace ci
