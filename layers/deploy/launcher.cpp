@@ -300,7 +300,11 @@ void Launcher::begin_trial(const Release& release, const std::string& token, uin
                            const Limits& limits) {
   WayBack way_back{.same_format = release.same_format || release.digest == memory().running,
                    .rejoining = memory().way_back.rejoining};
-  if (member_) way_back.cluster_version = member_->versions(target().node()).first;
+  if (member_) {
+    const Member::Standing standing = member_->standing(target().node());
+    way_back.cluster_version = standing.supported_version;
+    way_back.alone = standing.other_voters < 2;
+  }
   state_.remember([](Memory&) {});  // on a full disk, fail while the program still runs
   log_line("switching to the release " + release.name());
   if (program_) program_->stop(Milliseconds(limits.grace_ms));
@@ -381,7 +385,7 @@ void Launcher::go_back() {
   };
   const uint64_t supported = memory().way_back.cluster_version;
   uint64_t version = 0;
-  if (member_) attempt([&] { version = member_->versions(target().node()).second; });
+  if (member_) attempt([&] { version = member_->standing(target().node()).cluster_version; });
   if (supported != 0 && version > supported) {
     return finish(
         "the cluster version has risen to " + std::to_string(version) +
@@ -409,6 +413,7 @@ std::string Launcher::restore_member() {
   if (memory().way_back.aside.empty()) {
     const WayBack& way = memory().way_back;
     if (way.same_format || way.rejoining || way.fingerprint == member_->fingerprint()) return "";
+    if (way.alone) return kTooFewVoters;
     const Clock::time_point give_up = Clock::now() + Milliseconds(memory().limits.deadline_ms);
     for (bool lasting = false;; pause(kActivePause)) {
       std::string obstacle;

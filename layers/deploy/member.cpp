@@ -102,29 +102,28 @@ std::string Member::ticket() const {
   return state_.memory().node_id.empty() ? "" : layers::read_file(ticket_file_);
 }
 
-std::pair<uint64_t, uint64_t> Member::versions(const aspen::Node& node) const {
+Member::Standing Member::standing(const aspen::Node& node) const {
   const Json status = layers::parse_json(node.status({.timeout = kAskTime}).get());
-  const auto cluster = layers::field<uint64_t>(status, "cluster_version", 0);
+  const auto version = layers::field<uint64_t>(status, "cluster_version", 0);
+  Standing found{.cluster_version = version, .supported_version = version};
   for (const Json& member : status.at("members")) {
-    if (member.at("node_id") == state_.memory().node_id)
-      return {layers::field<uint64_t>(member, "version", cluster), cluster};
+    if (member.at("node_id") == state_.memory().node_id) {
+      found.supported_version = layers::field<uint64_t>(member, "version", version);
+      continue;
+    }
+    if (member.at("role") == "voter") ++found.other_voters;
+    if (member.at("reachable") != true) found.unreachable = member.at("node_id");
   }
-  return {cluster, cluster};
+  return found;
 }
 
 std::string Member::obstacle_to_rejoining(const aspen::Node& node, bool& lasting) const {
   const std::string& self = state_.memory().node_id;
   node.health_ready({.timeout = kAskTime})
       .get();  // the others have a quorum, and so every acknowledged write
-  const Json status = layers::parse_json(node.status({.timeout = kAskTime}).get());
-  size_t voters = 0;
-  for (const Json& member : status.at("members")) {
-    const std::string id = member.at("node_id");
-    if (id == self) continue;
-    if (member.at("reachable") != true) return "the member " + id.substr(0, 8) + " is down too";
-    voters += member.at("role") == "voter" ? 1 : 0;
-  }
-  if (voters < 2) return "fewer than two other members vote";
+  const Standing now = standing(node);
+  if (!now.unreachable.empty()) return "the member " + now.unreachable.substr(0, 8) + " is down too";
+  if (now.other_voters < 2) return kTooFewVoters;
   for (std::string after;;) {
     const std::vector<aspen::LogInfo> logs = node.event_log_list(after, {.timeout = kAskTime}).get();
     if (logs.empty()) return "";

@@ -9,6 +9,8 @@
 
 namespace deploy {
 
+inline constexpr const char* kTooFewVoters = "fewer than two other members vote";
+
 class Member {
  public:
   // `options` are those of `aspen node`. Throws aspen::UsageError if that refuses them.
@@ -21,8 +23,13 @@ class Member {
   // Empty until the member has been ready once.
   std::string ticket() const;
 
-  // The highest cluster version that the running release supports, and the cluster's.
-  std::pair<uint64_t, uint64_t> versions(const aspen::Node& node) const;
+  struct Standing {
+    uint64_t cluster_version = 0;
+    uint64_t supported_version = 0;  // the highest, by the release that it runs
+    size_t other_voters = 0;
+    std::string unreachable;  // another member
+  };
+  Standing standing(const aspen::Node& node) const;
   // Why the other members cannot replace this one's data; empty if they can. `lasting` says that waiting does
   // not help. Requires: it is stopped.
   std::string obstacle_to_rejoining(const aspen::Node& node, bool& lasting) const;

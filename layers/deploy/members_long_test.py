@@ -1,9 +1,11 @@
 """Rollouts over three members that meet a second fault."""
 
+import json
 import os
 import signal
 import unittest
 
+import cli_case  # noqa: F401 (it puts scripts/ on the path)
 from launched_cluster import end, free_address, until
 from members_test import DAMAGES_ITS_DATA, MembersCase
 
@@ -44,8 +46,7 @@ class Faults(MembersCase):
         with self.cluster.writing():
             self.deploy(self.release(), "--detach", "--stable", "5s")
             for name in "m1", "m2", "m3":
-                until(lambda name=name: self.stage_of(name) != "waiting" != self.stage_of("m3"), "all have it")
-                until(lambda name=name: self.stage_of(name) != "prepared", f"{name} switches")
+                until(lambda name=name: self.stage_of(name) in ("switching", "deployed"), f"{name} switches")
                 end(self.cluster.processes[name], signal.SIGKILL)
                 self.cluster.launch(name)
             self.cluster.ok("deploy", "wait", "members")
@@ -75,7 +76,9 @@ class Faults(MembersCase):
 
     def test_a_member_without_a_launcher_is_named(self):
         ticket = self.cluster.environment["ASPEN_TICKET"]
-        self.cluster.spawn("plain", "node", "--dir", self.folder / "plain", "--listen", free_address(), "--join", ticket)
+        self.cluster.spawn(
+            "plain", "node", "--dir", self.folder / "plain", "--listen", free_address(), "--join", ticket
+        )
         known = {node_id for _, node_id in self.running().values()}
         (new,) = until(lambda: {each["node_id"] for each in self.cluster.json("status")["members"]} - known, "it joins")
         done = self.cluster.run("deploy", "start", "members", self.release(), "--key", self.cluster.key)
@@ -91,6 +94,35 @@ class Configured(MembersCase):
         self.cluster.options["m1"] = ["--config", self.folder / "aspen.toml"]
         self.cluster.launch("m1")
         self.assert_reverted(self.release("m1", DAMAGES_ITS_DATA), "the migration failed")
+
+
+class Risen(MembersCase):
+    def test_a_release_that_the_cluster_has_outgrown_does_not_come_back(self):
+        self.deploy(self.release())
+        end(self.cluster.processes["m3"])
+        memory = json.loads((self.folder / "m3/memory.json").read_text())
+        memory["way_back"]["cluster_version"] -= 1  # as if the previous release were older
+        (self.folder / "m3/memory.json").write_text(json.dumps(memory))
+        self.cluster.launch("m3")
+        self.cluster.wait_until_healthy()
+        before = self.running()
+        self.assertIn("the cluster version has risen", self.cluster.run("deploy", "revert", "members").stderr)
+        self.assertEqual((self.running(), self.set_aside()), (before, []))
+
+
+class Alone(MembersCase):
+    SIZE = 1
+
+    def test_a_sole_member_needs_the_flag_and_keeps_its_directory(self):
+        done = self.cluster.run("deploy", "start", "members", self.release(), "--key", self.cluster.key)
+        self.assertIn("--allow-downtime", done.stderr)
+        self.cluster.ok("kv", "put", "key", "value")
+        self.assertEqual(self.deploy(self.release(), "--allow-downtime")["state"], "deployed")
+        self.cluster.ok("deploy", "revert", "members")
+        self.assertEqual(self.cluster.ok("kv", "get", "key").strip(), "value")
+        self.deploy(self.release("m1", DAMAGES_ITS_DATA), "--allow-downtime", "--detach")
+        until(lambda: "it cannot rejoin empty, because fewer than two" in self.cluster.log("m1"), "it says why")
+        self.assertEqual(self.set_aside(), [])
 
 
 if __name__ == "__main__":

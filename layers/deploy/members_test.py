@@ -26,12 +26,14 @@ exit 7
 
 
 class MembersCase(unittest.TestCase):
+    SIZE = 3
+
     @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aspen-deploy-")))
         cls.cluster = LaunchedCluster(Path(ASPEN), cls.folder)
         cls.addClassCleanup(cls.cluster.close)
-        cls.cluster.start()
+        cls.cluster.start(cls.SIZE)
 
     def release(self, on=None, does=":"):
         """An archive whose bin/aspen is the real one, except that it first `does` something `on` one member."""
@@ -51,7 +53,9 @@ exec "$aspen" "$@"
 
     def deploy(self, archive, *options):
         stable = () if "--stable" in options else ("--stable", "0ms")
-        done = self.cluster.run("deploy", "start", "members", archive, "--key", self.cluster.key, *stable, *options, "-o", "json")
+        done = self.cluster.run(
+            "deploy", "start", "members", archive, "--key", self.cluster.key, *stable, *options, "-o", "json"
+        )
         self.assertTrue(done.stdout, done.stderr)
         rollout = json.loads(done.stdout)
         self.assertEqual(done.returncode == 0, rollout["state"] == "deployed" or "--detach" in options, done.stderr)

@@ -210,7 +210,9 @@ class Programs(unittest.TestCase):
         ticket = self.cluster.restricted(*reader, f"kv-write:{keys}", f"blob-read:{keys}")
         shop.launch("a", ticket=ticket)
         archive = shop.release()
-        self.assert_refused(shop.start(archive, "--key", shop.key, ticket=self.cluster.restricted(*reader)), "blob-write")
+        self.assert_refused(
+            shop.start(archive, "--key", shop.key, ticket=self.cluster.restricted(*reader)), "blob-write"
+        )
         self.assert_refused(self.cluster.run("deploy", "status", "other", ticket=ticket), "kv-read")
         first = shop.deploy(archive)
 

@@ -25,11 +25,12 @@ struct WayBack {
   bool same_format = false;
   std::string fingerprint;       // of its directory, as the previous release left it
   uint64_t cluster_version = 0;  // the highest that the previous release supports; 0: unknown
+  bool alone = false;            // the others have no quorum without it
   std::string aside;             // the folder into which its data is being moved
   bool rejoining = false;        // it has no data, until it is ready
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(WayBack, same_format, fingerprint, cluster_version, aside,
-                                                rejoining)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(WayBack, same_format, fingerprint, cluster_version, alone,
+                                                aside, rejoining)
 
 struct Memory {
   std::string target;

@@ -1,4 +1,4 @@
-"""Members under `aspen deploy launch`, and a writer. For this layer's tests, its benchmark and scripts/dogfood."""
+"""Members under `aspen deploy launch`, and a writer. For dogfood, bench/deploy and the tests of layers/deploy."""
 
 import contextlib
 import json
