@@ -1,5 +1,5 @@
-// One attempt of a step. Its claim is a key under a lease: every write compares it, and the attempt stops when
-// it disappears. That covers a cancelled run, a dead runner and a partition alike.
+// One attempt of a step. Its claim is a key under a lease: every write compares it, and the attempt stops
+// when it disappears. That covers a cancelled run, a dead runner and a partition alike.
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -40,7 +40,9 @@ class Attempt {
       const std::jthread guard([&](const std::stop_token& done) { supervise(kept, step.timeout, done); });
       execute(step);
     } catch (const std::exception& error) {
-      ending = runner_stop_.stop_requested() ? Ending::kHandedBack : kept.done() ? Ending::kLost : Ending::kFailed;
+      ending = runner_stop_.stop_requested() ? Ending::kHandedBack
+               : kept.done()                 ? Ending::kLost
+                                             : Ending::kFailed;
       cause = ending == Ending::kHandedBack ? "its runner was stopped"
               : ending == Ending::kLost     ? "its runner lost the cluster"
               : timed_out_                  ? "it exceeded its timeout"
@@ -93,15 +95,19 @@ class Attempt {
     env["CI_REF"] = run_.ref, env["CI_COMMIT"] = run_.commit;
     if (step.secrets.empty()) return env;
     if (!run_.trusted) {
-      log_.note("secrets are withheld; they go to the default branch, protected branches and reviewed patches");
+      log_.note(
+          "secrets are withheld; they go to the default branch, protected branches and reviewed patches");
       return env;
     }
-    if (options_.host.vault.empty()) throw Error(Code::kUnsupported, "the step has secrets; give the runner --vault");
+    if (options_.host.vault.empty())
+      throw Error(Code::kUnsupported, "the step has secrets; give the runner --vault");
     for (const string& name : step.secrets) {
       const string path = options_.host.vault + "/" + run_.repo + "/" + name;
-      const string value = patient([&] { return await(ledger_.node.plugin_call("secrets.read", path), stop_.get_token()).data; });
+      const string value = patient(
+          [&] { return await(ledger_.node.plugin_call("secrets.read", path), stop_.get_token()).data; });
       if (value.size() > kSecretBytesMax || value.find('\0') != value.npos)
-        throw Error(Code::kInvalidArgument, "the secret " + path + " must be at most 64 KiB, without NUL characters");
+        throw Error(Code::kInvalidArgument,
+                    "the secret " + path + " must be at most 64 KiB, without NUL characters");
       log_.hide(value);
       env[name] = value;
     }
@@ -111,15 +117,20 @@ class Attempt {
   void execute(const Step& step) {
     if (step.network && !options_.host.network)
       throw Error(Code::kPermissionDenied, "the step asks for the network; give the runner --network");
-    patient([&] { Forge(ledger_.node, run_, stop_.get_token()).check_out(folder_.emplace(options_.directory).path() + "/work"); });
+    patient([&] {
+      Forge(ledger_.node, run_, stop_.get_token())
+          .check_out(folder_.emplace(options_.directory).path() + "/work");
+    });
     for (const string& name : state_.needs) {
       for (const Artifact& artifact : run_.step(name).artifacts) patient([&] { download(artifact); });
     }
-    const Execution execution{options_.host, ledger_, step, run_.trusted, *folder_, environment(step), log_, stop_.get_token()};
+    const Execution execution{options_.host, ledger_,           step, run_.trusted,
+                              *folder_,      environment(step), log_, stop_.get_token()};
     if (step.executor == "shell") run_shell(execution);
     if (step.executor == "nix") outputs_ = run_nix(execution);
     if (step.executor == "vm") run_vm(execution);
-    for (const string& path : artifact_paths(step)) artifacts_.push_back(patient([&] { return upload(path); }));
+    for (const string& path : artifact_paths(step))
+      artifacts_.push_back(patient([&] { return upload(path); }));
   }
 
   void download(const Artifact& artifact) const {
@@ -137,10 +148,12 @@ class Attempt {
     std::set<string> paths;
     const auto add = [&](const string& path) {
       paths.insert(path);
-      if (paths.size() > kStepArtifactsMax) throw Error(Code::kLimitExceeded, "it has more than 250 artifacts; pack them with tar");
+      if (paths.size() > kStepArtifactsMax)
+        throw Error(Code::kLimitExceeded, "it has more than 250 artifacts; pack them with tar");
     };
     for (const string& path : step.artifacts) {
-      if (std::error_code ignored; !fs::is_directory(root + path, ignored) || fs::canonical(root + path) != root + path) {
+      if (std::error_code ignored;
+          !fs::is_directory(root + path, ignored) || fs::canonical(root + path) != root + path) {
         add(path);
         continue;
       }
@@ -154,11 +167,15 @@ class Attempt {
   Artifact upload(const string& path) const {
     const layers::Fd file = folder_->open("work/" + path);
     struct stat found = {};
-    if (!is_inner_path(path)) throw Error(Code::kInvalidArgument, "the artifact " + backquoted(path) + " needs a path of at most 255 bytes of UTF-8");
+    if (!is_inner_path(path))
+      throw Error(Code::kInvalidArgument,
+                  "the artifact " + backquoted(path) + " needs a path of at most 255 bytes of UTF-8");
     if (!file || fstat(file.get(), &found) != 0)
-      throw Error(Code::kNotFound, "the artifact " + backquoted(path) + " is missing, or is a link or another special file");
+      throw Error(Code::kNotFound,
+                  "the artifact " + backquoted(path) + " is missing, or is a link or another special file");
     const std::stop_token stop = stop_.get_token();
-    const aspen::BlobWriter writer = await(ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}), stop);
+    const aspen::BlobWriter writer =
+        await(ledger_.node.blob_create({.pin = ledger_.pin(run_.run), .ttl = 25h}), stop);
     for (string part; !(part = read_up_to(file.get(), 1 << 20)).empty();) await(writer.write(part), stop);
     const aspen::BlobInfo blob = await(writer.finish(), stop);
     return {path, blob.digest, blob.size, (found.st_mode & S_IXUSR) != 0};
@@ -174,7 +191,8 @@ class Attempt {
       size_t count = artifacts_.size();
       for (const StepState& other : run.steps) count += other.artifacts.size();
       if (ending == Ending::kPassed && count > kRunArtifactsMax)
-        return step.end_attempt(Ending::kFailed, "the run has more than 4,000 artifacts; pack them with tar", now_ms());
+        return step.end_attempt(Ending::kFailed, "the run has more than 4,000 artifacts; pack them with tar",
+                                now_ms());
       step.end_attempt(ending, cause, now_ms());
       if (ending != Ending::kPassed) return;
       step.artifacts = artifacts_;
@@ -188,7 +206,8 @@ class Attempt {
   const uint64_t lease_;
   const std::stop_token runner_stop_;
   std::stop_source stop_;
-  const std::stop_callback<std::function<void()>> follow_runner_{runner_stop_, [this] { stop_.request_stop(); }};
+  const std::stop_callback<std::function<void()>> follow_runner_{runner_stop_,
+                                                                 [this] { stop_.request_stop(); }};
   Run run_;
   const StepState& state_;
   StepLog log_;

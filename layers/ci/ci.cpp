@@ -34,9 +34,9 @@ struct Request {
 };
 
 Json list_runs(const Request& request) {
-  const RunPage page = request.ledger.list({layers::field<string>(request.body, "commit", ""),
-                                            layers::field<uint64_t>(request.body, "before", 0),
-                                            layers::field<uint64_t>(request.body, "limit", RunQuery().limit)});
+  const RunPage page = request.ledger.list(
+      {layers::field<string>(request.body, "commit", ""), layers::field<uint64_t>(request.body, "before", 0),
+       layers::field<uint64_t>(request.body, "limit", RunQuery().limit)});
   Json runs = Json::array();
   for (const Run& run : page.runs) runs.push_back(json_of(run));
   return {{"runs", runs}, {"more", page.more}};
@@ -59,7 +59,10 @@ Json read_log(const Request& request) {
     LogPart part = request.ledger.log(request.run(), request.text("step"), attempt, offset);
     if (!part.done) part.bytes.resize(whole_characters(part.bytes));
     if (part.done || !part.bytes.empty() || !changes || !changes->wait(deadline, request.call.stop_token()))
-      return {{"text", part.bytes}, {"offset", offset + part.bytes.size()}, {"attempt", part.attempt}, {"done", part.done}};
+      return {{"text", part.bytes},
+              {"offset", offset + part.bytes.size()},
+              {"attempt", part.attempt},
+              {"done", part.done}};
   }
 }
 
@@ -74,19 +77,23 @@ struct Ci {
   void artifact(aspen::PluginCall& call) const {
     const Request request(call, prefix);
     const Artifact found = request.ledger.artifact(request.run(), request.text("step"), request.text("path"));
-    request.ledger.read_artifact(found, request.run(), [&](string_view bytes) { call.send(bytes); }, call.stop_token());
+    request.ledger.read_artifact(
+        found, request.run(), [&](string_view bytes) { call.send(bytes); }, call.stop_token());
   }
 
   const string prefix;
 };
 
 auto json_method(Json (*function)(const Request&)) {
-  return [function](Ci& state, aspen::PluginCall& call) { return layers::json_reply(function(Request(call, state.prefix))); };
+  return [function](Ci& state, aspen::PluginCall& call) {
+    return layers::json_reply(function(Request(call, state.prefix)));
+  };
 }
 
 int ci_command(aspen::PluginCommand& command) {
   layers::Cli cli(command, "build and test each push",
-                  "Examples:\n  aspen ci runner\n  aspen ci wait shop --commit $(git rev-parse HEAD)\n  aspen ci logs shop --follow");
+                  "Examples:\n  aspen ci runner\n  aspen ci wait shop --commit $(git rev-parse HEAD)\n  "
+                  "aspen ci logs shop --follow");
   const std::array arguments{add_host_commands(cli, command), add_run_commands(cli, command)};
   return cli.run();
 }
@@ -97,8 +104,10 @@ aspen::Plugin<Ci> describe_ci() {
       .method("list", json_method(list_runs), "a repository's runs, newest first")
       .method("get", json_method([](const Request& r) { return json_of(r.ledger.get(r.run())); }), "one run")
       .method("wait", json_method(wait_for_run), "a run, once it has ended")
-      .method("cancel", json_method([](const Request& r) { return json_of(r.ledger.cancel(r.run())); }), "stop a run")
-      .method("retry", json_method([](const Request& r) { return json_of(r.ledger.retry(r.run())); }), "run the steps that did not pass again")
+      .method("cancel", json_method([](const Request& r) { return json_of(r.ledger.cancel(r.run())); }),
+              "stop a run")
+      .method("retry", json_method([](const Request& r) { return json_of(r.ledger.retry(r.run())); }),
+              "run the steps that did not pass again")
       .method("remove", json_method(remove_run), "delete a run")
       .method("log", json_method(read_log), "a part of a step's log")
       .stream("artifact", &Ci::artifact, "an artifact's bytes")

@@ -52,7 +52,8 @@ string read_up_to(int fd, size_t bytes_max) {
 string Folder::prepare(string parent) {
   const bool chosen = !parent.empty();
   const char* temporary = std::getenv("TMPDIR");
-  if (!chosen) parent = (temporary != nullptr ? temporary : "/var/tmp") + ("/aspen-ci-" + std::to_string(geteuid()));
+  if (!chosen)
+    parent = (temporary != nullptr ? temporary : "/var/tmp") + ("/aspen-ci-" + std::to_string(geteuid()));
   if (mkdir(parent.c_str(), 0711) == 0) {
     chmod(parent.c_str(), 0711);  // whatever the umask, for steps that run as nobody
   } else if (errno != EEXIST) {
@@ -84,7 +85,8 @@ void Folder::sweep(const string& parent) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(parent, ignored)) {
     if (!entry.path().filename().string().starts_with(kFolderPrefix)) continue;
-    if (layers::Fd lock = locked(entry.path(), LOCK_EX | LOCK_NB)) abandoned.emplace_back(entry.path(), std::move(lock));
+    if (layers::Fd lock = locked(entry.path(), LOCK_EX | LOCK_NB))
+      abandoned.emplace_back(entry.path(), std::move(lock));
   }
   none_is_made.close();
   for (const auto& [path, lock] : abandoned) delete_tree(path);

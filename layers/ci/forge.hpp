@@ -19,7 +19,9 @@ class Forge {
   Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(await(call, stop_).data); }
   Json call(const string& method, Json request) const { return reply(start(method, std::move(request))); }
 
-  void check_out(const string& directory) const { call("checkout", {{"rev", run_.commit}, {"directory", directory}}); }
+  void check_out(const string& directory) const {
+    call("checkout", {{"rev", run_.commit}, {"directory", directory}});
+  }
 
  private:
   const aspen::Node node_;

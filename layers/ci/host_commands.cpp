@@ -29,31 +29,37 @@ class HostCommands {
     Host& host = options_.host;
     const string nickel_help = "a folder made by `pip install --target DIR py-nickel`";
     cli.command("runner", "run pipelines, until it is signalled", [this] { return runner(); })
-        .rest("REPO", options_.repos, "only run the steps of these; without any it also turns pushes into runs")
+        .rest("REPO", options_.repos,
+              "only run the steps of these; without any it also turns pushes into runs")
         .count("--slots", options_.slots, "steps at once, up to 256 (2)")
-        .option("--executor", "NAME", options_.executors, "shell, nix or vm; may be repeated (all that this machine has)")
+        .option("--executor", "NAME", options_.executors,
+                "shell, nix or vm; may be repeated (all that this machine has)")
         .option("--dir", "DIR", options_.directory, "for checkouts (/var/tmp/aspen-ci-UID)")
         .option("--read", "PATH[:INSIDE]", readable_, "let steps read this path; may be repeated")
         .option("--env", "NAME=VALUE", variables_, "a variable for all steps; may be repeated")
         .flag("--network", host.network, "give the host's network to the steps that ask for it")
         .size("--memory", host.memory_bytes, "private memory of each process; 0 is no limit (4GiB)")
         .option("--vault", "NAME", host.vault, "the vault that holds the secrets, as REPO/NAME")
-        .option("--trust", "REF", options_.trusted_refs, "also trust these refs, such as refs/tags/*; may be repeated")
+        .option("--trust", "REF", options_.trusted_refs,
+                "also trust these refs, such as refs/tags/*; may be repeated")
         .option("--nickel", "DIR", host.nickel, nickel_help)
-        .option("--nix-key", "FILE", nix_key_, "the secret key that signs the Nix cache; without it none is used")
+        .option("--nix-key", "FILE", nix_key_,
+                "the secret key that signs the Nix cache; without it none is used")
         .option("--kernel", "DIR", host.kernel, "where the guest's boot/ and lib/modules/ are (/)")
         .size("--vm-memory", host.vm_memory_bytes, "of a guest (1GiB)")
         .duration("--boot-timeout", host.boot_timeout, "until a guest must have started (2m)")
         .flag("--emulate", host.emulate, "do not use KVM")
         .count("--keep", options_.keep, "runs to keep of each repository, up to 400 (100)")
         .duration("--lease", options_.lease, "until a dead runner's steps run elsewhere (10s)")
-        .duration("--grace", options_.grace, "for running steps after a signal, before they are handed back (10s)")
+        .duration("--grace", options_.grace,
+                  "for running steps after a signal, before they are handed back (10s)")
         .option("--forge-prefix", "PREFIX", options_.forge_prefix, "of the forge's keys (forge/)")
         .option("--secrets-prefix", "PREFIX", options_.secrets_prefix, "of the vaults' keys (secrets/)");
     cli.command("check", "check a pipeline, without a cluster", [this] { return check(); })
         .optional("FILE", file_, "its file (.aspen/ci.json, or else .aspen/ci.ncl)")
         .option("--nickel", "DIR", host.nickel, nickel_help);
-    cli.command("cache", "serve a repository's Nix cache over HTTP, until it is signalled", [this] { return cache(); })
+    cli.command("cache", "serve a repository's Nix cache over HTTP, until it is signalled",
+                [this] { return cache(); })
         .argument("REPO", repo_, "the repository")
         .option("--listen", "HOST:PORT", listen_, "the address (127.0.0.1 and a free port)")
         .flag("--write", write_, "accept uploads, at a URL with a random part");
@@ -72,25 +78,30 @@ class HostCommands {
     require(options_.slots >= 1 && options_.slots <= 256, "--slots must be from 1 to 256");
     require(options_.keep >= 1 && options_.keep <= 400, "--keep must be from 1 to 400");
     require(options_.lease >= 1s && options_.lease <= 1h, "--lease must be from 1s to 1h");
-    require(options_.grace <= 24h && host.boot_timeout <= 24h, "--grace and --boot-timeout must be at most 24h");
+    require(options_.grace <= 24h && host.boot_timeout <= 24h,
+            "--grace and --boot-timeout must be at most 24h");
     require(options_.repos.size() <= 256, "name at most 256 repositories, or none for all");
     require(host.memory_bytes == 0 || host.memory_bytes >= 16 << 20, "--memory must be 0, or at least 16MiB");
     require(host.vm_memory_bytes >= 128 << 20, "--vm-memory must be at least 128MiB");
     for (const string& name : options_.executors)
       require(name == "shell" || name == "nix" || name == "vm", "--executor must be shell, nix or vm");
-    for (const string& ref : options_.trusted_refs) require(ref.starts_with("refs/"), "--trust takes a full ref, such as refs/tags/*");
+    for (const string& ref : options_.trusted_refs)
+      require(ref.starts_with("refs/"), "--trust takes a full ref, such as refs/tags/*");
     for (const string& each : variables_)
-      require(each.find('=') != each.npos && is_name(each.substr(0, each.find('=')), "", 128), "--env takes NAME=VALUE");
+      require(each.find('=') != each.npos && is_name(each.substr(0, each.find('=')), "", 128),
+              "--env takes NAME=VALUE");
   }
 
   int runner() {
     check_ranges();
     Host& host = options_.host;
-    for (const string& each : variables_) host.env[each.substr(0, each.find('='))] = each.substr(each.find('=') + 1);
+    for (const string& each : variables_)
+      host.env[each.substr(0, each.find('='))] = each.substr(each.find('=') + 1);
     for (const string& each : readable_) {
       const size_t colon = each.rfind(":/");
       const string outside = existing_path("--read", each.substr(0, colon));
-      const string inside = std::filesystem::absolute(colon == each.npos ? each : each.substr(colon + 1)).lexically_normal();
+      const string inside =
+          std::filesystem::absolute(colon == each.npos ? each : each.substr(colon + 1)).lexically_normal();
       if (inside == "/" || (inside + "/").starts_with("/work/"))
         throw aspen::UsageError("--read: /work is the checkout; name another place with --read PATH:INSIDE");
       host.readable[inside] = outside;
@@ -157,9 +168,11 @@ class HostCommands {
     if (paths_.empty() && age_ < 0s) throw aspen::UsageError("name store paths, or give --older-than");
     const NixCache cache(Ledger(command_.load(), prefix_of(command_), repo_));
     const Strings evicted = cache.evict([&](const CachedPath& cached) {
-      return std::ranges::count(paths_, cached.path) > 0 || (age_ >= 0s && now_ms() - cached.added_ms >= age_ / 1ms);
+      return std::ranges::count(paths_, cached.path) > 0 ||
+             (age_ >= 0s && now_ms() - cached.added_ms >= age_ / 1ms);
     });
-    cli_.json() ? layers::print_json({{"evicted", evicted}}) : print_lines(std::to_string(evicted.size()) + " evicted");
+    cli_.json() ? layers::print_json({{"evicted", evicted}})
+                : print_lines(std::to_string(evicted.size()) + " evicted");
     return 0;
   }
 

@@ -47,9 +47,11 @@ Run Ledger::decode(uint64_t number, const std::optional<aspen::Entry>& entry) co
 Run Ledger::view(const aspen::Entry& entry, uint64_t revision) const {
   Run run = decode(last_number(entry.key), entry);
   if (run.state != "running") return run;
-  const aspen::Page page = node.kv_range({.prefix = work(run.run), .keys_only = true, .revision = revision}).get();
+  const aspen::Page page =
+      node.kv_range({.prefix = work(run.run), .keys_only = true, .revision = revision}).get();
   for (StepState& step : run.steps) {
-    if (step.state != "running" || std::ranges::count(page.entries, claim(run.run, step.name), &aspen::Entry::key) > 0)
+    if (step.state != "running" ||
+        std::ranges::count(page.entries, claim(run.run, step.name), &aspen::Entry::key) > 0)
       continue;
     step.state = "queued";
     step.error = "its runner was lost";
@@ -61,7 +63,8 @@ Run Ledger::get(uint64_t number) const {
   const string prefix = number == 0 ? base + "runs/" : run_key(number);
   const aspen::Page page = node.kv_range({.prefix = prefix, .limit = 1, .reverse = true}).get();
   if (!page.entries.empty()) return view(page.entries[0], page.revision);
-  if (number == 0) throw Error(Code::kNotFound, repo + " has no runs; they need a pipeline and `aspen ci runner`");
+  if (number == 0)
+    throw Error(Code::kNotFound, repo + " has no runs; they need a pipeline and `aspen ci runner`");
   return decode(number, std::nullopt);
 }
 
@@ -72,15 +75,18 @@ RunPage Ledger::list(const RunQuery& query) const {
   RunPage result;
   if (query.commit.empty()) {
     const aspen::Page page =
-        node.kv_range({.start = run_key(0), .end = run_key(before), .limit = query.limit, .reverse = true}).get();
+        node.kv_range({.start = run_key(0), .end = run_key(before), .limit = query.limit, .reverse = true})
+            .get();
     for (const aspen::Entry& entry : page.entries) result.runs.push_back(view(entry, page.revision));
     result.more = page.more;
     return result;
   }
   if (query.commit.size() < 7 || query.commit.find_first_not_of("0123456789abcdef") != string::npos)
-    throw Error(Code::kInvalidArgument, "give at least 7 digits of the commit's id, as `git rev-parse` prints it");
+    throw Error(Code::kInvalidArgument,
+                "give at least 7 digits of the commit's id, as `git rev-parse` prints it");
   std::vector<uint64_t> numbers;
-  for (const aspen::Entry& entry : node.kv_scan({.prefix = base + "commits/" + query.commit, .keys_only = true})) {
+  for (const aspen::Entry& entry :
+       node.kv_scan({.prefix = base + "commits/" + query.commit, .keys_only = true})) {
     if (last_number(entry.key) < before) numbers.push_back(last_number(entry.key));
   }
   std::ranges::sort(numbers, std::greater());
@@ -103,13 +109,15 @@ Run Ledger::wait(uint64_t number, const string& commit, Duration timeout, const 
       if (!page.runs.empty()) number = page.runs[0].run;
     }
     string cause = repo + " has no such run yet; a run needs a pipeline and `aspen ci runner`";
-    if (const std::optional<aspen::Entry> last = number == 0 ? std::nullopt : node.kv_get(base + "last").get();
+    if (const std::optional<aspen::Entry> last =
+            number == 0 ? std::nullopt : node.kv_get(base + "last").get();
         last && std::strtoull(last->value.c_str(), nullptr, 10) >= number) {
       Run run = get(number);
       if (run.ended()) return run;
       cause = run.title() + " has not ended";
       for (const StepState& step : run.steps) {
-        if (step.active()) cause += "; " + step.name + " is " + step.state + (step.error.empty() ? "" : ": " + step.error);
+        if (step.active())
+          cause += "; " + step.name + " is " + step.state + (step.error.empty() ? "" : ": " + step.error);
       }
     }
     if (!changes.wait(deadline, stop)) throw Error(Code::kDeadlineExceeded, cause);
@@ -130,7 +138,8 @@ LogPart Ledger::log(uint64_t number, const string& step, uint32_t attempt, uint6
   if (attempt > state.attempt)
     throw Error(Code::kNotFound, "the step " + step + " has no attempt " + std::to_string(attempt));
   LogPart part{{}, attempt == 0 ? state.attempt : attempt, false};
-  const bool ended = part.attempt == 0 ? state.ended() : part.attempt < state.attempt || state.state != "running";
+  const bool ended =
+      part.attempt == 0 ? state.ended() : part.attempt < state.attempt || state.state != "running";
   const string prefix = logs(run.run, step, part.attempt);
   const aspen::Page chunks =
       node.kv_range({.start = prefix + padded(offset + 1), .end = prefix + "blob", .limit = 64}).get();
@@ -144,7 +153,8 @@ LogPart Ledger::log(uint64_t number, const string& step, uint32_t attempt, uint6
   for (const aspen::Entry& chunk : chunks.entries) {
     // Chunks overlap after a write whose outcome was unknown.
     const uint64_t wanted = last_number(chunk.key) - offset - part.bytes.size();
-    part.bytes += string_view(chunk.value).substr(chunk.value.size() - std::min<uint64_t>(wanted, chunk.value.size()));
+    part.bytes +=
+        string_view(chunk.value).substr(chunk.value.size() - std::min<uint64_t>(wanted, chunk.value.size()));
   }
   part.done = ended && !chunks.more && part.bytes.size() <= kLogPartBytesMax;
   part.bytes.resize(std::min(part.bytes.size(), kLogPartBytesMax));
@@ -160,8 +170,8 @@ Artifact Ledger::artifact(uint64_t number, const string& step, const string& pat
               "the step " + step + " has no artifact " + backquoted(path) + "; `aspen ci show` lists them");
 }
 
-void Ledger::read_artifact(const Artifact& artifact, uint64_t number, const std::function<void(string_view)>& sink,
-                           const std::stop_token& stop) const {
+void Ledger::read_artifact(const Artifact& artifact, uint64_t number,
+                           const std::function<void(string_view)>& sink, const std::stop_token& stop) const {
   const aspen::BlobReader reader = open_blob(artifact.digest, pin(number));
   for (uint64_t offset = 0; offset < artifact.size; offset += 1U << 20U)
     sink(await(reader.read(offset, 1U << 20U), stop));
@@ -176,7 +186,8 @@ void Ledger::store(aspen::Transaction& txn, const Run* before, Run& run) const {
     const bool was_active = old != nullptr && old->active();
     if (step.active() && !was_active) txn.put(work(run.run, step.name), step.executor);
     if (!step.active() && was_active) txn.erase(work(run.run, step.name));
-    if (was_active && old->state == "running" && step.state != "running") txn.erase(claim(run.run, step.name));
+    if (was_active && old->state == "running" && step.state != "running")
+      txn.erase(claim(run.run, step.name));
   }
   if (before == nullptr || before->state != run.state) txn.put(work(run.run), "");
   txn.put(logs(run.run), "");
@@ -221,7 +232,8 @@ Run Ledger::retry(uint64_t number) const {
 void Ledger::remove(uint64_t number) const {
   // Only deletions, which a full store accepts. Without its pipeline the run cannot be retried meanwhile.
   const Run run = update(number, [&](Run& found, aspen::Transaction& txn) {
-    if (!found.ended()) throw Error(Code::kInvalidArgument, found.title() + " has not ended; cancel it first");
+    if (!found.ended())
+      throw Error(Code::kInvalidArgument, found.title() + " has not ended; cancel it first");
     txn.erase(pipeline_key(number));
   });
   // One batch for each, because a batch holds a limited number of pins.

@@ -39,7 +39,8 @@ struct LogPart {
 // Reports changes of the keys with a prefix.
 class Changes {
  public:
-  Changes(const aspen::Node& node, const string& prefix) : watch_(node.watch_open({.prefix = prefix}).get()) {}
+  Changes(const aspen::Node& node, const string& prefix)
+      : watch_(node.watch_open({.prefix = prefix}).get()) {}
   // False after `deadline`. Throws kCancelled after `stop`.
   bool wait(Clock::time_point deadline, const std::stop_token& stop) const;
 

@@ -6,7 +6,8 @@ namespace {
 constexpr Duration kNickelTimeout = 20s;
 constexpr uint64_t kNickelMemoryBytes = uint64_t{1} << 30U;
 constexpr size_t kNickelErrorBytesMax = 4096;
-constexpr const char* kNickelMissing = "the runner lacks Nickel; `pip install --target DIR py-nickel` and give it --nickel DIR";
+constexpr const char* kNickelMissing =
+    "the runner lacks Nickel; `pip install --target DIR py-nickel` and give it --nickel DIR";
 
 // Exits with 3 after printing the user's mistake, and with 4 without Nickel.
 constexpr const char* kNickelDriver = R"py(

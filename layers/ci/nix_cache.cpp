@@ -30,8 +30,10 @@ bool is_nix_hash(string_view text) {
 string nix_public_key(const string& secret_key) {
   const size_t colon = secret_key.find(':');
   const std::optional<string> pair = layers::from_base64(secret_key.substr(colon + 1));
-  if (colon == string::npos || !is_name(secret_key.substr(0, colon), ".-", 255) || !pair || pair->size() != 64)
-    throw aspen::UsageError("--nix-key is not a secret key; make one with `nix key generate-secret --key-name NAME`");
+  if (colon == string::npos || !is_name(secret_key.substr(0, colon), ".-", 255) || !pair ||
+      pair->size() != 64)
+    throw aspen::UsageError(
+        "--nix-key is not a secret key; make one with `nix key generate-secret --key-name NAME`");
   return secret_key.substr(0, colon + 1) + layers::to_base64(pair->substr(32));
 }
 
@@ -56,7 +58,8 @@ aspen::BlobWriter NixCache::upload() const {
   return ledger_.node.blob_create({.pin = key("upload"), .ttl = 1h}).get();
 }
 
-void NixCache::add(const string& hash, const string& narinfo, const std::map<string, aspen::BlobInfo>& archives) const {
+void NixCache::add(const string& hash, const string& narinfo,
+                   const std::map<string, aspen::BlobInfo>& archives) const {
   CachedPath cached{narinfo_field(narinfo, "StorePath"), narinfo, {}, 0, now_ms()};
   if (!cached.path.starts_with("/nix/store/" + hash + "-") || !layers::is_utf8(narinfo))
     throw Error(Code::kInvalidArgument, "the narinfo is not that of " + hash);
@@ -64,7 +67,8 @@ void NixCache::add(const string& hash, const string& narinfo, const std::map<str
     const std::optional<aspen::Entry> entry = txn.get(key(hash)).get();
     if (entry && intact(hash, layers::parse_json(entry->value))) return;
     const auto archive = archives.find(narinfo_field(narinfo, "URL"));
-    if (archive == archives.end() || std::to_string(archive->second.size) != narinfo_field(narinfo, "FileSize"))
+    if (archive == archives.end() ||
+        std::to_string(archive->second.size) != narinfo_field(narinfo, "FileSize"))
       throw Error(Code::kInvalidArgument, "upload the archive before its narinfo");
     cached.digest = archive->second.digest;
     cached.size = archive->second.size;

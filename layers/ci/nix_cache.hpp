@@ -27,7 +27,8 @@ class NixCache {
   aspen::BlobWriter upload() const;
   // The first upload of a path wins, because clients remember its URL and hash. `archives` are the uploads by
   // their URLs. Throws kInvalidArgument.
-  void add(const string& hash, const string& narinfo, const std::map<string, aspen::BlobInfo>& archives) const;
+  void add(const string& hash, const string& narinfo,
+           const std::map<string, aspen::BlobInfo>& archives) const;
   // Removes the paths for which `chosen` holds, and returns them.
   Strings evict(const std::function<bool(const CachedPath&)>& chosen) const;
 

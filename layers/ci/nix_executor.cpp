@@ -23,7 +23,8 @@ nix build --print-build-logs --json --out-link /tmp/result --option substitute t
   --option substituters "$CI_LINK" --option trusted-public-keys "$2" "$1" >/tmp/built.json
 [ -z "$3" ] || { rm -rf result && cp -r "/tmp/nix$(readlink /tmp/result)" result; })sh";
 
-constexpr const char* kNixUpload = R"(exec nix copy --to "$CI_LINK?compression=zstd&secret-key=/etc/nix/key" "$@")";
+constexpr const char* kNixUpload =
+    R"(exec nix copy --to "$CI_LINK?compression=zstd&secret-key=/etc/nix/key" "$@")";
 
 // Runs the sandbox with a gateway to the cache on its own loopback.
 void run_with_cache(const Execution& execution, Sandbox box, bool writable) {
@@ -34,7 +35,8 @@ void run_with_cache(const Execution& execution, Sandbox box, bool writable) {
   std::optional<NixGateway> gateway;
   box.on_start = [&](pid_t inside) {
     if (execution.host.nix_key.empty()) return string();
-    gateway.emplace(execution.ledger, "127.0.0.1:0", writable, box.network ? layers::Fd() : socket_inside(inside));
+    gateway.emplace(execution.ledger, "127.0.0.1:0", writable,
+                    box.network ? layers::Fd() : socket_inside(inside));
     return writable ? gateway->upload_url() : gateway->url();
   };
   require_success(box.run(execution.stop));
@@ -44,12 +46,19 @@ void run_with_cache(const Execution& execution, Sandbox box, bool writable) {
 
 Strings run_nix(const Execution& execution) {
   // For root, bubblewrap covers parts of /proc, and then the kernel lets Nix mount no /proc of its own.
-  if (geteuid() == 0) require_success(layers::run({.arguments = {"chown", "-hR", "65534:65534", execution.folder.path()}}).status);
+  if (geteuid() == 0)
+    require_success(
+        layers::run({.arguments = {"chown", "-hR", "65534:65534", execution.folder.path()}}).status);
   const string& key = execution.host.nix_key;
   Sandbox build = execution.sandbox();
   build.network = execution.step.network;
-  build.command = {"/bin/sh", "-ec", kNixBuild, "nix", "path:/work" + execution.step.flake.substr(1),
-                   key.empty() ? "" : nix_public_key(key), execution.step.artifacts.empty() ? "" : "copy"};
+  build.command = {"/bin/sh",
+                   "-ec",
+                   kNixBuild,
+                   "nix",
+                   "path:/work" + execution.step.flake.substr(1),
+                   key.empty() ? "" : nix_public_key(key),
+                   execution.step.artifacts.empty() ? "" : "copy"};
   run_with_cache(execution, build, false);
 
   Strings outputs;

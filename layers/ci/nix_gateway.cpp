@@ -27,7 +27,8 @@ string listen_on(const string& address, layers::Fd& fd) {
   wanted.ai_socktype = SOCK_STREAM;
   if (port.empty() || port.size() > 5 || port.find_first_not_of("0123456789") != string::npos ||
       std::stoi(port) > 65535 || getaddrinfo(bare.c_str(), port.c_str(), &wanted, &found) != 0)
-    throw aspen::UsageError("--listen is " + backquoted(address) + "; it must be HOST:PORT, such as 127.0.0.1:8080");
+    throw aspen::UsageError("--listen is " + backquoted(address) +
+                            "; it must be HOST:PORT, such as 127.0.0.1:8080");
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, freeaddrinfo);
   if (!fd) fd = layers::Fd(socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int on = 1;
@@ -40,7 +41,8 @@ string listen_on(const string& address, layers::Fd& fd) {
   return host + ":" + std::to_string(ntohs(bound.sin6_port));
 }
 
-MHD_Result send_response(MHD_Connection* connection, unsigned status, MHD_Response* response, const char* type) {
+MHD_Result send_response(MHD_Connection* connection, unsigned status, MHD_Response* response,
+                         const char* type) {
   if (response == nullptr) return MHD_NO;
   MHD_add_response_header(response, "Content-Type", type);
   MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
@@ -56,18 +58,22 @@ MHD_Result send_text(MHD_Connection* connection, unsigned status, string text) {
 
 MHD_Result send_blob(MHD_Connection* connection, aspen::BlobReader reader, uint64_t size) {
   const auto read = [](void* source, uint64_t offset, char* into, size_t bytes_max) -> ssize_t {
-    const aspen::Result<string> part = static_cast<aspen::BlobReader*>(source)->read(offset, bytes_max).result();
-    return part && !part->empty() ? static_cast<ssize_t>(part->copy(into, bytes_max)) : MHD_CONTENT_READER_END_WITH_ERROR;
+    const aspen::Result<string> part =
+        static_cast<aspen::BlobReader*>(source)->read(offset, bytes_max).result();
+    return part && !part->empty() ? static_cast<ssize_t>(part->copy(into, bytes_max))
+                                  : MHD_CONTENT_READER_END_WITH_ERROR;
   };
   const auto release = [](void* source) { delete static_cast<aspen::BlobReader*>(source); };
-  MHD_Response* response =
-      MHD_create_response_from_callback(size, kTransferBytes, read, new aspen::BlobReader(std::move(reader)), release);
+  MHD_Response* response = MHD_create_response_from_callback(
+      size, kTransferBytes, read, new aspen::BlobReader(std::move(reader)), release);
   return send_response(connection, MHD_HTTP_OK, response, "application/x-nix-nar");
 }
 
 // The hash in HASH.narinfo, or an empty text.
 string narinfo_hash(const string& path) {
-  return path.size() == 40 && path.ends_with(".narinfo") && is_nix_hash(path.substr(0, 32)) ? path.substr(0, 32) : "";
+  return path.size() == 40 && path.ends_with(".narinfo") && is_nix_hash(path.substr(0, 32))
+             ? path.substr(0, 32)
+             : "";
 }
 
 }  // namespace
@@ -83,13 +89,17 @@ struct NixGateway::Exchange {
   string problem{};
 
   void receive(string_view bytes) {
-    if (!may_upload) throw Error(Code::kPermissionDenied, "uploads need the URL that `aspen ci cache --write` prints");
+    if (!may_upload)
+      throw Error(Code::kPermissionDenied, "uploads need the URL that `aspen ci cache --write` prints");
     const bool is_archive = path.starts_with("nar/") && is_name(path.substr(4), ".-", 128);
-    if (!is_archive && narinfo_hash(path).empty()) throw Error(Code::kNotFound, "the cache holds only narinfos and archives");
+    if (!is_archive && narinfo_hash(path).empty())
+      throw Error(Code::kNotFound, "the cache holds only narinfos and archives");
     body += bytes;
-    if (!is_archive && body.size() > kNarinfoBytesMax) throw Error(Code::kInvalidArgument, "a narinfo has at most 256 KiB");
+    if (!is_archive && body.size() > kNarinfoBytesMax)
+      throw Error(Code::kInvalidArgument, "a narinfo has at most 256 KiB");
     if (is_archive && !archive) archive = gateway.cache_.upload();
-    if (is_archive && (body.size() >= kTransferBytes || bytes.empty())) archive->write(std::exchange(body, {})).get();
+    if (is_archive && (body.size() >= kTransferBytes || bytes.empty()))
+      archive->write(std::exchange(body, {})).get();
   }
 
   void store() {
@@ -109,7 +119,8 @@ struct NixGateway::Exchange {
 
   // An archive is found only under the URL in its narinfo, so Nix uploads one for each path.
   MHD_Result serve(MHD_Connection* connection) const {
-    if (path == "nix-cache-info") return send_text(connection, MHD_HTTP_OK, "StoreDir: /nix/store\nWantMassQuery: 1\nPriority: 30\n");
+    if (path == "nix-cache-info")
+      return send_text(connection, MHD_HTTP_OK, "StoreDir: /nix/store\nWantMassQuery: 1\nPriority: 30\n");
     const bool is_archive = path.starts_with("nar/");
     const string hash = is_archive ? path.substr(4, 32) : narinfo_hash(path);
     const std::optional<CachedPath> cached = is_nix_hash(hash) ? gateway.cache_.find(hash) : std::nullopt;
@@ -148,9 +159,11 @@ NixGateway::NixGateway(Ledger ledger, const string& address, bool writable, laye
   string random(16, '\0');
   if (getentropy(random.data(), random.size()) != 0) fail_with_errno("cannot get random bytes");
   if (writable) token_ = "/" + layers::to_hex(random);
-  const MHD_AccessHandlerCallback answer = [](void* self, MHD_Connection* connection, const char* url, const char* method,
-                                              const char*, const char* data, size_t* size, void** state) {
-    if (*state != nullptr) return static_cast<Exchange*>(*state)->handle(connection, method, {data, std::exchange(*size, 0)});
+  const MHD_AccessHandlerCallback answer = [](void* self, MHD_Connection* connection, const char* url,
+                                              const char* method, const char*, const char* data, size_t* size,
+                                              void** state) {
+    if (*state != nullptr)
+      return static_cast<Exchange*>(*state)->handle(connection, method, {data, std::exchange(*size, 0)});
     NixGateway& gateway = *static_cast<NixGateway*>(self);
     const string_view path = url;
     const bool has_token = !gateway.token_.empty() && path.starts_with(gateway.token_ + "/");
@@ -158,13 +171,15 @@ NixGateway::NixGateway(Ledger ledger, const string& address, bool writable, laye
     *state = new Exchange{gateway, string(path.substr(skipped)), has_token};
     return MHD_YES;
   };
-  const MHD_RequestCompletedCallback completed = [](void*, MHD_Connection*, void** state, MHD_RequestTerminationCode) {
+  const MHD_RequestCompletedCallback completed = [](void*, MHD_Connection*, void** state,
+                                                    MHD_RequestTerminationCode) {
     delete static_cast<Exchange*>(std::exchange(*state, nullptr));
   };
-  daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC, 0, nullptr, nullptr,
-                             answer, this, MHD_OPTION_LISTEN_SOCKET, fcntl(socket.get(), F_DUPFD_CLOEXEC, 0),
-                             MHD_OPTION_CONNECTION_LIMIT, kGatewayConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT,
-                             kGatewayIdleSeconds, MHD_OPTION_CONNECTION_MEMORY_LIMIT, size_t{256} << 10U,
+  daemon_ = MHD_start_daemon(MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC, 0,
+                             nullptr, nullptr, answer, this, MHD_OPTION_LISTEN_SOCKET,
+                             fcntl(socket.get(), F_DUPFD_CLOEXEC, 0), MHD_OPTION_CONNECTION_LIMIT,
+                             kGatewayConnectionsMax, MHD_OPTION_CONNECTION_TIMEOUT, kGatewayIdleSeconds,
+                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, size_t{256} << 10U,
                              MHD_OPTION_NOTIFY_COMPLETED, completed, nullptr, MHD_OPTION_END);
   if (daemon_ == nullptr) throw Error(Code::kIo, "cannot start the HTTP server on " + address);
 }

@@ -1,7 +1,7 @@
 // Serves a NixCache by the HTTP protocol of Nix's binary caches.
 //
-// Reading needs only a store path's hash. Uploading needs the random part of upload_url(), because other users
-// of the machine can reach the port too.
+// Reading needs only a store path's hash. Uploading needs the random part of upload_url(), because other
+// users of the machine can reach the port too.
 #pragma once
 
 #include "layers/ci/nix_cache.hpp"

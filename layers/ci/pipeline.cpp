@@ -214,7 +214,8 @@ bool is_inner_path(string_view path) {
 }
 
 bool ref_matches(const Strings& patterns, const string& ref) {
-  return std::ranges::any_of(patterns, [&](const string& one) { return fnmatch(one.c_str(), ref.c_str(), 0) == 0; });
+  return std::ranges::any_of(patterns,
+                             [&](const string& one) { return fnmatch(one.c_str(), ref.c_str(), 0) == 0; });
 }
 
 Json parse_json_pipeline(const PipelineFile& file) {
@@ -234,14 +235,16 @@ std::vector<Step> steps_of(const Json& document, const PipelineFile& file) {
     if (name != "stages" && name != "steps") root[name].refuse("is unknown; a pipeline has steps and stages");
   }
   if (!document.contains("steps")) root.refuse("needs `steps`");
-  const Strings stages = document.contains("stages") ? root["stages"].texts(is_step_name, kNameRule) : Strings();
+  const Strings stages =
+      document.contains("stages") ? root["stages"].texts(is_step_name, kNameRule) : Strings();
   const Field field = root["steps"];
   std::vector<Step> steps;
   for (const string& name : field.names(kStepsMax)) steps.push_back(read_step(name, field[name], stages));
   if (steps.empty()) field.refuse("is empty");
   for (Step& step : steps) {
     for (const string& name : step.needs) {
-      if (!field.value.contains(name)) field[step.name]["needs"].refuse("there is no step " + backquoted(name));
+      if (!field.value.contains(name))
+        field[step.name]["needs"].refuse("there is no step " + backquoted(name));
     }
     for (const Step& other : steps) {
       if (std::ranges::find(stages, other.stage) < std::ranges::find(stages, step.stage))

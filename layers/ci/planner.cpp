@@ -31,7 +31,8 @@ std::optional<PipelineFile> find_pipeline(const Forge& forge, const Run& run) {
   return std::nullopt;
 }
 
-Json document_of(const PipelineFile& file, const Forge& forge, const RunnerOptions& options, const std::stop_token& stop) {
+Json document_of(const PipelineFile& file, const Forge& forge, const RunnerOptions& options,
+                 const std::stop_token& stop) {
   if (file.name.ends_with(".json")) return parse_json_pipeline(file);
   const Folder folder(options.directory);
   forge.check_out(folder.path() + "/work");
@@ -40,8 +41,10 @@ Json document_of(const PipelineFile& file, const Forge& forge, const RunnerOptio
 }
 
 // Whoever can open a patch can also push a branch, so an ordinary branch earns no more trust than a patch.
-bool is_trusted(const Json& push, const Run& run, const Json& repo, const Forge& forge, const RunnerOptions& options) {
-  if (!run.patch.empty()) return forge.call("reviewed", {{"patch", run.patch}, {"commit", run.commit}}).at("reviewed");
+bool is_trusted(const Json& push, const Run& run, const Json& repo, const Forge& forge,
+                const RunnerOptions& options) {
+  if (!run.patch.empty())
+    return forge.call("reviewed", {{"patch", run.patch}, {"commit", run.commit}}).at("reviewed");
   return layers::field(push, "protected", false) || ref_matches(options.trusted_refs, run.ref) ||
          run.ref == "refs/heads/" + repo.at("default_branch").get<string>();
 }
@@ -55,7 +58,11 @@ bool plan(const Json& push, Run& run, Json& document, const Forge& forge, const 
     if (!file) return false;
     document = document_of(*file, forge, options, stop);
     for (const Step& step : steps_for(steps_of(document, *file), run.ref))
-      run.steps.push_back({.name = step.name, .executor = step.executor, .stage = step.stage, .needs = step.needs, .retries = step.retries});
+      run.steps.push_back({.name = step.name,
+                           .executor = step.executor,
+                           .stage = step.stage,
+                           .needs = step.needs,
+                           .retries = step.retries});
     if (run.steps.empty()) return false;
     run.trusted = is_trusted(push, run, forge.reply(repo), forge, options);
   } catch (const PipelineError& error) {

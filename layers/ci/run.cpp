@@ -5,8 +5,8 @@ namespace ci {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Artifact, path, digest, size, executable)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(StepState, name, executor, stage, needs, retries, state, attempt, failures,
                                    losses, runner, started_ms, finished_ms, error, artifacts, outputs)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Run, repo, repo_id, run, ref, commit, subject, patch, trusted,
-                                   state, error, created_ms, finished_ms, steps)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Run, repo, repo_id, run, ref, commit, subject, patch, trusted, state,
+                                   error, created_ms, finished_ms, steps)
 
 Json json_of(const Run& run) {
   return run;
@@ -53,7 +53,9 @@ void Run::advance(int64_t time_ms) {
       if (needed.ended()) break;
     }
   }
-  const auto any = [&](const char* wanted) { return std::ranges::count(steps, wanted, &StepState::state) > 0; };
+  const auto any = [&](const char* wanted) {
+    return std::ranges::count(steps, wanted, &StepState::state) > 0;
+  };
   if (!std::ranges::all_of(steps, &StepState::ended)) {
     state = std::ranges::any_of(steps, &StepState::attempt) ? "running" : "queued";
     finished_ms = 0;
@@ -72,7 +74,7 @@ void Run::cancel(int64_t time_ms) {
 }
 
 void Run::retry() {
-  const char* problem = !ended()          ? " has not ended; wait for it, or cancel it"
+  const char* problem = !ended()            ? " has not ended; wait for it, or cancel it"
                         : steps.empty()     ? " has no steps, because its pipeline was refused; push again"
                         : state == "passed" ? " has passed"
                                             : nullptr;

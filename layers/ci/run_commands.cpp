@@ -32,7 +32,8 @@ string plain_line(string_view line) {
   if (line.ends_with('\r')) line.remove_suffix(1);
   string shown, piece;
   for (size_t at = 0; at < line.size(); ++at) {
-    const size_t end = line.substr(at).starts_with("\x1b[") ? line.find_first_not_of("0123456789;", at + 2) : line.npos;
+    const size_t end =
+        line.substr(at).starts_with("\x1b[") ? line.find_first_not_of("0123456789;", at + 2) : line.npos;
     if (end != line.npos && (line[end] == 'm' || line[end] == 'K')) {
       at = end;
     } else if (line[at] == '\t') {
@@ -52,7 +53,8 @@ class RunCommands {
         .option("--commit", "ID", query_.commit, commit_help)
         .count("--before", query_.before, "only runs with lower numbers")
         .count("--limit", query_.limit, "how many, up to 200 (20)");
-    add("show", "show a run's steps and artifacts", &RunCommands::show).optional("RUN", run_, "its number (the newest)");
+    add("show", "show a run's steps and artifacts", &RunCommands::show)
+        .optional("RUN", run_, "its number (the newest)");
     add("wait", "wait until a run exists and has ended; exits with 3 unless it passed", &RunCommands::wait)
         .optional("RUN", run_, "its number (the newest)")
         .option("--commit", "ID", query_.commit, commit_help);
@@ -67,14 +69,18 @@ class RunCommands {
         .argument("PATH", path_, "its path in the checkout")
         .optional("FILE", file_, "where to write it (standard output)");
     add("cancel", "stop a run", &RunCommands::cancel).argument("RUN", run_, "its number");
-    add("retry", "run the steps that did not pass again", &RunCommands::retry).argument("RUN", run_, "its number");
-    add("remove", "delete a run, with its logs and artifacts", &RunCommands::remove).argument("RUN", run_, "its number");
+    add("retry", "run the steps that did not pass again", &RunCommands::retry)
+        .argument("RUN", run_, "its number");
+    add("remove", "delete a run, with its logs and artifacts", &RunCommands::remove)
+        .argument("RUN", run_, "its number");
   }
 
  private:
-  layers::Cli::Command add(const string& name, const string& summary, int (RunCommands::*action)(const Ledger&)) {
+  layers::Cli::Command add(const string& name, const string& summary,
+                           int (RunCommands::*action)(const Ledger&)) {
     const auto run = [this, action] {
-      if (!run_.empty() && (number_ = layers::parse_count(run_)) == 0) throw aspen::UsageError("runs are numbered from 1");
+      if (!run_.empty() && (number_ = layers::parse_count(run_)) == 0)
+        throw aspen::UsageError("runs are numbered from 1");
       return (this->*action)(Ledger(command_.load(), prefix_of(command_), repo_));
     };
     return cli_.command(name, summary, run).argument("REPO", repo_, "the repository");
@@ -109,11 +115,14 @@ class RunCommands {
     const Run run = ledger.get(number_);
     summarise(run);
     if (cli_.json()) return 0;
-    print_lines(short_ref(run) + " " + run.commit + (run.trusted ? " (trusted): " : " (not trusted): ") + run.subject);
+    print_lines(short_ref(run) + " " + run.commit + (run.trusted ? " (trusted): " : " (not trusted): ") +
+                run.subject);
     std::vector<Strings> steps, files;
     for (const StepState& step : run.steps) {
-      steps.push_back({step.name, step.executor, step.state, std::to_string(step.attempt), time_taken(step.started_ms, step.finished_ms)});
-      for (const Artifact& each : step.artifacts) files.push_back({step.name, each.path, std::to_string(each.size)});
+      steps.push_back({step.name, step.executor, step.state, std::to_string(step.attempt),
+                       time_taken(step.started_ms, step.finished_ms)});
+      for (const Artifact& each : step.artifacts)
+        files.push_back({step.name, each.path, std::to_string(each.size)});
       for (const string& output : step.outputs) files.push_back({step.name, output, ""});
     }
     if (!steps.empty()) layers::print_table({"STEP", "EXECUTOR", "STATE", "ATTEMPTS", "TIME"}, steps);
@@ -122,7 +131,8 @@ class RunCommands {
   }
 
   int wait(const Ledger& ledger) {
-    if (number_ != 0 && !query_.commit.empty()) throw aspen::UsageError("give a run's number or --commit, not both");
+    if (number_ != 0 && !query_.commit.empty())
+      throw aspen::UsageError("give a run's number or --commit, not both");
     const Run run = ledger.wait(number_, query_.commit, command_.timeout, {});
     summarise(run);
     return run.state == "passed" ? 0 : layers::kExitNo;
@@ -167,7 +177,8 @@ class RunCommands {
         continue;
       }
       const uint32_t attempt = ++printed[next->name];
-      if (step_.empty() && !cli_.json()) print_lines("== " + next->name + (attempt > 1 ? ", attempt " + std::to_string(attempt) : ""));
+      if (step_.empty() && !cli_.json())
+        print_lines("== " + next->name + (attempt > 1 ? ", attempt " + std::to_string(attempt) : ""));
       print_log(ledger, next->name, attempt, changes ? &*changes : nullptr);
     }
   }
@@ -177,9 +188,12 @@ class RunCommands {
     // A regular file appears only when it is complete.
     struct stat existing = {};
     const bool direct = file_.empty() || (stat(file_.c_str(), &existing) == 0 && !S_ISREG(existing.st_mode));
-    const string target = file_.empty() ? "standard output" : direct ? file_ : file_ + ".part" + std::to_string(getpid());
+    const string target = file_.empty() ? "standard output"
+                          : direct      ? file_
+                                        : file_ + ".part" + std::to_string(getpid());
     const layers::Fd fd(file_.empty() ? dup(STDOUT_FILENO)
-                                      : open(target.c_str(), O_WRONLY | (direct ? 0 : O_CREAT | O_EXCL), found.executable ? 0777 : 0666));
+                                      : open(target.c_str(), O_WRONLY | (direct ? 0 : O_CREAT | O_EXCL),
+                                             found.executable ? 0777 : 0666));
     if (!fd) fail_with_errno("cannot write " + file_);
     try {
       const auto write = [&](string_view bytes) {
@@ -198,7 +212,8 @@ class RunCommands {
   int retry(const Ledger& ledger) { return summarise(ledger.retry(number_)); }
   int remove(const Ledger& ledger) {
     ledger.remove(number_);
-    cli_.json() ? layers::print_json(Json::object()) : print_lines("run " + std::to_string(number_) + " of " + repo_ + " is removed");
+    cli_.json() ? layers::print_json(Json::object())
+                : print_lines("run " + std::to_string(number_) + " of " + repo_ + " is removed");
     return 0;
   }
 

@@ -22,7 +22,8 @@ struct Work {
 };
 
 bool ends_the_runner(const Error& error) {
-  const auto codes = {Code::kPermissionDenied, Code::kNotAMember, Code::kGrantExpired, Code::kTicketInvalid, Code::kShutdown};
+  const auto codes = {Code::kPermissionDenied, Code::kNotAMember, Code::kGrantExpired, Code::kTicketInvalid,
+                      Code::kShutdown};
   return std::ranges::find(codes, error.code) != codes.end();
 }
 
@@ -30,15 +31,22 @@ void show_on_commit(const Ledger& ledger, const Run& run, const std::stop_token&
   for (const Run& other : ledger.list({.commit = run.commit}).runs) {
     if (other.ref == run.ref && other.run > run.run) return;
   }
-  static const Headers kStates{{"queued", "pending"}, {"running", "running"}, {"passed", "success"}, {"failed", "failure"}, {"cancelled", "cancelled"}};
+  static const Headers kStates{{"queued", "pending"},
+                               {"running", "running"},
+                               {"passed", "success"},
+                               {"failed", "failure"},
+                               {"cancelled", "cancelled"}};
   string description = "run " + std::to_string(run.run) + " " + run.state;
   const auto failed = std::ranges::find(run.steps, "failed", &StepState::state);
-  if (run.state == "failed") description += ": " + (failed == run.steps.end() ? run.error : failed->name + ": " + failed->error);
+  if (run.state == "failed")
+    description += ": " + (failed == run.steps.end() ? run.error : failed->name + ": " + failed->error);
   string context = run.patch.empty() ? "ci:" + run.ref.substr(5) : "ci:patch:" + run.patch.substr(0, 10);
   std::ranges::replace(context, '/', ':');  // a context has no slash, and a ref no colon
   Forge(ledger.node, run, stop)
-      .call("set_status", {{"commit", run.commit}, {"context", layers::display(context, 90).substr(0, 96)},
-                           {"state", kStates.at(run.state)}, {"description", layers::display(description, 200)}});
+      .call("set_status", {{"commit", run.commit},
+                           {"context", layers::display(context, 90).substr(0, 96)},
+                           {"state", kStates.at(run.state)},
+                           {"description", layers::display(description, 200)}});
 }
 
 class Runner {
@@ -58,9 +66,11 @@ class Runner {
   void run(const std::stop_token& stop, const std::function<void(const Strings&)>& ready) {
     const std::stop_callback follow(stop, [this] { closing_.request_stop(); });
     Strings prefixes;
-    for (const string& repo : options_.repos) prefixes.push_back(work_prefix() + Ledger(node_, options_.prefix, repo).repo + "/");
+    for (const string& repo : options_.repos)
+      prefixes.push_back(work_prefix() + Ledger(node_, options_.prefix, repo).repo + "/");
     if (prefixes.empty()) prefixes.push_back(work_prefix());
-    for (const string& prefix : prefixes) node_.kv_range({.prefix = prefix, .limit = 1}).get();  // checks the ticket
+    for (const string& prefix : prefixes)
+      node_.kv_range({.prefix = prefix, .limit = 1}).get();  // checks the ticket
 
     std::vector<std::jthread> loops;
     for (const string& prefix : prefixes) loops.push_back(repeat([this, prefix] { mirror(prefix); }));
@@ -97,7 +107,8 @@ class Runner {
           last.clear();
         } catch (const std::exception& exception) {
           if (closing_.stop_requested()) return;
-          if (const auto* error = dynamic_cast<const Error*>(&exception); error != nullptr && ends_the_runner(*error)) {
+          if (const auto* error = dynamic_cast<const Error*>(&exception);
+              error != nullptr && ends_the_runner(*error)) {
             const std::lock_guard lock(mutex_);
             failure_ = *error;
           } else {
@@ -131,7 +142,8 @@ class Runner {
   void mirror(const string& prefix) {
     const aspen::Watch watch = await(node_.watch_open({.prefix = prefix}), closing_.get_token());
     std::vector<aspen::Entry> entries;
-    for (aspen::Entry& entry : node_.kv_scan({.prefix = prefix, .revision = watch.opened_at()})) entries.push_back(std::move(entry));
+    for (aspen::Entry& entry : node_.kv_scan({.prefix = prefix, .revision = watch.opened_at()}))
+      entries.push_back(std::move(entry));
     std::unique_lock lock(mutex_);
     std::erase_if(work_, [&](const auto& each) { return each.first.starts_with(prefix); });
     std::erase_if(claimed_, [&](const string& key) { return key.starts_with(prefix); });
@@ -146,7 +158,8 @@ class Runner {
   }
 
   // Waits for the oldest free work that is `wanted`, and does it while no other thread of this runner can.
-  void with_work(const std::function<bool(const Work&)>& wanted, const std::function<void(const Ledger&, const Work&)>& action) {
+  void with_work(const std::function<bool(const Work&)>& wanted,
+                 const std::function<void(const Ledger&, const Work&)>& action) {
     std::unique_lock lock(mutex_);
     auto oldest = work_.end();
     changed_.wait(lock, closing_.get_token(), [&] {
@@ -178,13 +191,16 @@ class Runner {
 
   void forget_if_orphaned(const string& key, const Work& work) const {
     aspen::Batch batch;
-    batch.check(Ledger(node_, options_.prefix, work.repo).pipeline_key(work.run), aspen::If::absent()).erase(key);
+    batch.check(Ledger(node_, options_.prefix, work.repo).pipeline_key(work.run), aspen::If::absent())
+        .erase(key);
     node_.kv_apply(batch).get();
     pause(100ms);
   }
 
   void take_step() {
-    const auto wanted = [&](const Work& work) { return !work.step.empty() && std::ranges::count(executors_, work.executor) > 0; };
+    const auto wanted = [&](const Work& work) {
+      return !work.step.empty() && std::ranges::count(executors_, work.executor) > 0;
+    };
     with_work(wanted, [&](const Ledger& ledger, const Work& work) {
       // The mirror may lag behind another runner's claim.
       if (!attempt_step(ledger, work.run, work.step, options_, aborting_.get_token())) pause(20ms);
@@ -193,15 +209,20 @@ class Runner {
 
   void take_push() {
     const string queue = options_.forge_prefix + ".pushes";
-    if (std::unique_lock lock(mutex_); !changed_.wait(lock, closing_.get_token(), [&] { return work_.size() < kWaitingWorkMax; })) return;
+    if (std::unique_lock lock(mutex_);
+        !changed_.wait(lock, closing_.get_token(), [&] { return work_.size() < kWaitingWorkMax; }))
+      return;
     const aspen::QueueItem push =
-        await(node_.queue_take(queue, {.timeout = aspen::kForever, .visibility = options_.lease}), closing_.get_token()).at(0);
+        await(node_.queue_take(queue, {.timeout = aspen::kForever, .visibility = options_.lease}),
+              closing_.get_token())
+            .at(0);
     try {
       plan_push(node_, options_, push, closing_.get_token());
     } catch (const std::exception& exception) {
       // Only a fault of the push itself may bring it nearer to the dead letters.
       const auto* error = dynamic_cast<const Error*>(&exception);
-      const bool blameless = closing_.stop_requested() || (error != nullptr && (is_transient(*error) || ends_the_runner(*error)));
+      const bool blameless = closing_.stop_requested() ||
+                             (error != nullptr && (is_transient(*error) || ends_the_runner(*error)));
       const auto action = blameless ? aspen::NackAction::kRelease : aspen::NackAction::kRetry;
       static_cast<void>(node_.queue_nack(queue, {push.receipt}, action, exception.what()).result());
       throw;
@@ -210,12 +231,15 @@ class Runner {
 
   // Reports runs to the forge, and explains the steps that wait for a missing program.
   void tend() {
-    const auto wanted = [&](const Work& work) { return work.step.empty() || (!work.noted && lacking_.contains(work.executor)); };
+    const auto wanted = [&](const Work& work) {
+      return work.step.empty() || (!work.noted && lacking_.contains(work.executor));
+    };
     with_work(wanted, [&](const Ledger& ledger, const Work& work) {
       if (work.step.empty()) return report(ledger, work.run);
       warn(lacking_.at(work.executor));
       ledger.update(work.run, [&](Run& run, aspen::Transaction&) {
-        if (StepState& step = run.step(work.step); step.state == "queued") step.error = lacking_.at(work.executor);
+        if (StepState& step = run.step(work.step); step.state == "queued")
+          step.error = lacking_.at(work.executor);
       });
     });
   }
@@ -234,7 +258,10 @@ class Runner {
         if (error.code != Code::kNotFound) warn("cannot report " + run.title() + ": " + error.what());
       }
     }
-    node_.kv_apply(aspen::Batch().check(marker->key, aspen::If::revision(marker->mod_revision)).erase(marker->key)).get();
+    node_
+        .kv_apply(
+            aspen::Batch().check(marker->key, aspen::If::revision(marker->mod_revision)).erase(marker->key))
+        .get();
     if (run.ended()) ledger.prune(options_.keep);
   }
 
@@ -258,7 +285,8 @@ class Runner {
 void run_runner(const aspen::Node& node, const RunnerOptions& options, const std::stop_token& stop,
                 const std::function<void(const Strings&)>& ready) {
   node.plugin_load("forge", {.settings = {{"prefix", options.forge_prefix}}}).get();
-  if (!options.host.vault.empty()) node.plugin_load("secrets", {.settings = {{"prefix", options.secrets_prefix}}}).get();
+  if (!options.host.vault.empty())
+    node.plugin_load("secrets", {.settings = {{"prefix", options.secrets_prefix}}}).get();
   Runner(node, options).run(stop, ready);
 }
 

@@ -1,5 +1,5 @@
-// A runner turns pushes into runs, runs their steps, and reports their results to the forge. Any number of them
-// share the work through the store, and hold nothing that another could not take over.
+// A runner turns pushes into runs, runs their steps, and reports their results to the forge. Any number of
+// them share the work through the store, and hold nothing that another could not take over.
 #pragma once
 
 #include "layers/ci/host.hpp"
@@ -30,7 +30,8 @@ void run_runner(const aspen::Node& node, const RunnerOptions& options, const std
 void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspen::QueueItem& push,
                const std::stop_token& stop);
 
-// Claims a step, runs it and records the result. False if it was not to be had. After `stop` it is handed back.
+// Claims a step, runs it and records the result. False if it was not to be had. After `stop` it is handed
+// back.
 bool attempt_step(const Ledger& ledger, uint64_t run, const string& step, const RunnerOptions& options,
                   const std::stop_token& stop);
 

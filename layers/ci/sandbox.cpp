@@ -19,13 +19,14 @@ namespace {
 
 // bubblewrap ties the sandbox to its parent only at the end of its setup. So the command waits for an answer
 // on descriptor 3, which proves that the runner was still there.
-constexpr const char* kHandshake = R"({ [ "$1" = 0 ] || ulimit -d "$1"; } && echo >&3 && read -r CI_LINK <&3 &&
+constexpr const char* kHandshake =
+    R"({ [ "$1" = 0 ] || ulimit -d "$1"; } && echo >&3 && read -r CI_LINK <&3 &&
 { [ -z "$CI_LINK" ] || export CI_LINK; } && shift && exec "$@" 3>&-)";
 
 constexpr std::array kSystemFolders{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64"};
-constexpr std::array kSystemSettings{"alternatives", "ld.so.cache", "os-release", "protocols",  "services",
-                                     "mime.types",   "fonts",       "terminfo",   "java",       "python",
-                                     "perl",         "crypto-policies"};
+constexpr std::array kSystemSettings{"alternatives", "ld.so.cache", "os-release", "protocols",
+                                     "services",     "mime.types",  "fonts",      "terminfo",
+                                     "java",         "python",      "perl",       "crypto-policies"};
 
 layers::Fd memory_file(string_view content) {
   layers::Fd fd(memfd_create("sandbox", MFD_CLOEXEC));
@@ -37,15 +38,26 @@ layers::Fd memory_file(string_view content) {
 // The options travel in a file: secrets stay out of the process list, and a step's variables, such as
 // LD_PRELOAD, cannot act on bubblewrap itself.
 layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd>& files) {
-  Strings words{"--unshare-all", "--die-with-parent", "--new-session", "--cap-drop", "ALL", "--hostname", "ci",
-                "--proc",        "/proc",             "--dev",         "/dev"};
+  Strings words{"--unshare-all",
+                "--die-with-parent",
+                "--new-session",
+                "--cap-drop",
+                "ALL",
+                "--hostname",
+                "ci",
+                "--proc",
+                "/proc",
+                "--dev",
+                "/dev"};
   words.insert(words.end(), box.options.begin(), box.options.end());
   Headers contents = box.files;
-  const string id = box.as_nobody ? "65534:65534" : std::to_string(geteuid()) + ":" + std::to_string(getegid());
+  const string id =
+      box.as_nobody ? "65534:65534" : std::to_string(geteuid()) + ":" + std::to_string(getegid());
   contents["/etc/passwd"] = "ci:x:" + id + "::/tmp:/bin/sh\n";
   contents["/etc/group"] = "ci:x:" + id.substr(id.find(':') + 1) + ":\n";
   contents["/etc/hosts"] = "127.0.0.1 localhost ci\n::1 localhost\n";
-  if (box.network) words.insert(words.end(), {"--share-net", "--ro-bind-try", "/etc/resolv.conf", "/etc/resolv.conf"});
+  if (box.network)
+    words.insert(words.end(), {"--share-net", "--ro-bind-try", "/etc/resolv.conf", "/etc/resolv.conf"});
   for (const auto& [path, content] : contents) {
     words.insert(words.end(), {"--perms", "0644", "--file", std::to_string(4 + files.size()), path});
     files.push_back(memory_file(content));
@@ -54,18 +66,20 @@ layers::Spawn spawn_of(const Sandbox& box, int handshake, std::vector<layers::Fd
   words.insert(words.end(), {"--remount-ro", "/", "--chdir", "/work"});
   string joined;
   for (const string& word : words) {
-    if (word.find('\0') != word.npos) throw Error(Code::kInvalidArgument, "a variable contains a NUL character");
+    if (word.find('\0') != word.npos)
+      throw Error(Code::kInvalidArgument, "a variable contains a NUL character");
     joined += word + '\0';
   }
   const string program = layers::find_program("bwrap");
-  layers::Spawn spawn{.arguments = {program.empty() ? "bwrap" : program, "--args", std::to_string(4 + files.size()),
-                                    "/bin/sh", "-c", kHandshake, "sandbox", std::to_string(box.memory_bytes >> 10U)},
-                      .clear_environment = true,
-                      .input = layers::kNull,
-                      .errors = layers::kSameAsOutput,
-                      .extra = {handshake},
-                      .own_group = true,
-                      .package = "bubblewrap"};
+  layers::Spawn spawn{
+      .arguments = {program.empty() ? "bwrap" : program, "--args", std::to_string(4 + files.size()),
+                    "/bin/sh", "-c", kHandshake, "sandbox", std::to_string(box.memory_bytes >> 10U)},
+      .clear_environment = true,
+      .input = layers::kNull,
+      .errors = layers::kSameAsOutput,
+      .extra = {handshake},
+      .own_group = true,
+      .package = "bubblewrap"};
   files.push_back(memory_file(joined));
   for (const layers::Fd& file : files) spawn.extra.push_back(file.get());
   Strings& all = spawn.arguments;
@@ -111,17 +125,20 @@ void Sandbox::mount_view(const Folder& folder, const string& root) {
       options.insert(options.end(), {"--ro-bind", path, root + path});
     }
   }
-  options.insert(options.end(), {"--bind", folder.path() + "/work", root + "/work", "--bind", folder.path() + "/tmp",
-                                 root + "/tmp", "--symlink", "/tmp", root + "/var/tmp"});
+  options.insert(options.end(),
+                 {"--bind", folder.path() + "/work", root + "/work", "--bind", folder.path() + "/tmp",
+                  root + "/tmp", "--symlink", "/tmp", root + "/var/tmp"});
 }
 
 void Sandbox::mount_readable(const Headers& paths, const string& root) {
-  for (const auto& [inside, outside] : paths) options.insert(options.end(), {"--ro-bind", outside, root + inside});
+  for (const auto& [inside, outside] : paths)
+    options.insert(options.end(), {"--ro-bind", outside, root + inside});
 }
 
 std::optional<int> Sandbox::run(const std::stop_token& stop) const {
   std::array<int, 2> ends{};
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) fail_with_errno("cannot make a socket");
+  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
+    fail_with_errno("cannot make a socket");
   layers::Fd ours(ends[0]), theirs(ends[1]);
   const int on = 1;
   setsockopt(ours.get(), SOL_SOCKET, SO_PASSCRED, &on, sizeof on);
@@ -154,8 +171,9 @@ std::optional<int> Sandbox::run(const std::stop_token& stop) const {
   const int status = child.wait();
   if (killed) return std::nullopt;
   if (started) return status;
-  throw Error(Code::kUnsupported, "cannot start the sandbox: " + early.substr(0, early.find('\n')) +
-                                      "; check the runner's paths, and that its user may create user namespaces");
+  throw Error(Code::kUnsupported,
+              "cannot start the sandbox: " + early.substr(0, early.find('\n')) +
+                  "; check the runner's paths, and that its user may create user namespaces");
 }
 
 string sandbox_program(const string& name) {
@@ -167,7 +185,8 @@ string sandbox_program(const string& name) {
 
 // A process with threads cannot enter a user namespace. So a child does, which shares the descriptor table.
 layers::Fd socket_inside(pid_t process) {
-  const layers::Fd network(::open(("/proc/" + std::to_string(process) + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC));
+  const layers::Fd network(
+      ::open(("/proc/" + std::to_string(process) + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC));
   const layers::Fd owner(network ? ioctl(network.get(), NS_GET_USERNS) : -1);
   layers::Fd result(owner ? fcntl(owner.get(), F_DUPFD_CLOEXEC, 0) : -1);
   const auto child = static_cast<pid_t>(result ? syscall(SYS_clone, CLONE_FILES | SIGCHLD, 0, 0, 0, 0) : -1);

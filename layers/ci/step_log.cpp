@@ -65,8 +65,10 @@ void StepLog::flush() {
 
 void StepLog::seal() {
   append(masker_.finish());
-  if (!tail_.empty()) text_ += "\naspen: the log is longer than 16 MiB; its end follows\n" + std::exchange(tail_, {});
-  if (text_.size() > kChunkBytesMax) digest_ = ledger_.node.blob_put(text_, {.pin = pin_, .ttl = 24h}).get().digest;
+  if (!tail_.empty())
+    text_ += "\naspen: the log is longer than 16 MiB; its end follows\n" + std::exchange(tail_, {});
+  if (text_.size() > kChunkBytesMax)
+    digest_ = ledger_.node.blob_put(text_, {.pin = pin_, .ttl = 24h}).get().digest;
 }
 
 void StepLog::commit(aspen::Transaction& txn) const {

@@ -1,7 +1,8 @@
 // The log of one attempt, as its runner writes it: chunks in the store while the step runs, and one blob at
 // its end if it is long. Secrets are masked before anything is cut into chunks.
 //
-// Thread safety: one thread writes and another flushes. seal() and the methods after it require that both have ended.
+// Thread safety: one thread writes and another flushes. seal() and the methods after it require that both
+// have ended.
 #pragma once
 
 #include "layers/ci/ledger.hpp"

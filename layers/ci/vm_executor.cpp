@@ -11,8 +11,9 @@ namespace ci {
 namespace {
 
 // In the order of their dependencies. One that has no file is built in.
-constexpr std::array kGuestModules{"drivers/virtio/virtio_ring", "drivers/virtio/virtio",       "drivers/virtio/virtio_mmio",
-                                   "fs/fuse/fuse",               "fs/fuse/virtiofs", "drivers/char/virtio_console"};
+constexpr std::array kGuestModules{"drivers/virtio/virtio_ring", "drivers/virtio/virtio",
+                                   "drivers/virtio/virtio_mmio", "fs/fuse/fuse",
+                                   "fs/fuse/virtiofs",           "drivers/char/virtio_console"};
 
 // The step has a PID namespace, so that its leftover processes end with it and close the pipe.
 constexpr const char* kGuestInit = R"sh(#!/busybox sh
@@ -49,7 +50,8 @@ string kernel_version(const string& root) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(root + "/lib/modules", ignored)) {
     const string version = entry.path().filename();
-    if (access((root + "/boot/vmlinuz-" + version).c_str(), R_OK) == 0 && strverscmp(version.c_str(), newest.c_str()) > 0)
+    if (access((root + "/boot/vmlinuz-" + version).c_str(), R_OK) == 0 &&
+        strverscmp(version.c_str(), newest.c_str()) > 0)
       newest = version;
   }
   return newest;
@@ -64,8 +66,9 @@ string shell_word(const string& text) {
 // Appends an executable file in cpio's "newc" format.
 void add_to_archive(string& archive, const string& name, const string& content) {
   std::array<char, 111> head{};
-  std::snprintf(head.data(), head.size(), "070701%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x", 0U, 0100755U, 0U,
-                0U, 1U, 0U, static_cast<unsigned>(content.size()), 0U, 0U, 0U, 0U, static_cast<unsigned>(name.size() + 1), 0U);
+  std::snprintf(head.data(), head.size(), "070701%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x%08x", 0U,
+                0100755U, 0U, 0U, 1U, 0U, static_cast<unsigned>(content.size()), 0U, 0U, 0U, 0U,
+                static_cast<unsigned>(name.size() + 1), 0U);
   for (const string& part : {head.data() + name + '\0', content}) {
     archive += part;
     archive.resize((archive.size() + 3) / 4 * 4);
@@ -84,7 +87,8 @@ string initramfs(const Execution& execution, Headers env, const string& version)
   add_to_archive(archive, "busybox", layers::read_file(sandbox_program("busybox"), 64 << 20));
   for (size_t i = 0; i < kGuestModules.size(); ++i) {
     for (const char* ending : {".ko", ".ko.xz"}) {
-      const string path = execution.host.kernel + "/lib/modules/" + version + "/kernel/" + kGuestModules[i] + ending;
+      const string path =
+          execution.host.kernel + "/lib/modules/" + version + "/kernel/" + kGuestModules[i] + ending;
       if (access(path.c_str(), R_OK) == 0)
         add_to_archive(archive, "module-" + std::to_string(i) + ending, layers::read_file(path, 64 << 20));
     }
@@ -99,7 +103,8 @@ string clock_arguments() {
   const Clock::time_point began = Clock::now();
   const uint64_t cycles = __builtin_ia32_rdtsc();
   std::this_thread::sleep_for(50ms);
-  const uint64_t khz = (__builtin_ia32_rdtsc() - cycles) * 1000 / static_cast<uint64_t>((Clock::now() - began) / 1us);
+  const uint64_t khz =
+      (__builtin_ia32_rdtsc() - cycles) * 1000 / static_cast<uint64_t>((Clock::now() - began) / 1us);
   return " tsc=reliable no_timer_check tsc_early_khz=" + std::to_string(khz);
 #else
   return "";
@@ -108,9 +113,11 @@ string clock_arguments() {
 
 Strings qemu_command(const Host& host, bool kvm) {
   const string memory = std::to_string(host.vm_memory_bytes >> 20U) + "M";
-  Strings words{"qemu-system-x86_64", "-M", "microvm,memory-backend=ram,acpi=off", "-m", memory, "-nodefaults",
-                "-no-user-config", "-no-reboot"};
-  const auto add = [&](const string& option, const string& value) { words.insert(words.end(), {option, value}); };
+  Strings words{"qemu-system-x86_64", "-M",        "microvm,memory-backend=ram", "-m", memory, "-nodefaults",
+                "-no-user-config",    "-no-reboot"};
+  const auto add = [&](const string& option, const string& value) {
+    words.insert(words.end(), {option, value});
+  };
   if (kvm) add("-accel", "kvm");
   add("-accel", "tcg,tb-size=128");  // also if KVM turns out to be unusable
   add("-cpu", kvm ? "max" : "qemu64");
@@ -160,10 +167,12 @@ void run_vm(const Execution& execution) {
   box.mount_readable(host.readable, "/guest");
   box.mount_readable({{"/kernel", host.kernel + "/boot/vmlinuz-" + version}});
   Strings& options = box.options;
-  options.insert(options.end(), {"--uid", "0", "--gid", "0", "--tmpfs", "/var/run", "--bind", folder.path() + "/vm", "/vm",
-                                 "--bind", folder.path() + "/ci", "/guest/ci"});
-  for (const char* name : {"/guest/dev", "/guest/proc", "/guest/sys"}) options.insert(options.end(), {"--dir", name});
-  for (const char* name : {"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "SETGID", "SETUID", "MKNOD", "SETFCAP", "SYS_CHROOT", "SETPCAP"})
+  options.insert(options.end(), {"--uid", "0", "--gid", "0", "--tmpfs", "/var/run", "--bind",
+                                 folder.path() + "/vm", "/vm", "--bind", folder.path() + "/ci", "/guest/ci"});
+  for (const char* name : {"/guest/dev", "/guest/proc", "/guest/sys"})
+    options.insert(options.end(), {"--dir", name});
+  for (const char* name : {"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "SETGID", "SETUID", "MKNOD",
+                           "SETFCAP", "SYS_CHROOT", "SETPCAP"})
     options.insert(options.end(), {"--cap-add", string("CAP_") + name});
   if (kvm) options.insert(options.end(), {"--dev-bind", "/dev/kvm", "/dev/kvm"});
   box.files["/initramfs"] = initramfs(execution, box.env, version);
@@ -182,8 +191,9 @@ void run_vm(const Execution& execution) {
   if (ended == 0 && status.size() > 1 && status.find_first_not_of("0123456789") == status.size() - 1)
     return require_success(std::stoi(status));
   execution.log.note("the guest's console:\n" + folder.read("vm/console", 64 << 10));
-  throw Error(Code::kRemoteError, ended ? "the guest ended without a result; its console is in the log"
-                                        : "the guest did not start within --boot-timeout; its console is in the log");
+  throw Error(Code::kRemoteError,
+              ended ? "the guest ended without a result; its console is in the log"
+                    : "the guest did not start within --boot-timeout; its console is in the log");
 }
 
 }  // namespace ci

@@ -16,9 +16,13 @@ std::vector<Step> parsed(const string& text) {
 
 TEST(Pipeline, AMistakeIsReportedWithItsLine) {
   // The first step mentions the second in its script, and has fields of the same names.
-  const string head = "{\"steps\": {\n\"a\": {\"run\": \"echo \\\"b\\\": {\", \"env\": {\"b\": \"1\"}},\n\"b\": {\n";
+  const string head =
+      "{\"steps\": {\n\"a\": {\"run\": \"echo \\\"b\\\": {\", \"env\": {\"b\": \"1\"}},\n\"b\": {\n";
   const std::vector<std::pair<string, string>> cases{
-      {R"("run": "x",)" "\n" R"("retries": -1)", "ci.json:5: steps.b.retries: must be a whole"},
+      {R"("run": "x",)"
+       "\n"
+       R"("retries": -1)",
+       "ci.json:5: steps.b.retries: must be a whole"},
       {R"("run": "x", "nedes": [])", "ci.json:4: steps.b.nedes: is unknown"},
       {R"("run": "x", "needs": ["c"])", "ci.json:4: steps.b.needs: there is no step `c`"},
       {R"("run": "x", "needs": ["b"])", "ci.json:4: steps.b.needs: the step waits for itself"},
@@ -71,7 +75,8 @@ TEST(Transitions, OnlyFailuresUseRetriesAndLossesHaveTheirOwnLimit) {
     run.advance(2);
     return run.state + " " + run.steps[0].state + " " + run.steps[1].state;
   };
-  for (const Ending ending : {Ending::kHandedBack, Ending::kFailed, Ending::kLost, Ending::kLost, Ending::kHandedBack})
+  for (const Ending ending :
+       {Ending::kHandedBack, Ending::kFailed, Ending::kLost, Ending::kLost, Ending::kHandedBack})
     EXPECT_EQ(attempt(ending), "running queued waiting");
   EXPECT_THROW(run.retry(), Error);
   EXPECT_EQ(attempt(Ending::kLost), "failed failed skipped");
@@ -90,7 +95,8 @@ string masked_in_pieces(const Strings& secrets, const string& text, size_t piece
 
 TEST(Masker, HidesLinesOfASecretButNotItsPunctuation) {
   const string secret = "{\n  \"key\": \"opensesame\"\n}\n";
-  EXPECT_EQ(masked_in_pieces({secret}, "a " + secret + "{\n}\n> \"key\": \"opensesame\"\r\n", 1), "a ***\n{\n}\n> ***\r\n");
+  EXPECT_EQ(masked_in_pieces({secret}, "a " + secret + "{\n}\n> \"key\": \"opensesame\"\r\n", 1),
+            "a ***\n{\n}\n> ***\r\n");
   EXPECT_EQ(masked_in_pieces({"0123456789abcdef"}, "cut 0123456789a", 3), "cut ***");
 }
 
@@ -106,7 +112,8 @@ TEST(Masker, AgreesWithMaskingTheWholeTextAtOnce) {
     const string text = word(40);
     string expected = text;
     for (const string& secret : secrets) {
-      for (size_t at = 0; (at = text.find(secret, at)) != text.npos; ++at) expected.replace(at, secret.size(), secret.size(), '#');
+      for (size_t at = 0; (at = text.find(secret, at)) != text.npos; ++at)
+        expected.replace(at, secret.size(), secret.size(), '#');
     }
     for (size_t at = 0; (at = expected.find('#')) != expected.npos;)
       expected.replace(at, expected.find_first_not_of('#', at) - at, "***");

@@ -115,7 +115,7 @@ class Executors(unittest.TestCase):
     def test_a_guest_fails_with_its_status_or_its_console(self):
         runner = start_runner(self.cluster, *KERNEL)
         self.repo.push(steps(a={"executor": "vm", "run": "echo oops >/dev/stderr; ! touch /usr/x; exit 9"}))
-        self.assertEqual(self.repo.wait(1, "failed")["steps"][0]["error"], "exit status 9")
+        self.assertEqual(self.repo.wait(1, "failed")["steps"][0]["error"], "exit status 9", self.repo.log(1, "a"))
         self.assertRegex(self.repo.log(1, "a"), "oops\n.*Read-only")
         runner.end()
 
@@ -153,7 +153,7 @@ class Executors(unittest.TestCase):
         self.assertEqual(Path(f"{store}{library}").read_text(), "books\n")
         done, store = self.substitute(url, path, self.key_pair()[1])
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("signature", done.stderr)
+        self.assertIn("not signed by any of the keys", done.stderr)
         self.assertFalse(Path(f"{store}{path}").exists())
 
     def test_the_first_upload_wins_and_eviction_leaves_no_path_without_its_archive(self):

@@ -50,7 +50,7 @@ class Pipelines(unittest.TestCase):
         self.assertTrue((repo.path / "fetched").stat().st_mode & 0o100)
         until(lambda: self.status(repo, commit)["state"] == "success")
         repo.ci("remove", 1)
-        self.assertEqual(self.cluster.ok("kv", "list", f"ci/{repo.name}/").count(repo.name), 1)  # the counter
+        self.assertEqual(self.cluster.ok("kv", "list", "--prefix", f"ci/{repo.name}/").count(repo.name), 1)  # the counter
         self.assertNotIn(f"ci/{repo.name}/", self.cluster.ok("blob", "list", "-o", "json"))
 
     def test_failures_retries_and_time_limits(self):
