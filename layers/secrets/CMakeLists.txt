@@ -1,0 +1,8 @@
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(secrets_libraries QUIET IMPORTED_TARGET libsodium gnutls)
+if(NOT secrets_libraries_FOUND)
+  message(STATUS "The secrets layer needs libsodium-dev and libgnutls28-dev, and is not built")
+  return()
+endif()
+aspen_layer(FAST PkgConfig::secrets_libraries)
+aspen_layer_program(age-plugin-aspen secret age-plugin)

@@ -1,0 +1,75 @@
+// A vault's keys, and the public row that carries them.
+//
+// Each epoch has a random root key, from which its row key, exchange key and signing key are derived. The row
+// holds the current root sealed to each holder, and the older roots sealed with the current one. Every
+// epoch's signing key signs the next, and the last signs the row. So whoever knows one epoch's fingerprint
+// can check all later rows, and a writer of the store cannot add a holder or substitute a keyring.
+//
+// Thread safety: const methods may be shared.
+#pragma once
+
+#include "layers/secrets/crypto.hpp"
+
+namespace secrets {
+
+// What a key file holds.
+struct HolderKey {
+  // Skips comments and white space. Throws kInvalidArgument.
+  static HolderKey parse(string_view text);
+  string text() const;
+
+  string fingerprint;  // of the vault, when the key was made
+  string seed;
+};
+
+// The row of a vault, with its signatures checked.
+class VaultRow {
+ public:
+  // Throws kNotFound or kCorrupt.
+  VaultRow(const Place& place, const std::optional<aspen::Entry>& entry);
+
+  uint64_t revision() const { return revision_; }
+  uint32_t epoch() const { return static_cast<uint32_t>(fingerprints_.size()); }
+  const string& fingerprint() const { return fingerprints_.back(); }
+  // True if this row is of that epoch, or of a later one that follows from it.
+  bool follows(const string& fingerprint) const { return std::ranges::count(fingerprints_, fingerprint) > 0; }
+  string exchange_key() const { return stored_bytes(body_.at("exchange")); }
+  aspen::Strings holders() const;
+
+ private:
+  friend class Keyring;
+
+  Json body_;
+  aspen::Strings fingerprints_;
+  uint64_t revision_ = 0;
+};
+
+class Keyring {
+ public:
+  // A new one, without holders.
+  explicit Keyring(const Place& place);
+  // Throws kPermissionDenied if the key does not open it.
+  Keyring(const Place& place, const VaultRow& row, const HolderKey& key);
+
+  uint32_t epoch() const { return static_cast<uint32_t>(roots_.size()); }
+  string fingerprint() const;
+  // Requires: 1 <= epoch <= this->epoch().
+  KeyPair exchange_keys(uint32_t epoch) const;
+
+  // The key is associated data, so a row cannot be moved to another name or version.
+  string seal_row(string_view key, string_view plaintext) const;
+  std::optional<string> open_row(string_view key, string_view sealed) const;
+
+  HolderKey add_holder(const string& name);
+  void remove_holder(const string& name);
+  void rotate();
+  string row() const;
+
+ private:
+  string vault_;
+  aspen::Strings roots_;
+  Json epochs_ = Json::array();
+  std::map<string, string> holders_;  // their public keys
+};
+
+}  // namespace secrets

@@ -1,0 +1,243 @@
+// Transit: encryption, signatures and HMACs with keys that stay in the keeper.
+//
+//   key/NAME                       {id, type, version, min_version}
+//   key-version/NAME#ID#VERSION    {secret, hmac, public, epoch, created}
+//
+// Results are written aspen:vVERSION:BASE64.
+#include <charconv>
+
+#include "layers/secrets/operation.hpp"
+
+namespace secrets {
+namespace {
+
+constexpr const char* kCipherType = "xchacha20-poly1305";
+constexpr const char* kSignerType = "ed25519";
+constexpr string_view kTokenStart = "aspen:v";
+constexpr uint64_t kVersionsErasedAtOnce = 5000;
+
+struct KeyVersion {
+  string bytes(const char* member) const { return stored_bytes(row->at(member)); }
+  string token(string_view result) const {
+    return string(kTokenStart) + std::to_string(number) + ':' + layers::to_base64(result);
+  }
+
+  uint64_t number;
+  Row row;
+};
+
+string key_title(const Request& request) {
+  return "the key `" + request.place.name + '/' + request.name + '`';
+}
+
+string version_rows(const Request& request, const Json& key) {
+  return "key-version/" + request.name + '#' + key.at("id").get_ref<const string&>() + '#';
+}
+
+// Any type fits a null `type`.
+Row existing_key(Request& request, const char* type = nullptr) {
+  Row key = request.view.get("key/" + request.name);
+  if (!key) fail(Code::kNotFound, key_title(request) + " does not exist; `aspen secret key create` makes it");
+  if (const auto& actual = key->at("type").get_ref<const string&>(); type != nullptr && actual != type)
+    fail(Code::kWrongKind, key_title(request) + " has the type " + actual + ", and this needs " + type);
+  return key;
+}
+
+Json new_key(const string& type) {
+  return {{"id", new_id()}, {"type", type}, {"version", 0}, {"min_version", 1}};
+}
+
+KeyVersion add_version(Request& request, Json key) {
+  using layers::to_base64;
+  Json row{{"secret", to_base64(random_bytes(kKeyBytes))},
+           {"hmac", to_base64(random_bytes(kKeyBytes))},
+           {"epoch", request.view.epoch()},
+           {"created", unix_seconds()}};
+  if (key["type"] == kSignerType) {
+    const KeyPair pair = signing_pair(random_bytes(kKeyBytes));
+    row["secret"] = to_base64(pair.secret_key);
+    row["public"] = to_base64(pair.public_key);
+  }
+  const uint64_t number = key["version"].get<uint64_t>() + 1;
+  key["version"] = number;
+  request.view.put("key/" + request.name, key);
+  request.view.put(version_rows(request, key) + padded(number), row);
+  request.note("new_version", number);
+  return {number, std::make_shared<const Json>(std::move(row))};
+}
+
+// 0 is the latest.
+KeyVersion key_version(Request& request, const Json& key, uint64_t number) {
+  if (number == 0) number = key.at("version");
+  if (const uint64_t oldest = key.at("min_version"); number < oldest) {
+    fail(Code::kPermissionDenied, "version " + std::to_string(number) + " of " + key_title(request) +
+                                      " is retired; its minimum version is " + std::to_string(oldest));
+  }
+  Row row = request.view.get(version_rows(request, key) + padded(number));
+  if (!row) fail(Code::kNotFound, key_title(request) + " has no version " + std::to_string(number));
+  return {number, std::move(row)};
+}
+
+// A caller that may create the key does so by using it.
+KeyVersion version_to_use(Request& request, const char* type) {
+  const auto number = field<uint64_t>(request.body, "version", 0);
+  if (number == 0 && !request.view.get("key/" + request.name) && request.allows(kManageKey, request.name))
+    return add_version(request, new_key(type != nullptr ? type : kCipherType));
+  return key_version(request, *existing_key(request, type), number);
+}
+
+string encrypted(Request& request, string_view plaintext) {
+  KeyVersion version = version_to_use(request, kCipherType);
+  // A holder that was removed may know every version from before the current epoch.
+  if (version.row->at("epoch") != request.view.epoch())
+    version = add_version(request, *existing_key(request));
+  request.note("version", version.number);
+  return version.token(seal(version.bytes("secret"), plaintext, field<string>(request.body, "context", "")));
+}
+
+// The version that made the request's `member`, and its bytes.
+std::pair<KeyVersion, string> read_token(Request& request, const string& member, const char* type) {
+  const auto text = field<string>(request.body, member);
+  const size_t colon = text.find(':', kTokenStart.size());
+  uint64_t number = 0;
+  std::optional<string> bytes;
+  if (text.starts_with(kTokenStart) && colon != string::npos &&
+      std::from_chars(&text[kTokenStart.size()], &text[colon], number).ptr == &text[colon])
+    bytes = layers::from_base64(string_view(text).substr(colon + 1));
+  if (!bytes || number == 0)
+    fail(Code::kInvalidArgument, "the " + member + " must have the form aspen:v1:BASE64");
+  return {key_version(request, *existing_key(request, type), number), *std::move(bytes)};
+}
+
+string decrypted(Request& request, const char* noted_as) {
+  const auto [version, sealed] = read_token(request, "ciphertext", kCipherType);
+  request.note(noted_as, version.number);
+  std::optional<string> plaintext =
+      unseal(version.bytes("secret"), sealed, field<string>(request.body, "context", ""));
+  if (!plaintext) {
+    fail(Code::kInvalidArgument,
+         "the ciphertext is damaged, has another context, or was not made by " + key_title(request));
+  }
+  return *std::move(plaintext);
+}
+
+Json one_member(const char* name, Json value) {
+  Json reply;
+  reply[name] = std::move(value);
+  return reply;
+}
+
+Json transit_encrypt(Request& request) {
+  return one_member("ciphertext", encrypted(request, bytes_field(request.body, "plaintext")));
+}
+
+Json transit_decrypt(Request& request) {
+  return one_member("plaintext", layers::to_base64(decrypted(request, "version")));
+}
+
+Json transit_rewrap(Request& request) {
+  return one_member("ciphertext", encrypted(request, decrypted(request, "old_version")));
+}
+
+Json transit_data_key(Request& request) {
+  const string key = random_bytes(kKeyBytes);
+  return {{"plaintext", layers::to_base64(key)}, {"ciphertext", encrypted(request, key)}};
+}
+
+Json transit_sign(Request& request) {
+  const string data = bytes_field(request.body, "data");
+  const KeyVersion version = version_to_use(request, kSignerType);
+  request.note("version", version.number);
+  return one_member("signature", version.token(sign_with(version.bytes("secret"), data)));
+}
+
+Json transit_hmac(Request& request) {
+  const string data = bytes_field(request.body, "data");
+  const KeyVersion version = version_to_use(request, nullptr);
+  request.note("version", version.number);
+  return one_member("hmac", version.token(hmac_sha256(version.bytes("hmac"), data)));
+}
+
+Json transit_verify(Request& request) {
+  const string data = bytes_field(request.body, "data");
+  const bool is_hmac = request.body.contains("hmac");
+  if (is_hmac == request.body.contains("signature"))
+    fail(Code::kBadRequest, "give either `signature` or `hmac`");
+  const auto [version, given] =
+      read_token(request, is_hmac ? "hmac" : "signature", is_hmac ? nullptr : kSignerType);
+  const bool valid = is_hmac ? equal_in_constant_time(given, hmac_sha256(version.bytes("hmac"), data))
+                             : is_signed_by(version.bytes("public"), data, given);
+  request.note("version", version.number);
+  request.note("valid", valid);
+  return one_member("valid", valid);
+}
+
+Json create_key(Request& request) {
+  const auto type = field<string>(request.body, "type", kCipherType);
+  if (type != kCipherType && type != kSignerType)
+    fail(Code::kInvalidArgument, "the type of a key is xchacha20-poly1305 or ed25519");
+  if (request.view.get("key/" + request.name))
+    fail(Code::kAlreadyExists, key_title(request) + " exists already");
+  return one_member("version", add_version(request, new_key(type)).number);
+}
+
+Json rotate_key(Request& request) {
+  return one_member("version", add_version(request, *existing_key(request)).number);
+}
+
+Json configure_key(Request& request) {
+  Json key = *existing_key(request);
+  const uint64_t oldest = field<uint64_t>(request.body, "min_version"), latest = key["version"];
+  if (oldest == 0 || oldest > latest)
+    fail(Code::kInvalidArgument, "the minimum version must be 1 to " + std::to_string(latest));
+  key["min_version"] = oldest;
+  request.view.put("key/" + request.name, key);
+  request.note("min_version", oldest);
+  return Json::object();
+}
+
+Json remove_key(Request& request) {
+  const Row key = existing_key(request);
+  const string rows = version_rows(request, *key);
+  request.view.erase("key/" + request.name);
+  request.view.erase_range(rows, rows + padded(kVersionsErasedAtOnce + 1));
+  if (key->at("version") > kVersionsErasedAtOnce) request.view.sweep_afterwards(rows);
+  return Json::object();
+}
+
+Json describe_key(Request& request) {
+  Json key = *existing_key(request);
+  const KeyVersion version = key_version(request, key, field<uint64_t>(request.body, "version", 0));
+  key["created"] = version.row->at("created");
+  if (key["type"] == kSignerType) {
+    // The base64 of the 12 bytes that start every SubjectPublicKeyInfo of Ed25519 (RFC 8410).
+    key["public_key"] = "-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA" +
+                        version.row->at("public").get<string>() + "\n-----END PUBLIC KEY-----\n";
+  }
+  return key;
+}
+
+constexpr Operation kTransitOperations[] = {
+    {"encrypt", transit_encrypt, kEncrypt, 0, "plaintext context", "encrypt with a key's latest version"},
+    {"decrypt", transit_decrypt, kDecrypt, 0, "ciphertext context", "decrypt"},
+    {"rewrap", transit_rewrap, kEncrypt, 0, "ciphertext context", "encrypt again with the latest version"},
+    {"data_key", transit_data_key, kEncrypt, 0, "context", "make 32 random bytes, plain and encrypted"},
+    {"sign", transit_sign, kSign, 0, "data version", "sign with Ed25519"},
+    {"hmac", transit_hmac, kSign, 0, "data version", "compute an HMAC-SHA256"},
+    {"verify", transit_verify, kVerify, 0, "data signature hmac", "check a signature or an HMAC"},
+    {"key_create", create_key, kManageKey, kEdits, "type", "create a key"},
+    {"key_rotate", rotate_key, kManageKey, kEdits, "", "add a version to a key"},
+    {"key_configure", configure_key, kManageKey, kEdits, "min_version", "retire a key's older versions"},
+    {"key_remove", remove_key, kManageKey, kEdits | kFreesSpace, "", "erase a key with all its versions"},
+    {"key_info", describe_key, kReadKey, 0, "version", "describe a key, with its public key"},
+    {"key_list", [](Request& request) { return list_names(request, kReadKey); }, kReadKey,
+     kListing | kFreesSpace, "prefix after", "list the names of keys"},
+};
+
+}  // namespace
+
+std::span<const Operation> transit_operations() {
+  return kTransitOperations;
+}
+
+}  // namespace secrets

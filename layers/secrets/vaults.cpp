@@ -1,0 +1,127 @@
+#include "layers/secrets/vaults.hpp"
+
+#include "layers/secrets/access_log.hpp"
+#include "layers/secrets/client.hpp"
+
+namespace secrets {
+namespace {
+
+constexpr uint64_t kLogBytesByDefault = uint64_t{1} << 30U;
+
+std::optional<aspen::Entry> read_key(const VaultCall& request, const string& key) {
+  return request.call.wait(request.call.node.kv_get(key, {.timeout = request.deadline.left()}));
+}
+
+std::optional<string> first_key(const VaultCall& request, const string& start, const string& end) {
+  const aspen::Page page = request.call.wait(request.call.node.kv_range(
+      {.timeout = request.deadline.left(), .start = start, .end = end, .limit = 1, .keys_only = true}));
+  return page.entries.empty() ? std::nullopt : std::optional(page.entries[0].key);
+}
+
+void log_change(const VaultCall& request, const char* operation, const string& name,
+                bool deferrable = false) {
+  const Json record{
+      {"operation", operation}, {"name", name}, {"result", "OK"}, {"caller", request.call.node.id()}};
+  AccessLog(request.call.node, request.place().log()).append(record.dump(), deferrable);
+}
+
+bool replace_row(const VaultCall& request, const aspen::If& condition, const Keyring& keyring) {
+  const aspen::KvOptions options{.timeout = request.deadline.left()};
+  return request.call
+      .wait(request.call.node.kv_cas(request.place().vault_key(), condition, keyring.row(), options))
+      .succeeded;
+}
+
+Json change_keyring(const VaultCall& request, const char* operation, const string& name,
+                    const std::function<Json(Keyring&)>& change) {
+  const Place place = request.place();
+  const HolderKey key = HolderKey::parse(field<string>(request.body, "key"));
+  for (;;) {
+    const VaultRow row(place, read_key(request, place.vault_key()));
+    Keyring keyring(place, row, key);
+    Json reply = change(keyring);
+    log_change(request, operation, name);
+    if (!replace_row(request, aspen::If::revision(row.revision()), keyring)) continue;
+    if (keyring.epoch() != row.epoch()) request.call.wait_cancelled(kKeyringLifetime);
+    reply["fingerprint"] = keyring.fingerprint();
+    reply["epoch"] = keyring.epoch();
+    return reply;
+  }
+}
+
+}  // namespace
+
+Json init_vault(const VaultCall& request) {
+  const Place place = request.place();
+  const auto exists = [&] { fail(Code::kAlreadyExists, place.title() + " exists already"); };
+  if (first_key(request, place.root, end_of(place.root))) {
+    if (read_key(request, place.vault_key())) exists();
+    fail(Code::kAlreadyExists, "there are keys under " + place.root + "; `aspen secret drop` deletes them");
+  }
+  Keyring keyring(place);
+  const HolderKey key = keyring.add_holder("keeper"), recovery = keyring.add_holder("recovery");
+  const aspen::EventLogConfigureOptions retention{.timeout = request.deadline.left(),
+                                                  .bytes_max = kLogBytesByDefault};
+  request.call.wait(request.call.node.event_log_configure(place.log(), retention));
+  log_change(request, "init", "");
+  if (!replace_row(request, aspen::If::absent(), keyring)) exists();
+  return {{"key", key.text()}, {"recovery_key", recovery.text()}, {"fingerprint", keyring.fingerprint()}};
+}
+
+Json describe_vault(const VaultCall& request) {
+  const Place place = request.place();
+  const VaultRow row(place, read_key(request, place.vault_key()));
+  return {{"fingerprint", row.fingerprint()},
+          {"epoch", row.epoch()},
+          {"holders", row.holders()},
+          {"log", place.log()}};
+}
+
+Json list_vaults(const VaultCall& request) {
+  aspen::Strings names;
+  string start = request.prefix;
+  while (const std::optional<string> key = first_key(request, start, end_of(request.prefix))) {
+    const size_t slash = key->find('/', request.prefix.size());
+    start = slash == string::npos ? *key + '\0' : key->substr(0, slash) + char{'/' + 1};
+    if (slash != string::npos && read_key(request, key->substr(0, slash) + "/vault"))
+      names.push_back(layers::display(key->substr(request.prefix.size(), slash - request.prefix.size())));
+  }
+  return {{"vaults", names}};
+}
+
+Json add_holder(const VaultCall& request) {
+  const auto name = field<string>(request.body, "name");
+  return change_keyring(request, "holder_add", name,
+                        [&](Keyring& keyring) { return Json{{"key", keyring.add_holder(name).text()}}; });
+}
+
+Json remove_holder(const VaultCall& request) {
+  const auto name = field<string>(request.body, "name");
+  return change_keyring(request, "holder_remove", name, [&](Keyring& keyring) {
+    keyring.remove_holder(name);
+    keyring.rotate();
+    return Json::object();
+  });
+}
+
+Json rotate_vault(const VaultCall& request) {
+  return change_keyring(request, "rotate", "", [](Keyring& keyring) {
+    keyring.rotate();
+    return Json::object();
+  });
+}
+
+// The vault's row goes first: without it no keeper commits, so nothing is left behind.
+Json drop_vault(const VaultCall& request) {
+  const Place place = request.place();
+  if (!first_key(request, place.root, end_of(place.root)))
+    fail(Code::kNotFound, place.title() + " does not exist");
+  log_change(request, "drop", "", true);
+  const aspen::Node& node = request.call.node;
+  request.call.wait(node.kv_delete(place.vault_key(), {.timeout = request.deadline.left()}));
+  request.call.wait(
+      node.kv_delete_range(place.root, end_of(place.root), {.timeout = request.deadline.left()}));
+  return Json::object();
+}
+
+}  // namespace secrets
