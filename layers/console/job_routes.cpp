@@ -1,0 +1,217 @@
+// Jobs, workflows and schedules.
+#include <cinttypes>
+
+#include "layers/console/request.hpp"
+
+namespace console {
+namespace {
+
+constexpr size_t kEventsMax = 1000;  // of a history: the newest
+constexpr size_t kKindsAtOnce = 16;
+
+Json job_json(const aspen::JobsInfo& job) {
+  return CONSOLE_FIELDS(job, id, kind, state, priority, tags, attempt, attempts_max, steps, percent, note,
+                        error, worker, submitted_ms, started_ms, finished_ms, result_blob);
+}
+
+Json kind_json(const aspen::JobsKindInfo& kind) {
+  return CONSOLE_FIELDS(kind, name, blocked, delayed, ready, running, succeeded, failed, cancelled, workers,
+                        schedules, paused);
+}
+
+Json job_kinds(const Request& r) {
+  return page_by_name(r, "name", [&r](const std::string& after) {
+    return json_list(r.wait(r.node.jobs_kinds(after, {r.timeout})), kind_json);
+  });
+}
+
+// How many jobs of each kind are in the state. Kinds without any are left out.
+std::vector<std::pair<std::string, uint64_t>> kinds_in_state(const Request& r, const std::string& state) {
+  std::vector<std::pair<std::string, uint64_t>> found;
+  for (std::string after;;) {
+    const std::vector<aspen::JobsKindInfo> page = r.wait(r.node.jobs_kinds(after, {r.timeout}));
+    if (page.empty()) return found;
+    for (const aspen::JobsKindInfo& kind : page) {
+      const uint64_t count = kind_json(kind)[state];
+      if (count > 0 && (r.text("kind").empty() || r.text("kind") == kind.name))
+        found.emplace_back(kind.name, count);
+    }
+    after = page.back().name;
+  }
+}
+
+// The engine scans a kind until it has `limit` matches. The counts end each scan at its last match.
+std::vector<aspen::JobsInfo> newest_jobs(const Request& r, aspen::JobsFindOptions options) {
+  const std::string state = r.text("state");
+  if (state.empty()) return r.wait(r.node.jobs_find(r.text("kind"), "", "", options));
+  const aspen::Strings states{"blocked", "delayed", "ready", "running", "succeeded", "failed", "cancelled"};
+  if (std::ranges::count(states, state) == 0)
+    bad_request("`state` must be blocked, delayed, ready, running, succeeded, failed or cancelled");
+  const uint64_t limit = options.limit;
+  const auto kinds = kinds_in_state(r, state);
+  std::vector<aspen::JobsInfo> jobs;
+  for (size_t first = 0; first < kinds.size(); first += kKindsAtOnce) {
+    std::vector<aspen::Op<std::vector<aspen::JobsInfo>>> scans;
+    for (size_t i = first; i < std::min(first + kKindsAtOnce, kinds.size()); ++i) {
+      options.limit = static_cast<uint32_t>(std::min(limit, kinds[i].second));
+      scans.push_back(r.node.jobs_find(kinds[i].first, state, "", options));
+    }
+    for (const auto& scan : scans) {
+      std::vector<aspen::JobsInfo> merged;
+      std::ranges::merge(jobs, r.wait(scan), std::back_inserter(merged), std::greater(),
+                         &aspen::JobsInfo::submitted_ms, &aspen::JobsInfo::submitted_ms);
+      if (merged.size() > limit) merged.resize(limit);
+      jobs = std::move(merged);
+    }
+  }
+  return jobs;
+}
+
+// Many jobs may share a millisecond, so the cursor is that time and how many of its jobs were listed.
+Json jobs(const Request& r) {
+  int64_t time_ms = 0;
+  uint32_t listed = 0;
+  char rest = 0;
+  if (r.has("after") &&
+      (std::sscanf(r.text("after").c_str(), "%18" SCNd64 "-%5" SCNu32 "%c", &time_ms, &listed, &rest) != 2 ||
+       listed > 99'999)) {
+    bad_request("`after` must be the `next` of the page before");
+  }
+  const size_t limit = r.limit();
+  const std::vector<aspen::JobsInfo> found =
+      newest_jobs(r, {.timeout = r.timeout,
+                      .limit = static_cast<uint32_t>(listed + limit + 1),
+                      .before_ms = r.has("after") ? time_ms + 1 : 0,
+                      .order = "newest"});
+  Json items = Json::array();
+  uint32_t seen = 0;  // at time_ms
+  for (const aspen::JobsInfo& job : found) {
+    if (items.size() == limit) return page_json(items, std::to_string(time_ms) + "-" + std::to_string(seen));
+    if (job.submitted_ms != time_ms) time_ms = job.submitted_ms, seen = listed = 0;
+    if (++seen > listed) items.push_back(job_json(job));
+  }
+  return page_json(std::move(items));
+}
+
+Json job(const Request& r) {
+  const aspen::JobsInfo info = r.wait(r.node.jobs_get(r.text("id"), {r.timeout}));
+  Json made = job_json(info);
+  made["headers"] = info.headers;
+  made["payload"] = value_json(info.payload, info.json, kDetailBytes);
+  if (info.state == "succeeded" && info.result_blob.empty()) {
+    const aspen::JobsValue result = r.wait(r.node.jobs_result(info.id, {r.timeout}));
+    made["result"] = value_json(result.data, result.json, kDetailBytes);
+  }
+  return made;
+}
+
+Json job_result(const Request& r) {
+  const aspen::JobsValue result = r.wait(r.node.jobs_result(r.text("id"), {r.timeout}));
+  return value_json(result.data, result.json, kValueBytesMax);
+}
+
+Json job_failures(const Request& r) {
+  return page_json(json_list(
+      r.wait(r.node.jobs_failures(r.text("id"), {r.timeout})),
+      [](const auto& failure) { return CONSOLE_FIELDS(failure, attempt, time_ms, worker, error, trace); }));
+}
+
+Json job_history(const Request& r) {
+  std::vector<aspen::JobsEvent> events = r.wait(r.node.jobs_history(r.text("id"), {r.timeout}));
+  const size_t omitted = events.size() - std::min(events.size(), kEventsMax);
+  events.erase(events.begin(), events.begin() + static_cast<ptrdiff_t>(omitted));
+  Json page = page_json(json_list(events, [](const aspen::JobsEvent& event) {
+    Json made = CONSOLE_FIELDS(event, time_ms, attempt, kind, name);
+    made["value"] = value_json(event.data, event.json, kPreviewBytes);
+    return made;
+  }));
+  page["omitted"] = omitted;
+  return page;
+}
+
+Json job_log(const Request& r) {
+  const auto lines = r.wait(r.node.jobs_logs(r.text("id"), r.number("after"), {r.timeout}));
+  const bool more =
+      !lines.empty() && !r.wait(r.node.jobs_logs(r.text("id"), lines.back().number, {r.timeout})).empty();
+  return page_json(
+      json_list(lines, [](const auto& line) { return CONSOLE_FIELDS(line, number, time_ms, attempt, text); }),
+      more ? Json(lines.back().number) : Json());
+}
+
+// The cursor is the kind and the name, with a line end between them.
+Json schedules(const Request& r) {
+  const std::string after = r.text("after"), kind = after.substr(0, after.find('\n'));
+  const auto page =
+      r.wait(r.node.jobs_schedules(kind, after.substr(std::min(after.size(), kind.size() + 1)), {r.timeout}));
+  const bool more = !page.empty() &&
+                    !r.wait(r.node.jobs_schedules(page.back().kind, page.back().name, {r.timeout})).empty();
+  const auto describe = [](const aspen::JobsScheduleInfo& schedule) {
+    Json made = CONSOLE_FIELDS(schedule, kind, name, cron, time_zone, next_ms, last_job, refused);
+    made["every_ms"] = milliseconds(schedule.every);
+    return made;
+  };
+  return page_json(json_list(page, describe),
+                   more ? Json(page.back().kind + "\n" + page.back().name) : Json());
+}
+
+Json submit(const Request& r) {
+  const aspen::Body payload = r.value();
+  const uint64_t attempts = r.number("attempts_max"), delay_ms = r.number("delay_ms");
+  if (attempts > UINT32_MAX || delay_ms > static_cast<uint64_t>(aspen::kForever / 1ms))
+    bad_request("`attempts_max` or `delay_ms` is too large");
+  const auto made =
+      r.wait(r.node.jobs_submit(r.text("kind"), {payload.data}, payload.encoding == aspen::Encoding::kJson,
+                                {.timeout = r.timeout,
+                                 .attempts_max = static_cast<uint32_t>(attempts),
+                                 .delay = static_cast<int64_t>(delay_ms) * 1ms,
+                                 .dedup_id = r.text("dedup_id")}));
+  return {{"id", made.at(0).id}};
+}
+
+Json retry(const Request& r) {
+  r.wait(r.node.jobs_retry(r.text("id"), {r.timeout}));
+  return Json::object();
+}
+
+Json cancel(const Request& r) {
+  return {{"changed", r.wait(r.node.jobs_cancel(r.text("id"), {r.timeout})).changed}};
+}
+
+Json signal_job(const Request& r) {
+  const aspen::Body value = r.value();
+  r.wait(r.node.jobs_signal(r.text("id"), r.text("name"), value.data,
+                            value.encoding == aspen::Encoding::kJson, {r.timeout}));
+  return Json::object();
+}
+
+Json pause_kind(const Request& r) {
+  return {{"changed", r.wait(r.node.jobs_pause(r.text("kind"), {r.timeout})).changed}};
+}
+
+Json resume_kind(const Request& r) {
+  return {{"changed", r.wait(r.node.jobs_resume(r.text("kind"), {r.timeout})).changed}};
+}
+
+}  // namespace
+
+void add_job_routes(Routes& routes) {
+  routes.insert(routes.end(), {
+                                  {"jobs/kinds", kReads, "prefix? after? limit:number?", job_kinds},
+                                  {"jobs/list", kReads, "kind? state? after? limit:number?", jobs},
+                                  {"jobs/get", kReads, "id", job},
+                                  {"jobs/result", kReads, "id", job_result},
+                                  {"jobs/failures", kReads, "id", job_failures},
+                                  {"jobs/history", kReads, "id", job_history},
+                                  {"jobs/log", kReads, "id after:number?", job_log},
+                                  {"jobs/schedules", kReads, "after?", schedules},
+                                  {"jobs/submit", kWrites,
+                                   "kind VALUE attempts_max:number? delay_ms:number? dedup_id?", submit},
+                                  {"jobs/retry", kWrites, "id", retry},
+                                  {"jobs/cancel", kWrites, "id", cancel},
+                                  {"jobs/signal", kWrites, "id name VALUE", signal_job},
+                                  {"jobs/pause", kWrites, "kind", pause_kind},
+                                  {"jobs/resume", kWrites, "kind", resume_kind},
+                              });
+}
+
+}  // namespace console

@@ -1,0 +1,30 @@
+// Every view has a URL. Names go into the query string, where no character has a special meaning.
+import { type Parameters, queryString } from './api';
+import { Store } from './store';
+
+// Each value is a text, and an absent one is empty.
+export type Search = Readonly<Record<string, string>>;
+
+export const place = new Store(new URL(location.href));
+
+export const href = (path: string, parameters: Parameters = {}): string => path + queryString(parameters);
+
+// The current URL with some parameters changed.
+export const hrefWith = (changes: Parameters): string =>
+  href(place.value.pathname, { ...Object.fromEntries(place.value.searchParams), ...changes });
+
+export function navigate(url: string, replace = false): void {
+  history[replace ? 'replaceState' : 'pushState'](null, '', url);
+  place.set(new URL(location.href));
+}
+
+export const searchOf = (url: URL): Search => new Proxy({}, { get: (_, name) => url.searchParams.get(String(name)) ?? '' });
+
+addEventListener('popstate', () => place.set(new URL(location.href)));
+addEventListener('click', (event) => {
+  const link = (event.target as Element).closest('a');
+  if (!link || link.target || link.origin !== location.origin) return;
+  if (event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey || event.altKey) return;
+  event.preventDefault();
+  navigate(link.href);
+});

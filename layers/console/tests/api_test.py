@@ -1,0 +1,277 @@
+"""The JSON API, its guards and the command, on one member."""
+
+import base64
+import json
+import re
+import signal
+import subprocess
+import unittest
+from urllib.parse import urlsplit
+
+from console_case import HERE, PYTHON, Console, shop
+from layer_case import Cluster, until
+
+
+class Api(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(1))
+        cls.console = Console(cls.cluster, "--allow-origin=https://app.example", "--allow-host=console.example")
+        cls.enterClassContext(shop(cls.cluster))
+        cls.routes = cls.console.get("routes")["items"]
+
+    def status(self, *request, **options):
+        with self.console.open(*request, **options) as response:
+            return response.status
+
+    def test_the_reference_has_every_route_and_parameter(self):
+        rows = re.findall(r"^\| (GET|POST) `(\S+)` \|(.*?)\|", (HERE.parent / "API.md").read_text(), re.MULTILINE)
+        documented = {name: (method == "POST", set(re.findall(r"`(\w+)`", cell))) for method, name, cell in rows}
+        names = [set(re.findall(r"(?:^| )(\w+)", route["parameters"])) for route in self.routes]
+        real = {route["name"]: (route["writes"], its) for route, its in zip(self.routes, names, strict=True)}
+        self.assertEqual(documented, real)
+
+    def test_every_route_needs_a_token(self):
+        for route in self.routes:
+            self.assertEqual(self.console.refusal(route["name"], token=""), "401 UNAUTHENTICATED")
+        for token in self.console.token[:-1], self.console.token + "0", "aspen1", self.cluster.ticket[:-4]:
+            self.assertEqual(self.status("GET", "/api/v1/session", token=token), 401)
+        self.assertEqual(self.status("GET", f"/api/v1/session?token={self.console.token}", token=""), 200)
+
+    def test_other_hosts_and_origins_are_refused(self):
+        for path in "/", "/api/v1/session":
+            for host in "evil.example", "127.0.0.1.evil.example:80", "":
+                self.assertEqual(self.status("GET", path, Host=host), 403)
+            for origin in "http://evil.example", "null", "http://127.0.0.1:1", "https://app.example.org":
+                self.assertEqual(self.status("GET", path, Origin=origin), 403)
+            self.assertEqual(self.status("GET", path, Host="localhost:9", Origin="http://localhost:9"), 200)
+            self.assertEqual(self.status("GET", path, Host="console.example"), 200)
+        with self.console.open("OPTIONS", "/api/v1/keys/put", token="", Origin="https://app.example") as response:
+            self.assertEqual(response.headers["Access-Control-Allow-Origin"], "https://app.example")
+        with self.console.open("GET", "/jobs?kind=a", token="") as response:
+            self.assertIn("default-src 'none'", response.headers["Content-Security-Policy"])
+            self.assertNotRegex(response.read().decode(), f"//|{self.console.token}")
+
+    def test_writes_need_post_and_are_refused_in_the_read_only_mode(self):
+        viewer = Console(self.cluster, "--read-only")
+        for name in [route["name"] for route in self.routes if route["writes"]]:
+            self.assertEqual(self.status("GET", f"/api/v1/{name}"), 405)
+            self.assertEqual(viewer.refusal(name), "403 READ_ONLY")
+        self.assertEqual(viewer.refusal("keys/put", key="a", token=self.cluster.ticket), "403 READ_ONLY")
+        self.assertEqual(viewer.refusal("sql/query", query="delete from kv"), "400 INVALID_ARGUMENT")
+        self.assertEqual(viewer.get("daemons/get", name="visits")["phase"], "running")
+
+    def test_bad_requests(self):
+        for route, parameters in [
+            ("jobs/get", {}),
+            ("jobs/get", {"id": 1}),
+            ("jobs/list", {"stat": "failed"}),
+            ("jobs/list", {"state": "name"}),
+            ("jobs/list", {"after": "soon"}),
+            ("jobs/list", {"limit": 201}),
+            ("jobs/list", {"limit": -1}),
+            ("jobs/list", {"timeout_ms": 300_001}),
+            ("keys/put", {"key": "a", "text": "a", "json": 1}),
+            ("keys/put", {"key": "a", "json_text": "{"}),
+            ("keys/put", {"key": "a", "base64": "*"}),
+            ("queues/discard", {"name": "mail"}),
+            ("queues/discard", {"name": "mail", "id": 0}),
+            ("forge/review", {"repo": "r", "id": "1", "commit": "1", "verdict": "approve", "key": "key-file"}),
+        ]:
+            self.assertEqual(self.console.refusal(route, **parameters), "400 BAD_REQUEST", parameters)
+        for body in "[]", "{", '{"key":"a","key":"b"}', '{"key":"a","json":' + "[" * 9999:
+            self.assertEqual(self.status("POST", "/api/v1/keys/put", body), 400)
+        for query in "key=a&key=b", "key=%ff", "key=a&revision=1.5":
+            self.assertEqual(self.status("GET", f"/api/v1/keys/get?{query}"), 400)
+        self.assertEqual(self.status("POST", "/api/v1/keys/put", Content_Length=str(8 * 2**20 + 1)), 413)
+        self.assertEqual(self.console.refusal("forge/checkout"), "404 NO_ROUTE")
+        self.assertEqual(self.console.refusal("keys/get", key="a"), "404 NOT_FOUND")
+
+    def test_keys(self):
+        console, binary = self.console, base64.b64encode(b"k/\xff\0").decode()
+        for key in "k/a", "k/b/1", "k/b/2", "k/b/3", "k/b/4/5", "k/b0", "k/c/", "l":
+            console.post("keys/put", key=key, text="é" * 600)
+        revision = console.post("keys/put", key_base64=binary, base64=binary, if_revision=0)["revision"]
+        self.assertEqual(console.refusal("keys/put", key_base64=binary, if_revision=0), "412 CONDITION_FAILED")
+        entry = console.get("keys/get", key_base64=binary)
+        self.assertEqual((entry["value"], entry["mod_revision"]), ({"base64": binary, "size": 4}, revision))
+        listed = console.all("keys/list", prefix="k/", folders=True, limit=2)
+        self.assertEqual([one.get("key") for one in listed], ["k/a", "k/b/", "k/b0", "k/c/", None])
+        self.assertEqual(listed[0]["value"], {"size": 1200, "text": "é" * 512, "truncated": True})
+        self.assertEqual(len(console.all("keys/list", prefix="k/", limit=3)), 8)
+        self.assertTrue(console.post("keys/delete", key="l")["existed"])
+        query = {"query": "select count(*) from kv where key glob ?", "params": ["k/b/*"]}
+        self.assertEqual(console.post("sql/query", **query)["rows"], [[4]])
+
+    def test_a_watch_resumes_after_the_last_event(self):
+        with self.console.events("keys/watch", prefix="w/") as events:
+            self.console.post("keys/put", key="w/1", text="a")
+            first = next(events)
+        self.console.post("keys/delete", key="w/1")
+        with self.console.events("keys/watch", {"Last-Event-ID": first["id"]}, prefix="w/") as events:
+            self.assertEqual((first["data"]["value"]["text"], next(events)["data"]["deleted"]), ("a", True))
+
+    def test_curl_calls_publishes_and_subscribes(self):
+        def curl(route, *options):
+            url = f"http://{self.console.address}/api/v1/{route}"
+            return ["curl", "-sSN", "--noproxy", "*", "--oauth2-bearer", self.console.token, url, *options]
+
+        request = '{"target": "prices.quote", "json": {"item": "tea"}}'
+        reply = json.loads(subprocess.check_output(curl("services/call", "-d", request)))
+        self.assertEqual(reply["json"], {"cents": 450, "item": "tea"})
+        with subprocess.Popen(curl("channels/subscribe?pattern=news/*"), stdout=subprocess.PIPE) as reader:
+            try:
+                self.assertEqual(reader.stdout.readline(), b": open\n")
+                text = "one\n\nevent: forged\ndata: 1"
+                self.assertEqual(self.console.post("channels/publish", channel="news/a", text=text)["delivered"], 1)
+                line = next(line for line in reader.stdout if line.startswith(b"data: "))
+                self.assertEqual(json.loads(line[6:])["value"]["text"], text)
+            finally:
+                reader.kill()
+        until(lambda: self.console.post("channels/publish", channel="news/a")["attempted"] == 0)
+
+    def test_jobs(self):
+        console = self.console
+        job = console.post("jobs/submit", kind="fulfil", json={"order": 1})["id"]
+        console.post("jobs/signal", id=job, name="approval", json="ada")
+        self.assertEqual(console.get("jobs/result", id=job, timeout_ms=100_000)["json"], "approved by ada")
+        steps = [event["name"] for event in console.get("jobs/history", id=job)["items"] if event["kind"] == "step"]
+        self.assertEqual(steps, ["reserve stock", "print label", "ship"])
+        self.assertIn("in authorize", console.get("jobs/failures", id="charge/1")["items"][0]["trace"])
+        self.assertEqual(console.refusal("jobs/result", id="charge/1"), "502 REMOTE_ERROR")
+        self.assertTrue(console.post("jobs/pause", kind="fulfil")["changed"])
+        job = console.post("jobs/submit", kind="fulfil")["id"]
+        self.assertEqual(console.refusal("jobs/result", id=job, timeout_ms=50), "504 DEADLINE_EXCEEDED")
+        self.assertTrue(console.post("jobs/cancel", id=job)["changed"])
+        self.assertTrue(console.post("jobs/resume", kind="fulfil")["changed"])
+
+    def test_pages_list_each_job_once_though_they_share_a_time(self):
+        program = "import aspen\nwith aspen.connect() as n:\n for k in 'aba': n.jobs.submit_many('p' + k, range(25))"
+        subprocess.run([PYTHON, "-c", program], env=self.cluster.environment(), check=True)
+        newest = [f"p{kind}/{n}" for kind, top in (("a", 50), ("b", 25), ("a", 25)) for n in range(top, top - 25, -1)]
+        for state in "", "ready":
+            listed = [job["id"] for job in self.console.all("jobs/list", state=state, limit=10)]
+            self.assertEqual([job for job in listed if job.startswith("p")], newest)
+        self.assertEqual([kind["name"] for kind in self.console.all("jobs/kinds", prefix="p", limit=1)], ["pa", "pb"])
+        self.assertEqual([kind["ready"] for kind in self.console.all("jobs/kinds", prefix="pb")], [25])
+
+    def test_a_ticket_has_only_its_own_rights_until_it_is_revoked(self):
+        console, ticket = self.console, self.cluster.restricted("kv-read:t/", "kv-write:t/", "subscribe:t/")
+        console.post("keys/put", key="other", text="private")
+        console.post("keys/put", key="t/a", text="mine", token=ticket)
+        for route, parameters in [
+            ("keys/get", {"key": "other"}),
+            ("keys/list", {}),
+            ("keys/watch", {}),
+            ("jobs/failures", {"id": "charge/1"}),
+            ("jobs/retry", {"id": "charge/1"}),
+            ("services/call", {"target": "prices.quote"}),
+            ("channels/publish", {"channel": "t/a"}),
+            ("daemons/migrate", {"name": "visits"}),
+            ("audit/list", {}),
+            ("forge/repos", {}),
+        ]:
+            self.assertEqual(console.refusal(route, token=ticket, **parameters), "403 PERMISSION_DENIED", route)
+        self.assertEqual(console.post("sql/query", query="select key from kv", token=ticket)["rows"], [["t/a"]])
+        with console.events("channels/subscribe", token=ticket, pattern="t/>") as events:
+            self.cluster.revoke(ticket)
+            self.assertEqual([event["event"] for event in events], ["failure"])
+        self.assertIn(console.ask("GET", "keys/get", key="t/a", token=ticket)[0], (401, 403))
+
+    def test_a_ticket_cannot_sign_with_the_consoles_key(self):
+        (self.cluster.folder / "key").write_text("unused")
+        console = Console(self.cluster, "--key", self.cluster.folder / "key")
+        comment = {"repo": "r", "kind": "issue", "id": "1", "body": "b"}
+        self.assertEqual(console.refusal("forge/comment", token=self.cluster.ticket, **comment), "403 NO_KEY")
+
+    def test_secret_values_are_never_shown(self):
+        key, value = ("--key-file", self.cluster.folder / "keeper"), "correct-horse-battery"
+        self.cluster.ok("secret", "init", "prod", *key)
+        self.cluster.start("secret", "serve", "prod", *key).line()
+        self.cluster.ok("secret", "put", "prod/db", stdin=value.encode())
+        keepers = [one for one in self.console.get("services/list")["items"] if one["name"] != "prices"]
+        self.assertTrue(keepers)
+        for keeper in keepers:
+            target = f"{keeper['name']}.{keeper['methods'][0]}"
+            self.assertEqual(self.console.refusal("services/call", target=target), "403 SECRET")
+        values = [one["value"] for one in self.console.all("keys/list", prefix="secrets/")]
+        self.assertTrue(values)
+        for one in values:
+            self.assertNotIn(value.encode(), one.get("text", "").encode() + base64.b64decode(one.get("base64", "")))
+
+    def test_streams_are_limited_and_do_not_delay_the_end(self):
+        console = Console(self.cluster)
+        for _ in range(64):
+            self.enterContext(console.events("keys/watch", prefix="quiet/"))
+        self.assertEqual(console.refusal("keys/watch"), "429 OVERLOADED")
+        self.assertEqual((console.program.end(), console.program.errors()), (0, ""))
+
+    def test_the_browser_gets_a_link_that_works_once(self):
+        browser, opened = self.cluster.folder / "browser", self.cluster.folder / "opened"
+        browser.write_text(f'#!/bin/sh\necho "$1$ASPEN_TICKET" > {opened}.new && mv {opened}.new {opened}\n')
+        browser.chmod(0o755)
+        token = self.cluster.folder / "token"
+        token.write_text("\ufeff" + "x" * 32 + "\r\n")
+        console = Console(self.cluster, "--open", "--token-file", token, BROWSER=str(browser))
+        until(opened.exists)
+        self.assertRegex(opened.read_text(), r"/\?launch=[0-9a-f]{48}\n")
+        for location in "/?token=" + "x" * 32, None:
+            with console.open("GET", "/?" + urlsplit(opened.read_text().strip()).query, token="") as response:
+                self.assertEqual(response.headers["Location"], location)
+
+    def test_bad_options(self):
+        for option, cause in [
+            ("--listen=7780", "HOST:PORT"),
+            (f"--listen={self.console.address}", "already in use"),
+            ("--allow-origin=*", "https://app.example.com"),
+            ("--token-file=/dev/null", "32 to 128"),
+        ]:
+            done = self.cluster.run("ui", option)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(cause, done.stderr.decode())
+
+    def test_up_serves_the_console_of_its_network(self):
+        up = self.cluster.start("up", "--ui", "--nodes=3", "-o", "json", ticket="")
+        ticket, console = json.loads(up.line())["ticket"], json.loads(up.line())
+        command = ["curl", "-sS", "--noproxy", "*", f"{console['api']}/cluster/status?token={console['token']}"]
+        self.assertEqual(len(json.loads(subprocess.check_output(command))["members"]), 3)
+        self.assertEqual(self.console.refusal("session", token=ticket), "401 TICKET_INVALID")
+        self.assertEqual(up.end(signal.SIGINT), 0)
+        self.assertNotEqual(subprocess.run(command, capture_output=True).returncode, 0)
+
+
+class Events(unittest.TestCase):
+    def test_a_replaced_member_a_restore_and_a_log_that_is_made_again(self):
+        with Cluster(1) as cluster:
+            console, ticket = Console(cluster), cluster.restricted("kv-read:a/")
+            console.post("keys/put", key="a/1", text="kept")
+            with console.events("keys/watch", token=ticket, prefix="a/") as events:
+                cluster.replace_member()
+                console.post("keys/put", key="a/2", text="new")
+                self.assertEqual(next(events)["data"]["key"], "a/2")
+            self.assertEqual([one["node_id"] for one in console.get("cluster/status")["members"]], [cluster.members[0].id])
+
+            cluster.ok("log", "append", "orders", "first")
+            page = console.get("logs/read", name="orders")
+            self.assertEqual([one["value"]["text"] for one in page["items"]], ["first"])
+            cluster.ok("log", "delete", "orders")
+            cluster.ok("log", "append", "orders", "second")
+            self.assertEqual(console.refusal("logs/read", name="orders", id=page["log"]["id"]), "404 NOT_FOUND")
+
+            restored = Console(cluster.restored())
+            self.assertEqual(restored.get("keys/get", key="a/1")["value"]["text"], "kept")
+            self.assertEqual(restored.refusal("session", token=console.token), "401 UNAUTHENTICATED")
+
+    def test_a_full_disk(self):
+        with Cluster(1, small_disk=True) as cluster:
+            console = Console(cluster)
+            console.post("keys/put", key="a", text="1")
+            cluster.fill_disk()
+            _, reply = console.ask("POST", "keys/put", key="b", text="2", timeout_ms=2000)
+            self.assertRegex(reply["error"]["message"], "disk|space")
+            self.assertTrue(any(one["remedy"] for one in console.get("cluster/doctor")["items"]))
+            self.assertTrue(console.post("keys/delete", key="a")["existed"])
+
+
+if __name__ == "__main__":
+    unittest.main()
