@@ -33,6 +33,7 @@ const { Jobs } = require('./jobs.js');
 const { openScope } = require('./scope.js');
 const { Queue, QueueItem, itemDetails, listQueues } = require('./queue.js');
 const { Plugins } = require('./plugin.js');
+const { sql } = require('./sql.js');
 const { Wasm } = require('./wasm.js');
 
 const EMBEDDED = 0;
@@ -83,6 +84,10 @@ class Node {
 
   scope(options) {
     return openScope(this.#owner, options);
+  }
+
+  sql(query, params, options) {
+    return sql(new Plugins(this.#owner), query, params, options);
   }
 
   map(name) {

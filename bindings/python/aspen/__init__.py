@@ -90,6 +90,8 @@ from ._mesh._paths import NatStatus, Ping
 from ._channels._pubsub import Consumer, Producer, Subscription
 from ._plugins._plugin_calls import PluginInfo
 from ._plugins._plugins import Plugins, PluginStream
+from ._plugins._sql import SqlRows
+from ._plugins._sql_calls import SqlSummary
 from ._queue._queue import Queue, QueueItem, Worker
 from ._queue._queue_calls import DeadLetter, PeekedItem, QueueInfo
 from ._mesh._revocation import Belonging, Revocation, RevokedMember
@@ -415,6 +417,8 @@ __all__ = [
     "ServiceInfo",
     "SessionExpired",
     "Shutdown",
+    "SqlRows",
+    "SqlSummary",
     "StateMachine",
     "Status",
     "StatusError",

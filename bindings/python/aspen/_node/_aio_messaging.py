@@ -19,6 +19,7 @@ from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._aio_plugins import Plugins
+from .._plugins._aio_sql import Sql
 from .._queue._aio_queue import Queues
 from .._rpc._aio_rpc_node import RpcMethods
 from .._scope._aio_scope import Scoping
@@ -26,7 +27,7 @@ from .._tracing._intercepting import Intercepting
 from .._wasm._aio_wasm import Wasm
 
 
-class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping):
+class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping, Sql):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property

@@ -21,6 +21,7 @@ from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._plugins import Plugins
+from .._plugins._sql import Sql
 from .._queue._queue import Queues
 from .._rpc._rpc_node import RpcMethods
 from .._scope._scope import Scoping
@@ -28,7 +29,7 @@ from .._tracing._intercepting import Intercepting
 from .._wasm._wasm import Wasm
 
 
-class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping):
+class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping, Sql):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property

@@ -1,0 +1,8 @@
+pkg_check_modules(sqlite IMPORTED_TARGET sqlite3>=3.38)
+pkg_check_modules(libedit IMPORTED_TARGET libedit)
+if(NOT sqlite_FOUND OR NOT libedit_FOUND)
+  message(STATUS "layers/sql is skipped: it needs SQLite 3.38 or newer and libedit")
+  return()
+endif()
+aspen_layer(FAST PkgConfig::sqlite PkgConfig::libedit)
+aspen_layer_fuzzer(sql_input_fuzz.cpp value.cpp split.cpp tokens.cpp)

@@ -1,0 +1,65 @@
+// A connection of SQLite that can only read the cluster's tables, within a query's budgets.
+//
+// Thread safety: one thread at a time.
+#pragma once
+
+#include "layers/sql/module.hpp"
+#include "layers/sql/split.hpp"
+
+namespace sql {
+
+template <auto Close>
+struct Closer {
+  void operator()(auto* handle) const { Close(handle); }
+};
+using Database = std::unique_ptr<sqlite3, Closer<sqlite3_close>>;
+using Prepared = std::unique_ptr<sqlite3_stmt, Closer<sqlite3_finalize>>;
+
+using Parameters = std::vector<Value>;  // by number
+
+struct Statement {
+  // From an array, or an object by name. Throws aspen::BadRequest.
+  Parameters parameters_of(const Json& given) const;
+
+  std::string text;
+  Prepared prepared;
+  Strings columns;
+  Strings plan;              // for people
+  std::vector<int> scans;    // the idxNum of each scan of a cluster's table
+  size_t loops = 0;          // scans of anything
+  size_t values = 0;         // how many it may hold at once, roughly
+  bool reads_clock = false;  // or random numbers
+};
+
+class Connection : private Host {
+ public:
+  Connection();
+
+  // Keeps the last 64. Errors: kInvalidArgument, with the position; kLimitExceeded.
+  std::shared_ptr<const Statement> prepare(const std::string& text);
+  void run(const Statement& statement, const Parameters& parameters, Query& query, Sink& sink);
+
+ private:
+  // A function of SQLite whose time grows with the product of its arguments' sizes.
+  struct Quadratic {
+    Connection& connection;
+    std::string name;
+    Prepared original{};
+  };
+
+  std::shared_ptr<Query> query() override;
+  int authorize(int action, std::string_view first, std::string_view second);
+  Prepared compile(const std::string& text);
+  [[noreturn]] void refuse(const std::string& text, int status) const;
+  void read_plan(Statement& statement);
+  void call_quadratic(Quadratic& function, sqlite3_context* context, std::span<sqlite3_value*> arguments);
+
+  Database plain_;  // has the originals of the quadratic functions
+  std::deque<Quadratic> quadratics_;
+  Database db_;
+  std::map<std::string, std::shared_ptr<const Statement>> statements_;
+  Statement* preparing_ = nullptr;
+  bool refused_ = false;
+};
+
+}  // namespace sql

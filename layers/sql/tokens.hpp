@@ -1,0 +1,22 @@
+// The tokens of SQL text, as SQLite reads them. Malformed text gives some tokens too; SQLite reports the
+// error.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace sql {
+
+struct Token {
+  enum class Kind { kWord, kQuotedName, kLiteral, kParameter, kOperator };
+  Kind kind;
+  std::string text;  // a word in lower case; a parameter as ?NUMBER
+  size_t end;        // the offset after it
+  int depth;         // of parentheses; a pair has the depth of its surroundings
+};
+
+std::vector<Token> tokenize(std::string_view text, size_t count_max = SIZE_MAX);
+std::string lower_case(std::string_view text);
+
+}  // namespace sql
