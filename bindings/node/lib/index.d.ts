@@ -31,6 +31,7 @@ import type { EventLogMethods } from './types/event_log.js';
 import type * as collections from './types/collections.js';
 import type { Blobs } from './types/blob.js';
 import type { Plugins } from './types/plugin.js';
+import type { SecretsMethods } from './types/secrets.js';
 import type { SqlMethods } from './types/sql.js';
 import type { Wasm } from './types/wasm.js';
 import type { Registry } from './types/registry.js';
@@ -72,6 +73,7 @@ export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/blob.js';
 export * from './types/plugin.js';
+export * from './types/secrets.js';
 export * from './types/sql.js';
 export * from './types/wasm.js';
 export * from './types/registry.js';
@@ -464,7 +466,7 @@ export class Node {
 
 export interface Node
   extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
-    ConnectionMethods, InterceptorMethods, RpcMethods, SqlMethods {
+    ConnectionMethods, InterceptorMethods, RpcMethods, SecretsMethods, SqlMethods {
   /** Signs up to 4 MiB with this node's key, for `verifySignature` with the same `purpose`. */
   sign(purpose: string, data: Bytes, options?: CallOptions): Promise<Buffer>;
   readonly blobs: Blobs;

@@ -33,6 +33,7 @@ const { Jobs } = require('./jobs.js');
 const { openScope } = require('./scope.js');
 const { Queue, QueueItem, itemDetails, listQueues } = require('./queue.js');
 const { Plugins } = require('./plugin.js');
+const { Secrets } = require('./secrets.js');
 const { sql } = require('./sql.js');
 const { Wasm } = require('./wasm.js');
 
@@ -84,6 +85,10 @@ class Node {
 
   scope(options) {
     return openScope(this.#owner, options);
+  }
+
+  secrets(vault, options) {
+    return new Secrets(new Plugins(this.#owner), vault, options);
   }
 
   sql(query, params, options) {

@@ -90,6 +90,8 @@ from ._mesh._paths import NatStatus, Ping
 from ._channels._pubsub import Consumer, Producer, Subscription
 from ._plugins._plugin_calls import PluginInfo
 from ._plugins._plugins import Plugins, PluginStream
+from ._plugins._secret_values import Certificate
+from ._plugins._secrets import Secrets
 from ._plugins._sql import SqlRows
 from ._plugins._sql_calls import SqlSummary
 from ._queue._queue import Queue, QueueItem, Worker
@@ -245,6 +247,7 @@ __all__ = [
     "Cancelled",
     "CasResult",
     "Cell",
+    "Certificate",
     "Change",
     "ChannelPolicy",
     "CollectionChange",
@@ -264,6 +267,7 @@ __all__ = [
     "ActorInfo",
     "ActorRegistration",
     "Actors",
+    "Secrets",
     "actor",
     "current_actor",
     "Daemon",

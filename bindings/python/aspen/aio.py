@@ -48,6 +48,7 @@ from ._daemons._aio_daemon_node import DaemonHandle, Daemons, Registration
 from ._mesh._aio_mesh_node import ConnectionWatch, Mesh, MeshWatch
 from ._channels._aio_pubsub import Consumer, Producer, Subscription
 from ._plugins._aio_plugins import Plugins, PluginStream
+from ._plugins._aio_secrets import Secrets
 from ._plugins._aio_sql import SqlRows
 from ._queue._aio_queue import Queue, QueueItem, Worker
 from ._rpc._aio_rpc_node import Duplex, Service, Stream
@@ -89,6 +90,7 @@ __all__ = [
     "LogReader",
     "Memories",
     "ModelWatch",
+    "Secrets",
     "Tasks",
     "Group",
     "Held",

@@ -19,6 +19,7 @@ from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._aio_plugins import Plugins
+from .._plugins._aio_secrets import Secrets
 from .._plugins._aio_sql import Sql
 from .._queue._aio_queue import Queues
 from .._rpc._aio_rpc_node import RpcMethods
@@ -54,6 +55,10 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
+        """As `aspen.Node.secrets`."""
+        return Secrets(self, vault, fingerprint)
 
     @property
     def admin(self) -> Admin:

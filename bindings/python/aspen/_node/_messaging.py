@@ -21,6 +21,7 @@ from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
 from .._plugins._plugins import Plugins
+from .._plugins._secrets import Secrets
 from .._plugins._sql import Sql
 from .._queue._queue import Queues
 from .._rpc._rpc_node import RpcMethods
@@ -57,6 +58,10 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
+        """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""
+        return Secrets(self, vault, fingerprint)
 
     @property
     def admin(self) -> Admin:
