@@ -29,12 +29,13 @@ Json number_or_null(const string& text) {
 }
 
 // The id and the size of what a commit has at a path.
-std::pair<string, uint64_t> object_at(const View& view, const string& commit, const string& path, const string& type) {
+std::pair<string, uint64_t> object_at(const View& view, const string& commit, const string& path,
+                                      const string& type) {
   const string id = view.git.find(commit + ":" + path);
   const Strings found = split(id.empty() ? "" : view.git.line({"cat-file", "--batch-check"}, id + "\n"), ' ');
   if (found.size() == 3 && found[1] == type) return {id, std::stoull(found[2])};
-  throw Error(Code::kNotFound,
-              "the commit " + commit + " has no " + (type == "tree" ? "directory " : "file ") + in_quotes(path));
+  throw Error(Code::kNotFound, "the commit " + commit + " has no " +
+                                   (type == "tree" ? "directory " : "file ") + in_quotes(path));
 }
 
 Json commits_json(const View& view, const Strings& selection) {
@@ -59,7 +60,8 @@ void add_states(const Repository* repository, Json& items, const char* commit_fi
   Strings commits;
   for (const Json& item : items) commits.push_back(field<string>(item, commit_field));
   const std::vector<Json> found = repository != nullptr ? repository->statuses(commits) : std::vector<Json>();
-  for (size_t i = 0; i < items.size(); ++i) items[i]["status"] = found.empty() ? Json() : found[i].at("state");
+  for (size_t i = 0; i < items.size(); ++i)
+    items[i]["status"] = found.empty() ? Json() : found[i].at("state");
 }
 
 // Leaves out an incomplete character at the end, if that makes it UTF-8.
@@ -91,8 +93,10 @@ Json event_json(const Operation& operation, const Maintainers& maintainers) {
 
 Json thread_summary(const Thread& thread, const Maintainers& maintainers) {
   Json summary = signed_by(thread.events[0], maintainers);
-  const auto comments = std::ranges::count_if(thread.events, [](const Operation& one) { return one.text("op") == "comment"; });
-  summary.update({{"id", thread.id}, {"title", thread.title}, {"state", thread.state}, {"comments", comments}});
+  const auto comments =
+      std::ranges::count_if(thread.events, [](const Operation& one) { return one.text("op") == "comment"; });
+  summary.update(
+      {{"id", thread.id}, {"title", thread.title}, {"state", thread.state}, {"comments", comments}});
   if (!thread.is_patch()) return summary;
   const bool reviewed = !thread.approvals(thread.commit, maintainers).empty();
   summary.update({{"target", thread.target}, {"commit", thread.commit}, {"reviewed", reviewed}});
@@ -105,7 +109,8 @@ Json reviews_json(const Thread& patch, const Maintainers& maintainers) {
   for (const Operation& event : patch.events) {
     if (event.text("op") != "review") continue;
     const Operation*& kept = last[event.key];
-    if (kept == nullptr || event.text("verdict") != "comment" || kept->text("verdict") == "comment") kept = &event;
+    if (kept == nullptr || event.text("verdict") != "comment" || kept->text("verdict") == "comment")
+      kept = &event;
   }
   Json reviews = Json::array();
   for (const auto& [key, review] : last) {
@@ -155,7 +160,8 @@ Json refs_json(const Repository& repository, const string& prefix, const Paging&
 
 Json tree_json(const View& view, const string& revision, const string& path, const Paging& paging) {
   const string commit = view.resolve(revision);
-  const Strings rows = split(view.git.run({"ls-tree", "-z", "--long", object_at(view, commit, path, "tree").first}), '\0');
+  const Strings rows =
+      split(view.git.run({"ls-tree", "-z", "--long", object_at(view, commit, path, "tree").first}), '\0');
   Json entries = Json::array();
   size_t i = paging.offset();
   for (; i < rows.size() && entries.size() < paging.limit; ++i) {
@@ -170,15 +176,18 @@ Json tree_json(const View& view, const string& revision, const string& path, con
   return {{"commit", commit}, {"entries", entries}, {"next", next_offset(i, rows.size())}};
 }
 
-Json file_json(const View& view, const string& revision, const string& path, uint64_t offset, uint64_t length) {
+Json file_json(const View& view, const string& revision, const string& path, uint64_t offset,
+               uint64_t length) {
   const string commit = view.resolve(revision);
   const auto [id, size] = object_at(view, commit, path, "blob");
   offset = std::min(offset, size);
-  const uint64_t end = std::min(size, offset + (length == 0 ? kFileBytesMax : std::min<uint64_t>(length, kFileBytesMax)));
+  const uint64_t end =
+      std::min(size, offset + (length == 0 ? kFileBytesMax : std::min<uint64_t>(length, kFileBytesMax)));
   const layers::Process reader(view.git.spawn({"cat-file", "blob", id}));
   string bytes;
   for (uint64_t at = 0; at < end;) {
-    const string part = read_some(reader.output.get(), std::min<uint64_t>(64 << 10, (at < offset ? offset : end) - at));
+    const string part =
+        read_some(reader.output.get(), std::min<uint64_t>(64 << 10, (at < offset ? offset : end) - at));
     if (part.empty()) throw Error(Code::kCorrupt, "git cannot read the object " + id);
     if (at >= offset) bytes += part;
     at += part.size();
@@ -197,13 +206,15 @@ Json log_json(const View& view, const string& revision, const string& path, cons
   // The position names its first commit, so pages stay aligned when the branch moves.
   const string start = view.resolve(paging.after.empty() ? revision : paging.after.substr(0, 40));
   const uint64_t skip = offset_in(paging.after.substr(std::min<size_t>(41, paging.after.size())));
-  Strings selection{"--skip=" + std::to_string(skip), "--max-count=" + std::to_string(paging.limit + 1), start, "--"};
+  Strings selection{"--skip=" + std::to_string(skip), "--max-count=" + std::to_string(paging.limit + 1),
+                    start, "--"};
   if (!path.empty()) selection.push_back(path);
   Json commits = commits_json(view, selection);
   const bool more = commits.size() > paging.limit;
   if (more) commits.erase(paging.limit);
   add_states(&view.repository, commits, "id");
-  return {{"commits", commits}, {"next", more ? Json(start + "+" + std::to_string(skip + paging.limit)) : Json()}};
+  return {{"commits", commits},
+          {"next", more ? Json(start + "+" + std::to_string(skip + paging.limit)) : Json()}};
 }
 
 Json commit_json(const View& view, const string& revision, const Paging& paging) {
@@ -228,7 +239,8 @@ Json diff_json(const Git& git, const string& base, const string& commit, const P
   }
   const string all = git.run({"diff-tree", "-r", "--patch", from, commit});
   const size_t start = std::min<size_t>(paging.offset(), all.size());
-  std::string_view page = std::string_view(all).substr(start, paging.limit > kPageItemsMax ? string::npos : kPageBytes);
+  std::string_view page =
+      std::string_view(all).substr(start, paging.limit > kPageItemsMax ? string::npos : kPageBytes);
   if (start + page.size() < all.size()) {
     const size_t line_end = page.rfind('\n');
     page = line_end == page.npos ? whole_characters(page) : page.substr(0, line_end + 1);
@@ -236,24 +248,39 @@ Json diff_json(const Git& git, const string& base, const string& commit, const P
   return {{"files", files}, {"diff", page}, {"next", next_offset(start + page.size(), all.size())}};
 }
 
-void check_out(const View& view, const string& commit, const fs::path& directory, bool history) {
+void check_out(const View& view, const string& commit, const Checkout& into) {
+  const bool indexed = !into.index.empty();
+  if (indexed && (into.history || !into.index.is_absolute()))
+    throw Error(Code::kInvalidArgument, "`index` must be an absolute path, and does not go with `history`");
   std::error_code error;
-  if (directory.is_absolute()) fs::create_directories(directory, error);
-  if (!directory.is_absolute() || error || !fs::is_empty(directory, error))
-    throw Error(Code::kInvalidArgument, in_quotes(directory.string()) + " must be the absolute path of a new or empty directory");
-  const Git git = history ? Git::bare(directory / ".git", view.repository.forge.stop) : view.git;
-  const auto run = [&](const Strings& arguments) {
-    layers::Spawn spawn = git.spawn(arguments);
-    spawn.directory = directory;
-    if (history) spawn.environment["GIT_DIR"] = std::nullopt;
-    if (!history) spawn.environment["GIT_WORK_TREE"] = directory.string();
-    git.run(spawn);
+  const bool updates = indexed && fs::exists(into.index, error);
+  if (into.directory.is_absolute()) fs::create_directories(into.directory, error);
+  if (!into.directory.is_absolute() || error || !(updates || fs::is_empty(into.directory, error))) {
+    throw Error(Code::kInvalidArgument, in_quotes(into.directory.string()) +
+                                            " must be the absolute path of a new or empty directory");
+  }
+  const auto there = [&](const Strings& arguments) {
+    layers::Spawn spawn = view.git.spawn(arguments);
+    spawn.directory = into.directory;
+    spawn.environment["GIT_LITERAL_PATHSPECS"] = std::nullopt;
+    if (into.history) spawn.environment["GIT_DIR"] = std::nullopt;
+    if (!into.history) spawn.environment["GIT_WORK_TREE"] = into.directory.string();
+    if (indexed) spawn.environment["GIT_INDEX_FILE"] = into.index.string();
+    return spawn;
   };
-  if (!history) return run({"read-tree", "-u", "--reset", commit});
-  // A copy: through links to the cache, whatever runs in the checkout could change other checkouts.
-  run({"init", "--quiet", "--template=", "."});
-  run({"fetch", "--quiet", "--no-write-fetch-head", "--no-auto-gc", view.path(), commit});
-  run({"checkout", "--quiet", "--detach", commit});
+  // Attributes decide how unchanged files are written, too.
+  if (updates &&
+      view.git.attempt(there({"diff-index", "--cached", "--quiet", commit, "--", "*.gitattributes"}))
+              .status != 0)
+    throw Error(Code::kInvalidArgument, "the index does not fit this commit; start with an empty directory");
+  if (into.history) {
+    // A copy: through links to the cache, whatever runs in the checkout could change other checkouts.
+    view.git.run(there({"init", "--quiet", "--template=", "."}));
+    view.git.run(there({"fetch", "--quiet", "--no-write-fetch-head", "--no-auto-gc", view.path(), commit}));
+    view.git.run(there({"checkout", "--quiet", "--detach", commit}));
+  } else {
+    view.git.run(there({"read-tree", "-u", "--reset", commit}));
+  }
 }
 
 Json threads_json(Threads& threads, const Repository* repository, const string& under, const string& state,
@@ -301,7 +328,8 @@ Json maintainers_json(Threads& threads) {
 }
 
 string patch_base(const Threads& threads, const Thread& patch, const string& commit) {
-  const string tip = patch.state == "merged" ? patch.merged_base : id_of(threads.refs, "refs/heads/" + patch.target);
+  const string tip =
+      patch.state == "merged" ? patch.merged_base : id_of(threads.refs, "refs/heads/" + patch.target);
   return tip.empty() ? "" : threads.git.merge_base(tip, commit);
 }
 

@@ -2,27 +2,32 @@
 
 #include <fcntl.h>
 
+#include <iostream>
+
 namespace forge {
 namespace {
 
 constexpr unsigned kChangeAttemptsMax = 20;
 
-string merged_commit(const Git& git, const Signer& signer, const Thread& patch, const string& tip, const string& base) {
+string merged_commit(const Git& git, const Signer& signer, const Thread& patch, const string& tip,
+                     const string& base) {
   if (tip == kNoObject || base == tip) return patch.commit;
   if (base == patch.commit) return tip;
-  const layers::Finished merged = git.attempt({"merge-tree", "--write-tree", "--name-only", tip, patch.commit});
+  const layers::Finished merged =
+      git.attempt({"merge-tree", "--write-tree", "--name-only", tip, patch.commit});
   const Strings rows = split(merged.output, '\n');
   if (merged.status != 0) {
-    throw Error(Code::kInvalidArgument, "the patch does not merge into " + patch.target + ": " +
-                                            (rows.size() > 1 ? "a conflict in " + in_quotes(rows[1]) : complaint(merged)) +
-                                            "; rebase it, and run `aspen patch update`");
+    throw Error(Code::kInvalidArgument,
+                "the patch does not merge into " + patch.target + ": " +
+                    (rows.size() > 1 ? "a conflict in " + in_quotes(rows[1]) : complaint(merged)) +
+                    "; rebase it, and run `aspen patch update`");
   }
   return write_commit(git, signer, rows.at(0), {tip, patch.commit},
                       "Merge patch " + patch.id.substr(0, 12) + ": " + layers::display(patch.title) + "\n");
 }
 
 string ref_command(const string& ref, const string& from, const string& to) {
-  return "update " + ref + " " + to + " " + from + "\n";
+  return "update " + ref + " " + to + (from.empty() ? "" : " " + from) + "\n";
 }
 
 }  // namespace
@@ -44,15 +49,21 @@ Update change_cluster(const Repository& repository, const Change& change) {
     if (push.updates[0].refusal.empty()) return push.updates[0];
     if (std::ranges::count(push.updates, kMoved, &Update::refusal) > 0) {
       if (attempt < kChangeAttemptsMax) continue;
-      throw Error(Code::kOverloaded, "others changed " + push.updates[0].ref + " 20 times meanwhile; try again");
+      throw Error(Code::kOverloaded,
+                  "others changed " + push.updates[0].ref + " 20 times meanwhile; try again");
     }
-    const auto cause = std::ranges::find_if(push.updates, [](const Update& one) { return one.refusal != kOtherRefused; });
+    const auto cause =
+        std::ranges::find_if(push.updates, [](const Update& one) { return one.refusal != kOtherRefused; });
     const Update& refused = cause == push.updates.end() ? push.updates[0] : *cause;
     throw Error(Code::kPermissionDenied, refused.ref + " was refused: " + refused.refusal);
   }
 }
 
 Update open_thread(Threads& threads, const Signer& signer, const string& under, Json fields) {
+  if (const string target = field<string>(fields, "target", "");
+      under == kPatches && !threads.refs.contains("refs/heads/" + target))
+    throw Error(Code::kNotFound,
+                "there is no branch " + in_quotes(target) + " to merge into; fetch it, or give --target");
   fields["op"] = "open", fields["nonce"] = random_hex(8);
   const Strings parents = under == kPatches ? Strings{field<string>(fields, "commit")} : Strings{};
   const string id = write_operation(threads.git, signer, parents, fields);
@@ -66,33 +77,41 @@ Update extend_thread(Threads& threads, const Signer& signer, const Thread& threa
   if ((needs_open && thread.state != "open") || (op == "reopen" && thread.state != "closed"))
     throw Error(Code::kInvalidArgument, subject + " is " + thread.state);
   if (op == "review" && !thread.revisions.contains(commit))
-    throw Error(Code::kInvalidArgument, in_quotes(commit) + " is no revision of " + subject + "; its latest is " + thread.commit);
+    throw Error(Code::kInvalidArgument,
+                in_quotes(commit) + " is no revision of " + subject + "; its latest is " + thread.commit);
   if (thread.all.size() >= kOperationsMax)
     throw Error(Code::kLimitExceeded, subject + " has 2000 operations; open another");
   fields["thread"] = thread.id;
   Strings parents{thread.head};
   if (op == "revise") parents.push_back(commit);
   const Operation written = threads.read(write_operation(threads.git, signer, parents, fields));
-  if (!written.problem.empty()) throw Error(Code::kInvalidArgument, "the operation is not valid: " + written.problem);
+  if (!written.problem.empty())
+    throw Error(Code::kInvalidArgument, "the operation is not valid: " + written.problem);
   if (thread.needs_maintainer(written) && !threads.maintainers().names.contains(written.key)) {
-    throw Error(Code::kPermissionDenied, "only a maintainer" + string(op == "merge" ? "" : " or its author") + " can " + op +
-                                             " " + subject + "; this key is " + written.key);
+    throw Error(Code::kPermissionDenied, "only a maintainer" + string(op == "merge" ? "" : " or its author") +
+                                             " can " + op + " " + subject + "; this key is " + written.key);
   }
   return {thread.ref, thread.head, written.id};
 }
 
 std::vector<Update> merge_patch(Threads& threads, const Signer& signer, const Thread& patch) {
   if (patch.state == "open" && patch.approvals(patch.commit, threads.maintainers()).empty()) {
-    throw Error(Code::kPermissionDenied, "the commit " + patch.commit + " needs a maintainer's approval and no "
-                                         "rejection; see `aspen patch review` and `aspen repo maintainer`");
+    throw Error(Code::kPermissionDenied,
+                "the commit " + patch.commit +
+                    " needs a maintainer's approval and no "
+                    "rejection; see `aspen patch review` and `aspen repo maintainer`");
   }
   const string branch = "refs/heads/" + patch.target, tip = id_of(threads.refs, branch);
   const string base = threads.git.merge_base(tip, patch.commit), list = id_of(threads.refs, kMaintainersRef);
-  const Update marked = extend_thread(threads, signer, patch, {{"op", "merge"}, {"commit", patch.commit}, {"base", base}});
-  return {{branch, tip, merged_commit(threads.git, signer, patch, tip, base)}, marked, {kMaintainersRef, list, list}};
+  const Update marked =
+      extend_thread(threads, signer, patch, {{"op", "merge"}, {"commit", patch.commit}, {"base", base}});
+  return {{branch, tip, merged_commit(threads.git, signer, patch, tip, base)},
+          marked,
+          {kMaintainersRef, list, list}};
 }
 
-Update change_maintainer(Threads& threads, const Signer& signer, const string& key, const std::optional<string>& name) {
+Update change_maintainer(Threads& threads, const Signer& signer, const string& key,
+                         const std::optional<string>& name) {
   std::map<string, string> names = threads.maintainers().names;
   if (name) {
     names[key] = *name;
@@ -101,7 +120,8 @@ Update change_maintainer(Threads& threads, const Signer& signer, const string& k
   }
   const string head = id_of(threads.refs, kMaintainersRef);
   const Strings parents = head == kNoObject ? Strings{} : Strings{head};
-  return {kMaintainersRef, head, write_operation(threads.git, signer, parents, {{"op", "maintainers"}, {"keys", names}})};
+  return {kMaintainersRef, head,
+          write_operation(threads.git, signer, parents, {{"op", "maintainers"}, {"keys", names}})};
 }
 
 Clone::Clone(string remote) : remote_(std::move(remote)) {
@@ -112,12 +132,13 @@ Clone::Clone(string remote) : remote_(std::move(remote)) {
 string Clone::url() const {
   const layers::Finished done = git.attempt({"remote", "get-url", "--", remote_});
   if (done.status != 0)
-    throw aspen::UsageError("this clone has no remote " + in_quotes(remote_) + "; give --remote, --repo or --offline");
+    throw aspen::UsageError("this clone has no remote " + in_quotes(remote_) +
+                            "; give --remote, --repo or --offline");
   return first_line(done.output);
 }
 
 Refs Clone::refs() const {
-  Refs all = git.refs({kIssues, kPatches, kMaintainersRef, "refs/remotes/" + remote_ + "/"});
+  Refs all = git.refs({kIssues, kPatches, kMaintainersRef, "refs/heads/", "refs/remotes/" + remote_ + "/"});
   // Patches are compared with the remote's branches.
   const string theirs = "refs/remotes/" + remote_ + "/";
   for (auto each = all.lower_bound(theirs); each != all.end() && each->first.starts_with(theirs); ++each)
@@ -134,10 +155,13 @@ Refs Clone::tracked() const {
 
 void Clone::fetch() const {
   const Refs before = tracked();
-  Strings arguments{"fetch", "--quiet", "--prune", "--no-tags", "--no-write-fetch-head", "--no-auto-gc", "--refmap=", "--", remote_};
-  for (const string under : {kIssues, kPatches, "refs/meta/"}) arguments.push_back("+" + under + "*:" + tracking(under) + "*");
+  Strings arguments{"fetch",        "--quiet",   "--prune", "--no-tags", "--no-write-fetch-head",
+                    "--no-auto-gc", "--refmap=", "--",      remote_};
+  for (const string under : {kIssues, kPatches, "refs/meta/"})
+    arguments.push_back("+" + under + "*:" + tracking(under) + "*");
   if (const layers::Finished done = git.attempt(arguments); done.status != 0)
-    throw Error(Code::kUnavailable, "cannot fetch: " + complaint(done) + "; --offline works without the remote");
+    throw Error(Code::kUnavailable,
+                "cannot fetch: " + complaint(done) + "; --offline works without the remote");
   const Refs ours = refs(), theirs = tracked();
   Refs named = before;
   named.insert(theirs.begin(), theirs.end());
@@ -146,10 +170,17 @@ void Clone::fetch() const {
     const string &ref = each.first, own = id_of(ours, ref);
     string next = id_of(theirs, ref);
     if (own == next || (!is_thread_ref(ref) && ref != kMaintainersRef)) continue;
-    // Without local operations, follow the remote even if a maintainer has removed something.
-    if (is_thread_ref(ref) && own != kNoObject && own != id_of(before, ref)) {
-      if (next == kNoObject || git.is_ancestor(next, own)) continue;
-      if (!git.is_ancestor(own, next)) next = write_join(git, own, next);
+    if (own != kNoObject && (next == kNoObject || !git.is_ancestor(own, next))) {
+      if (is_thread_ref(ref) && own != id_of(before, ref)) {
+        if (next == kNoObject || git.is_ancestor(next, own)) continue;
+        next = write_join(git, own, next);
+      } else {
+        // A maintainer has removed something, or a backup was restored. Follow that, but lose nothing.
+        const string kept = "refs/aspen-dropped/" + own;
+        commands += ref_command(kept, "", own);
+        std::cerr << "warning: the remote has dropped commits of " << layers::display(ref)
+                  << "; they are kept as " << kept << '\n';
+      }
     }
     commands += ref_command(ref, own, next);
   }

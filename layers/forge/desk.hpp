@@ -18,7 +18,8 @@ Update extend_thread(Threads& threads, const Signer& signer, const Thread& threa
 // Moves the target branch and marks the patch, and compares the list of maintainers.
 std::vector<Update> merge_patch(Threads& threads, const Signer& signer, const Thread& patch);
 // Without a name it removes the key.
-Update change_maintainer(Threads& threads, const Signer& signer, const string& key, const std::optional<string>& name);
+Update change_maintainer(Threads& threads, const Signer& signer, const string& key,
+                         const std::optional<string>& name);
 
 // The threads of the clone around the current directory. What the remote had at the last fetch is kept under
 // refs/aspen/REMOTE/.

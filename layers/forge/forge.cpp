@@ -11,14 +11,17 @@ struct Request {
   Json fields;
 
   string text(const char* name) const { return field<string>(fields, name); }
-  string optional(const char* name, const char* by_default = "") const { return field<string>(fields, name, by_default); }
+  string optional(const char* name, const char* by_default = "") const {
+    return field<string>(fields, name, by_default);
+  }
   Paging paging() const { return Paging(fields); }
   Repository repository() const { return {forge, text("repo"), optional("repo_id")}; }
 };
 
 struct State {
   explicit State(aspen::PluginCall& start)
-      : forge{start.node, start.claim_prefix(start.setting("prefix")), cache_directory(start.setting("cache"))} {}
+      : forge{start.node, start.claim_prefix(start.setting("prefix")),
+              cache_directory(start.setting("cache"))} {}
   Forge forge;
 };
 
@@ -63,8 +66,8 @@ Json tree_method(const Request& r) {
 }
 
 Json file_method(const Request& r) {
-  return file_json(View(r.repository()), r.optional("rev"), r.text("path"), field<uint64_t>(r.fields, "offset", 0),
-                   field<uint64_t>(r.fields, "length", 0));
+  return file_json(View(r.repository()), r.optional("rev"), r.text("path"),
+                   field<uint64_t>(r.fields, "offset", 0), field<uint64_t>(r.fields, "length", 0));
 }
 
 Json log_method(const Request& r) {
@@ -84,7 +87,8 @@ Json diff_method(const Request& r) {
 Json checkout_method(const Request& r) {
   const View view(r.repository());
   const string commit = view.resolve(r.optional("rev"));
-  check_out(view, commit, r.text("directory"), field<bool>(r.fields, "history", false));
+  check_out(view, commit,
+            {r.text("directory"), field<bool>(r.fields, "history", false), r.optional("index")});
   return {{"commit", commit}};
 }
 
@@ -114,20 +118,23 @@ Json maintainers_method(const Request& r) {
 template <const char* kUnder>
 Json threads_method(const Request& r) {
   Reading reading(r);
-  return threads_json(reading.threads, &reading.view.repository, kUnder, r.optional("state", "all"), r.paging());
+  return threads_json(reading.threads, &reading.view.repository, kUnder, r.optional("state", "all"),
+                      r.paging());
 }
 
 template <const char* kUnder>
 Json thread_method(const Request& r) {
   Reading reading(r);
-  return thread_json(reading.threads, &reading.view.repository, reading.load(kUnder, r.text("id")), r.paging());
+  return thread_json(reading.threads, &reading.view.repository, reading.load(kUnder, r.text("id")),
+                     r.paging());
 }
 
 Json patch_diff_method(const Request& r) {
   Reading reading(r);
   const Thread patch = reading.load(kPatches, r.text("id"));
   const string commit = r.optional("commit", patch.commit.c_str());
-  if (!patch.revisions.contains(commit)) throw Error(Code::kNotFound, in_quotes(commit) + " is no revision of the patch");
+  if (!patch.revisions.contains(commit))
+    throw Error(Code::kNotFound, in_quotes(commit) + " is no revision of the patch");
   const string base = patch_base(reading.threads, patch, commit);
   Json reply = diff_json(reading.view.git, base, commit, r.paging());
   reply.update({{"commit", commit}, {"base", base}});
@@ -147,20 +154,26 @@ Json append_signed(const Request& r, const string& under, const Json& fields) {
   const string author = r.optional("author");
   const Signer signer{fs::absolute(r.text("key")), author.empty() ? "unnamed" : author};
   const Update done = change_cluster(r.repository(), [&](Threads& threads) {
-    return std::vector{extend_thread(threads, signer, threads.load(threads.find(under, r.text("id"))), fields)};
+    return std::vector{
+        extend_thread(threads, signer, threads.load(threads.find(under, r.text("id"))), fields)};
   });
   return {{"id", done.new_id}};
 }
 
 Json review_method(const Request& r) {
   return append_signed(r, kPatches,
-                       {{"op", "review"}, {"commit", r.text("commit")}, {"verdict", r.text("verdict")}, {"body", r.optional("body")}});
+                       {{"op", "review"},
+                        {"commit", r.text("commit")},
+                        {"verdict", r.text("verdict")},
+                        {"body", r.optional("body")}});
 }
 
 Json comment_method(const Request& r) {
   const string kind = r.text("kind");
-  if (kind != "issue" && kind != "patch") throw Error(Code::kInvalidArgument, "`kind` must be issue or patch");
-  return append_signed(r, kind == "patch" ? kPatches : kIssues, {{"op", "comment"}, {"body", r.text("body")}});
+  if (kind != "issue" && kind != "patch")
+    throw Error(Code::kInvalidArgument, "`kind` must be issue or patch");
+  return append_signed(r, kind == "patch" ? kPatches : kIssues,
+                       {{"op", "comment"}, {"body", r.text("body")}});
 }
 
 aspen::Plugin<State> forge_plugin() {

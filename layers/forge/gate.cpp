@@ -63,12 +63,18 @@ Json answer_push(Forge forge, aspen::Call& call, aspen::Parts& parts) {
 
 void push_through_gate(const Repository& repository, const Snapshot& snapshot, Push& push) {
   const Forge& forge = repository.forge;
-  Json head{{"repo", repository.name}, {"repo_id", snapshot.meta.id}, {"atomic", push.atomic}, {"pack", push.pack >= 0}};
-  for (const Update& update : push.updates) head["updates"].push_back(Strings{update.ref, update.old_id, update.new_id});
-  auto opened = forge.node.rpc_open(gate_name(forge) + ".push", false, {.duration_max = kGitTimeMax}).result();
+  Json head{{"repo", repository.name},
+            {"repo_id", snapshot.meta.id},
+            {"atomic", push.atomic},
+            {"pack", push.pack >= 0}};
+  for (const Update& update : push.updates)
+    head["updates"].push_back(Strings{update.ref, update.old_id, update.new_id});
+  auto opened =
+      forge.node.rpc_open(gate_name(forge) + ".push", false, {.duration_max = kGitTimeMax}).result();
   if (!opened) {
     throw Error(opened.error().code,
-                "this ticket pushes through `aspen repo serve`, which must be running: " + string(opened.error().what()));
+                "this ticket pushes through `aspen repo serve`, which must be running: " +
+                    string(opened.error().what()));
   }
   // A failed send means that the call has ended, and the reply says why.
   const aspen::Options patient{kGitTimeMax};
@@ -76,7 +82,8 @@ void push_through_gate(const Repository& repository, const Snapshot& snapshot, P
     part = push.pack >= 0 ? read_some(push.pack, kGatePartBytes) : "";
   static_cast<void>(opened->finish(patient).result());
   const Json reply = layers::parse_json(opened->read().value_or(aspen::RpcBody{}).data);
-  if (reply.contains("error")) throw Error(static_cast<Code>(field<int>(reply, "code")), field<string>(reply, "error"));
+  if (reply.contains("error"))
+    throw Error(static_cast<Code>(field<int>(reply, "code")), field<string>(reply, "error"));
   const Strings refusals = field<Strings>(reply, "refusals");
   for (size_t i = 0; i < push.updates.size(); ++i) push.updates[i].refusal = refusals.at(i);
 }
@@ -100,7 +107,8 @@ aspen::Server serve_gate(const Forge& forge) {
 }
 
 void submit(const Repository& repository, Snapshot snapshot, Push& push) {
-  if (push.updates.size() > kUpdatesMax) throw Error(Code::kLimitExceeded, "a push changes at most 5000 refs; push fewer");
+  if (push.updates.size() > kUpdatesMax)
+    throw Error(Code::kLimitExceeded, "a push changes at most 5000 refs; push fewer");
   const aspen::Node& node = repository.forge.node;
   const Strings writable = own_prefixes(node, "kv-write");
   if (covers(writable, repository.key("")) && covers(own_prefixes(node, "blob-write"), repository.pin()) &&

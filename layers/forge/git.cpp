@@ -110,7 +110,8 @@ layers::Finished Git::attempt(const layers::Spawn& spawn, std::string_view input
 
 string Git::run(const layers::Spawn& spawn, std::string_view input) const {
   layers::Finished done = attempt(spawn, input);
-  if (done.status != 0) throw Error(Code::kIo, "git " + spawn.arguments.at(1) + " failed: " + complaint(done));
+  if (done.status != 0)
+    throw Error(Code::kIo, "git " + spawn.arguments.at(1) + " failed: " + complaint(done));
   return std::move(done.output);
 }
 

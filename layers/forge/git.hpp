@@ -55,7 +55,9 @@ class Git {
   layers::Finished attempt(const Strings& arguments) const { return attempt(spawn(arguments)); }
   // The output. Throws git's message if it fails.
   string run(const layers::Spawn& spawn, std::string_view input = {}) const;
-  string run(const Strings& arguments, std::string_view input = {}) const { return run(spawn(arguments), input); }
+  string run(const Strings& arguments, std::string_view input = {}) const {
+    return run(spawn(arguments), input);
+  }
   string line(const Strings& arguments, std::string_view input = {}) const {
     return first_line(run(arguments, input));
   }

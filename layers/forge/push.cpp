@@ -41,7 +41,8 @@ class Receiver {
 
   void run() {
     if (push_.atomic && push_.updates.size() > kUpdatesPerBatchMax)
-      throw Error(Code::kLimitExceeded, "an atomic push changes at most 1000 refs; push fewer, or without --atomic");
+      throw Error(Code::kLimitExceeded,
+                  "an atomic push changes at most 1000 refs; push fewer, or without --atomic");
     check_refs();
     if (!has_work()) return;
     if (push_.pack >= 0) set_pack(view_.receive_pack(push_.pack));
@@ -60,7 +61,8 @@ class Receiver {
 
   // Also spreads a refusal over an atomic push.
   bool has_work() const {
-    if (push_.atomic && std::ranges::any_of(pending(), [](const Update& one) { return !one.refusal.empty(); })) {
+    if (push_.atomic &&
+        std::ranges::any_of(pending(), [](const Update& one) { return !one.refusal.empty(); })) {
       for (Update& update : pending()) {
         if (update.refusal.empty()) update.refusal = kOtherRefused;
       }
@@ -120,13 +122,15 @@ class Receiver {
                              {"ref", update.ref},        {"old", update.old_id},
                              {"new", update.new_id},     {"commit", nullptr},
                              {"time", now_seconds()},    {"protected", base_.meta.protects(update.ref)}};
-      if (update.ref.starts_with(kPatches)) events_[update.ref]["patch"] = update.ref.substr(sizeof kPatches - 1);
+      if (update.ref.starts_with(kPatches))
+        events_[update.ref]["patch"] = update.ref.substr(sizeof kPatches - 1);
       if (is_deletion(update)) continue;
       questions += update.new_id + "^{}\n";
       asked.push_back(&update);
     }
     if (asked.empty()) return;
-    const Strings answers = split(view_.git.run({"cat-file", "--batch-check=%(objectname) %(objecttype)"}, questions), '\n');
+    const Strings answers =
+        split(view_.git.run({"cat-file", "--batch-check=%(objectname) %(objecttype)"}, questions), '\n');
     std::optional<Threads> threads;
     for (size_t i = 0; i < asked.size(); ++i) {
       Update& update = *asked[i];
@@ -134,10 +138,12 @@ class Receiver {
       if (is_signed && !threads) threads.emplace(view_.git, view_.snapshot.refs, repository_.forge.cache);
       if (answers.at(i).ends_with(" missing")) {
         update.refusal = "the object " + update.new_id + " is missing";
-      } else if ((is_signed || update.ref.starts_with("refs/heads/")) && answers[i] != update.new_id + " commit") {
+      } else if ((is_signed || update.ref.starts_with("refs/heads/")) &&
+                 answers[i] != update.new_id + " commit") {
         update.refusal = "this ref must name a commit";
       } else if (is_signed) {
-        update.refusal = update.ref == kMaintainersRef ? maintainers_refusal(*threads, update) : thread_refusal(*threads, update);
+        update.refusal = update.ref == kMaintainersRef ? maintainers_refusal(*threads, update)
+                                                       : thread_refusal(*threads, update);
       } else if (base_.meta.protects(update.ref) && !is_fast_forward(update)) {
         update.refusal = "a protected branch can only be fast-forwarded; fetch first";
       } else if (answers[i].ends_with(" commit") && covers({"refs/heads/", "refs/tags/"}, update.ref)) {
@@ -151,7 +157,8 @@ class Receiver {
   }
 
   string maintainers_refusal(Threads& threads, const Update& update) const {
-    return is_fast_forward(update) ? threads.load_maintainers(update.new_id).problem : "the list can only be extended";
+    return is_fast_forward(update) ? threads.load_maintainers(update.new_id).problem
+                                   : "the list can only be extended";
   }
 
   string thread_refusal(Threads& threads, const Update& update) {
@@ -166,7 +173,8 @@ class Receiver {
       if (before.all.contains(id)) continue;
       const Operation operation = threads.read(id);
       const std::set<string>& ever = maintainers.ever;
-      const bool entitled = maintainers.names.contains(operation.key) || (maintains_ && ever.contains(operation.key));
+      const bool entitled =
+          maintainers.names.contains(operation.key) || (maintains_ && ever.contains(operation.key));
       if (operation.text("op") != "join" && after.needs_maintainer(operation) && !entitled)
         return "the commit " + id + " needs a maintainer's key";
     }
@@ -196,14 +204,16 @@ class Receiver {
     packs_.clear();
     // The queue is the reliable record; a failed announcement does not undo the push.
     const aspen::PublishOptions options{.timeout = std::chrono::seconds(2)};
-    static_cast<void>(repository_.forge.node.channel_publish_many(repository_.channel(), events, options).result());
+    static_cast<void>(
+        repository_.forge.node.channel_publish_many(repository_.channel(), events, options).result());
     return true;
   }
 
   void catch_up(unsigned attempt) {
     base_ = repository_.read_again(base_, attempt);
     const Snapshot& checked = view_.snapshot;
-    if (base_.meta.prunes == checked.meta.prunes && base_.meta.protected_branches == checked.meta.protected_branches &&
+    if (base_.meta.prunes == checked.meta.prunes &&
+        base_.meta.protected_branches == checked.meta.protected_branches &&
         id_of(base_.refs, kMaintainersRef) == id_of(checked.refs, kMaintainersRef))
       return check_refs();
     const uint64_t prunes = checked.meta.prunes;
@@ -245,13 +255,14 @@ void receive(const Repository& repository, Snapshot snapshot, Push& push, const 
   try {
     if (receiver.leaves_many_packs()) merge_packs(repository);
   } catch (const std::exception& error) {
-    std::cerr << "warning: the packs of " << repository.name << " were not merged: " << layers::safe_message(error.what())
-              << '\n';
+    std::cerr << "warning: the packs of " << repository.name
+              << " were not merged: " << layers::safe_message(error.what()) << '\n';
   }
 }
 
 string explain(const Error& error) {
-  return error.what() + string(error.applied == aspen::Applied::kMaybe ? "; it may have been applied, so fetch" : "");
+  return error.what() +
+         string(error.applied == aspen::Applied::kMaybe ? "; it may have been applied, so fetch" : "");
 }
 
 }  // namespace forge

@@ -1,8 +1,9 @@
 // The only way in which refs change: check a pack and some updates, then commit them in one batch.
 //
-// A ticket that may write a repository's rows does this itself. Any other sends its push to the *gate*, a service
-// that does it for them. Such a ticket's rights are its kv-write prefixes below PREFIX/NAME/write/, where the forge
-// keeps nothing: write/refs/heads/dev/ allows the branches dev and dev/*, and write/ allows all.
+// A ticket that may write a repository's rows does this itself. Any other sends its push to the *gate*, a
+// service that does it for them. Such a ticket's rights are its kv-write prefixes below PREFIX/NAME/write/,
+// where the forge keeps nothing: write/refs/heads/dev/ allows the branches dev and dev/*, and write/ allows
+// all.
 #pragma once
 
 #include "layers/forge/view.hpp"

@@ -1,6 +1,6 @@
-// git-remote-aspen (gitremote-helpers(7)). It offers only `connect`, so git talks to it as to any server and does
-// its own checks of fast-forwards and leases. A fetch is answered by stock git on a view. For a push this file
-// speaks the server's side of gitprotocol-pack(5).
+// git-remote-aspen (gitremote-helpers(7)). It offers only `connect`, so git talks to it as to any server and
+// does its own checks of fast-forwards and leases. A fetch is answered by stock git on a view. For a push
+// this file speaks the server's side of gitprotocol-pack(5).
 #include <unistd.h>
 
 #include <iostream>
@@ -35,7 +35,8 @@ string read_packet() {
   const size_t size = is_hex(head, 4) ? std::stoul(head, nullptr, 16) : 1;
   if (size == 0) return "";
   string content = read_exactly(size > 4 ? size - 4 : 0);
-  if (content.empty() || content.size() + 4 != size) throw Error(Code::kProtocol, "git's request was cut short");
+  if (content.empty() || content.size() + 4 != size)
+    throw Error(Code::kProtocol, "git's request was cut short");
   if (content.ends_with('\n')) content.pop_back();
   return content;
 }
@@ -53,7 +54,8 @@ string advertisement(const Refs& refs) {
   string capabilities = '\0' + string("report-status delete-refs atomic ofs-delta object-format=sha1");
   if (refs.empty()) return packet(kNoObject + (" capabilities^{}" + capabilities)) + "0000";
   string all;
-  for (const auto& [name, id] : refs) all += packet(string(id).append(" ").append(name).append(std::exchange(capabilities, "")));
+  for (const auto& [name, id] : refs)
+    all += packet(string(id).append(" ").append(name).append(std::exchange(capabilities, "")));
   return all + "0000";
 }
 
@@ -121,7 +123,8 @@ string use_url(aspen::PluginCommand& command, const string& url) {
 
 int remote_helper(aspen::PluginCommand& command) {
   if (command.arguments.size() != 2) {
-    std::cout << "Usage: aspen git_remote REMOTE URL\n\ngit runs this, as git-remote-aspen, for URLs such as aspen://NAME.\n"
+    std::cout << "Usage: aspen git_remote REMOTE URL\n\ngit runs this, as git-remote-aspen, for URLs such as "
+                 "aspen://NAME.\n"
                  "The ticket is in ASPEN_TICKET.\n";
     return command.arguments == Strings{"--help"} || command.arguments == Strings{"-h"} ? 0 : 2;
   }

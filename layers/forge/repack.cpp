@@ -3,8 +3,8 @@
 namespace forge {
 namespace {
 
-// Most of the packs, and each further one that is not much larger than they are together. So a byte is rewritten
-// about once for each doubling of the repository.
+// Most of the packs, and each further one that is not much larger than they are together. So a byte is
+// rewritten about once for each doubling of the repository.
 Strings small_packs(const Snapshot& snapshot) {
   std::vector<Pack> packs;
   for (const auto& each : snapshot.packs) packs.push_back(each.second);

@@ -7,7 +7,8 @@ namespace forge {
 
 inline constexpr size_t kPacksBeforeMerge = 24;
 
-// Merges the small packs if there are more than kPacksBeforeMerge. It drops no object, so pushes do not disturb it.
+// Merges the small packs if there are more than kPacksBeforeMerge. It drops no object, so pushes do not
+// disturb it.
 void merge_packs(const Repository& repository);
 // Replaces all packs by what the refs reach.
 void prune(const Repository& repository);

@@ -39,12 +39,15 @@ class RepoCommand {
     cli_.command("serve", "check and commit the pushes of restricted tickets", [this] { return serve(); });
     add_maintainer_commands();
     add("gc", "repack a repository, and drop its unreachable objects", &RepoCommand::gc);
-    add("delete", "delete a repository with its issues and patches", &RepoCommand::remove);
+    add("delete", "delete a repository with its issues and patches", &RepoCommand::remove)
+        .alias("remove")
+        .alias("rm");
     return cli_.run();
   }
 
  private:
-  layers::Cli::Command add(const char* name, const char* summary, int (RepoCommand::*action)(const Repository&)) {
+  layers::Cli::Command add(const char* name, const char* summary,
+                           int (RepoCommand::*action)(const Repository&)) {
     return cli_.command(name, summary, [this, action] { return (this->*action)(repository()); })
         .argument("NAME", name_, "the repository");
   }
@@ -88,7 +91,8 @@ class RepoCommand {
     if (cli_.json()) return show_json(reply);
     std::vector<Strings> rows;
     for (const Json& one : reply.at("repos"))
-      rows.push_back({cell(one, "name"), cell(one, "default_branch"), date_of(one, "updated"), cell(one, "description")});
+      rows.push_back({cell(one, "name"), cell(one, "default_branch"), date_of(one, "updated"),
+                      cell(one, "description")});
     layers::print_table({"NAME", "BRANCH", "UPDATED", "DESCRIPTION"}, rows);
     return 0;
   }
@@ -102,7 +106,8 @@ class RepoCommand {
   }
 
   int edit(const Repository& repository) {
-    if (branch_.empty() && description_ == kNotGiven) throw aspen::UsageError("give --branch or --description");
+    if (branch_.empty() && description_ == kNotGiven)
+      throw aspen::UsageError("give --branch or --description");
     repository.configure([&](Meta& meta) {
       if (!branch_.empty()) meta.default_branch = branch_;
       if (description_ != kNotGiven) meta.description = description_;
@@ -115,8 +120,8 @@ class RepoCommand {
     if (cli_.json()) return show_json(reply);
     std::vector<Strings> rows;
     for (const Json& one : reply.at("commits")) {
-      rows.push_back(
-          {cell(one, "id").substr(0, 12), cell(one, "status"), date_of(one, "time"), cell(one, "author"), cell(one, "subject")});
+      rows.push_back({cell(one, "id").substr(0, 12), cell(one, "status"), date_of(one, "time"),
+                      cell(one, "author"), cell(one, "subject")});
     }
     layers::print_table({"COMMIT", "STATUS", "DATE", "AUTHOR", "SUBJECT"}, rows);
     return 0;
@@ -133,9 +138,11 @@ class RepoCommand {
   int protect(const Repository& repository) {
     const string example = branch_.ends_with('*') ? branch_.substr(0, branch_.size() - 1) + "x" : branch_;
     if (!is_ref_name("refs/heads/" + example) || branch_.starts_with("refs/"))
-      throw aspen::UsageError(in_quotes(branch_) + " is neither a branch such as main nor a pattern such as release/*");
+      throw aspen::UsageError(in_quotes(branch_) +
+                              " is neither a branch such as main nor a pattern such as release/*");
     repository.configure([&](Meta& meta) {
-      if (std::ranges::count(meta.protected_branches, branch_) == 0) meta.protected_branches.push_back(branch_);
+      if (std::ranges::count(meta.protected_branches, branch_) == 0)
+        meta.protected_branches.push_back(branch_);
     });
     return report(repository, layers::display(branch_) + " is protected");
   }
@@ -143,7 +150,8 @@ class RepoCommand {
   int unprotect(const Repository& repository) {
     repository.configure([&](Meta& meta) {
       if (std::erase(meta.protected_branches, branch_) == 0)
-        throw Error(Code::kNotFound, in_quotes(branch_) + " is not protected; `aspen repo show` lists what is");
+        throw Error(Code::kNotFound,
+                    in_quotes(branch_) + " is not protected; `aspen repo show` lists what is");
     });
     return report(repository, layers::display(branch_) + " is not protected");
   }
@@ -154,10 +162,12 @@ class RepoCommand {
     if (role_ == "read") return {};
     if (role_ == "maintain") return {""};
     if (role_ == "write" && branches_.empty()) return {"refs/"};
-    if (role_ != "write" && role_ != "contribute") throw aspen::UsageError("--role is read, contribute, write or maintain");
+    if (role_ != "write" && role_ != "contribute")
+      throw aspen::UsageError("--role is read, contribute, write or maintain");
     Strings names{kIssues, kPatches};
     for (const string& branch : branches_) {
-      if (!is_ref_name("refs/heads/" + branch)) throw aspen::UsageError(in_quotes(branch) + " is not a valid branch name");
+      if (!is_ref_name("refs/heads/" + branch))
+        throw aspen::UsageError(in_quotes(branch) + " is not a valid branch name");
       names.push_back("refs/heads/" + branch + "/");
     }
     return names;
@@ -165,12 +175,14 @@ class RepoCommand {
 
   int ticket(const Repository& repository) {
     const Forge& forge = repository.forge;
-    Strings allow{"kv-read:" + forge.prefix + ".plugin", "kv-read:" + repository.key(""), "blob-read:" + repository.key(""),
-                  "subscribe:" + repository.key("")};
-    for (const string& name : writable_names()) allow.push_back("kv-write:" + repository.key("write/" + name));
+    Strings allow{"kv-read:" + forge.prefix + ".plugin", "kv-read:" + repository.key(""),
+                  "blob-read:" + repository.key(""), "subscribe:" + repository.key("")};
+    for (const string& name : writable_names())
+      allow.push_back("kv-write:" + repository.key("write/" + name));
     if (role_ != "read") allow.push_back("call:" + gate_name(forge));
     repository.read_meta();
-    const string made = forge.node.ticket_new({.timeout = forge.timeout, .valid = valid_, .allow = allow}).get();
+    const string made =
+        forge.node.ticket_new({.timeout = forge.timeout, .valid = valid_, .allow = allow}).get();
     if (cli_.json()) return show_json({{"ticket", made}, {"allow", allow}});
     std::cout << made << '\n';
     return 0;
@@ -206,14 +218,16 @@ class RepoCommand {
     const Signer signer = complete_signer(signer_);
     const Repository changed = repository();
     change_cluster(changed, [&](Threads& threads) {
-      return std::vector{change_maintainer(threads, signer, key.first, adds ? std::optional(key.second) : std::nullopt)};
+      return std::vector{
+          change_maintainer(threads, signer, key.first, adds ? std::optional(key.second) : std::nullopt)};
     });
     return list_maintainers(changed);
   }
 
   int gc(const Repository& repository) {
     prune(repository);
-    return report(repository, repository.name + " has " + cell(repository_json(repository), "bytes") + " bytes");
+    return report(repository,
+                  repository.name + " has " + cell(repository_json(repository), "bytes") + " bytes");
   }
 
   int remove(const Repository& repository) {
@@ -248,7 +262,8 @@ string date_of(const Json& object, const char* name) {
   const auto seconds = field<time_t>(object, name);
   tm parts = {};
   string text(32, '\0');
-  text.resize(gmtime_r(&seconds, &parts) == nullptr ? 0 : strftime(text.data(), text.size(), "%FT%RZ", &parts));
+  text.resize(gmtime_r(&seconds, &parts) == nullptr ? 0
+                                                    : strftime(text.data(), text.size(), "%FT%RZ", &parts));
   return text;
 }
 

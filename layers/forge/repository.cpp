@@ -33,15 +33,17 @@ string meta_row(const Meta& meta) {
   if (!is_ref_name("refs/heads/" + meta.default_branch))
     throw Error(Code::kInvalidArgument, in_quotes(meta.default_branch) + " is not a valid branch name");
   if (meta.protected_branches.size() > kProtectedMax)
-    throw Error(Code::kLimitExceeded, "at most 100 branches can be protected; use a pattern such as release/*");
+    throw Error(Code::kLimitExceeded,
+                "at most 100 branches can be protected; use a pattern such as release/*");
   Json row = describe("", meta);
   row.erase("name");
-  row["updated"] = now_seconds(), row["prunes"] = meta.prunes, row["deleting"] = meta.deleting;
+  row["updated"] = now_seconds(), row["prunes"] = meta.prunes;
   return layers::json_text(row);
 }
 
 [[noreturn]] void damaged_row(const string& key) {
-  throw Error(Code::kCorrupt, "the key " + in_quotes(key) + " was not written by the forge; restore or delete it");
+  throw Error(Code::kCorrupt,
+              "the key " + in_quotes(key) + " was not written by the forge; restore or delete it");
 }
 
 Meta parse_meta(const aspen::Entry& entry) {
@@ -50,7 +52,7 @@ Meta parse_meta(const aspen::Entry& entry) {
     Meta meta{field<string>(row, "id"),          field<string>(row, "default_branch"),
               field<string>(row, "description"), field<Strings>(row, "protected"),
               field<int64_t>(row, "created"),    field<int64_t>(row, "updated"),
-              field<uint64_t>(row, "prunes"),    field<bool>(row, "deleting")};
+              field<uint64_t>(row, "prunes")};
     if (is_hex(meta.id, 32) && is_ref_name("refs/heads/" + meta.default_branch)) return meta;
   } catch (const aspen::BadRequest&) {
   }
@@ -60,7 +62,8 @@ Meta parse_meta(const aspen::Entry& entry) {
 Pack parse_pack(const aspen::Entry& entry, const string& digest) {
   try {
     const Json row = layers::parse_json(entry.value);
-    if (is_hex(digest, 64)) return {digest, field<uint64_t>(row, "pack_bytes"), field<uint64_t>(row, "index_bytes")};
+    if (is_hex(digest, 64))
+      return {digest, field<uint64_t>(row, "pack_bytes"), field<uint64_t>(row, "index_bytes")};
   } catch (const aspen::BadRequest&) {
   }
   damaged_row(entry.key);
@@ -73,7 +76,8 @@ Json checked_status(const Json& given) {
                     {"url", field<string>(given, "url", "")},
                     {"time", field<int64_t>(given, "time", now_seconds())}};
   if (std::ranges::count(kStatesWorstFirst, field<string>(status, "state")) == 0)
-    throw aspen::BadRequest("`state` must be pending, running, success, failure or cancelled", aspen::Applied::kNo);
+    throw aspen::BadRequest("`state` must be pending, running, success, failure or cancelled",
+                            aspen::Applied::kNo);
   return status;
 }
 
@@ -84,7 +88,8 @@ Json summary_of(const aspen::Page& page, size_t prefix_size) {
     try {
       all.push_back(checked_status(layers::parse_json(entry.value)));
     } catch (const aspen::BadRequest&) {
-      all.push_back(checked_status({{"state", "failure"}, {"description", "the stored status is not valid"}}));
+      all.push_back(
+          checked_status({{"state", "failure"}, {"description", "the stored status is not valid"}}));
     }
     all.back()["context"] = entry.key.substr(prefix_size);
     worst = std::min(worst, std::ranges::find(kStatesWorstFirst, field<string>(all.back(), "state")));
@@ -128,46 +133,43 @@ bool Meta::protects(const string& ref) const {
 Repository::Repository(Forge shared, string repository_name, string id)
     : forge(std::move(shared)), name(std::move(repository_name)), id_(std::move(id)) {
   if (is_repository_name(name)) return;
-  throw Error(Code::kInvalidArgument, in_quotes(name) + " is not a valid repository name; use up to 100 letters, "
-                                      "digits, dots, hyphens and underscores, starting with a letter or digit");
+  throw Error(Code::kInvalidArgument,
+              in_quotes(name) +
+                  " is not a valid repository name; use up to 100 letters, "
+                  "digits, dots, hyphens and underscores, starting with a letter or digit");
 }
 
 void Repository::create(const string& default_branch, const string& description) const {
-  const Meta meta{random_hex(16), default_branch, description, {}, now_seconds()};
-  if (forge.node.kv_cas(key("meta"), aspen::If::absent(), meta_row(meta), {.timeout = forge.timeout}).get().succeeded)
-    return;
-  read_meta();  // explains an unfinished deletion
-  throw Error(Code::kAlreadyExists, "the repository " + name + " exists already");
+  const string row = meta_row({random_hex(16), default_branch, description, {}, now_seconds()});
+  remove_orphans();
+  if (!forge.node.kv_cas(key("meta"), aspen::If::absent(), row, {.timeout = forge.timeout}).get().succeeded)
+    throw Error(Code::kAlreadyExists, "the repository " + name + " exists already");
 }
 
+// It only deletes, so it also works on a full disk.
 void Repository::remove() const {
-  const aspen::KvOptions options{.timeout = forge.timeout};
-  for (string id;;) {
-    const std::optional<aspen::Entry> meta = forge.node.kv_get(key("meta"), options).get();
-    if (!meta && !id.empty()) return;
-    Snapshot base = snapshot_of(meta, true);
-    if (!id.empty() && id != base.meta.id) return;
-    id = base.meta.id;
-    if (!std::exchange(base.meta.deleting, true)) {
-      commit(base, [](aspen::Batch&) {});
-      continue;
-    }
-    aspen::Batch batch;
-    batch.check(key("meta"), aspen::If::revision(base.meta_revision));
-    const aspen::Page page =
-        forge.node.kv_range({.timeout = forge.timeout, .prefix = key(""), .limit = 2000, .keys_only = true}).get();
-    size_t pins = 0;
+  const bool existed = forge.node.kv_delete(key("meta"), {.timeout = forge.timeout}).get().existed;
+  if (!remove_orphans() && !existed) snapshot_of(std::nullopt);
+}
 
+bool Repository::remove_orphans() const {
+  for (bool found = false;; found = true) {
+    const aspen::Page page =
+        forge.node.kv_range({.timeout = forge.timeout, .prefix = key(""), .limit = 2000, .keys_only = true})
+            .get();
+    aspen::Batch batch;
+    batch.check(key("meta"), aspen::If::absent());
+    size_t pins = 0;
     for (const aspen::Entry& entry : page.entries) {
       const string rest = entry.key.substr(key("").size());
-      if (rest.starts_with("packs/") && is_hex(rest.substr(6), 64)) {
-        if (++pins <= kPinsPerBatchMax) drop_pack(batch, rest.substr(6));
-      } else if (rest != "meta") {
+      if (!rest.starts_with("packs/") || !is_hex(rest.substr(6), 64)) {
         batch.erase(entry.key);
+      } else if (++pins <= kPinsPerBatchMax) {
+        drop_pack(batch, rest.substr(6));
       }
     }
-    if (!page.more && pins <= kPinsPerBatchMax) batch.erase(key("meta"));
-    forge.node.kv_apply(batch, options).get();
+    if (page.entries.empty() || !forge.node.kv_apply(batch, {.timeout = forge.timeout}).get().succeeded)
+      return found;
   }
 }
 
@@ -179,13 +181,12 @@ void Repository::configure(const std::function<void(Meta&)>& change) const {
   }
 }
 
-Snapshot Repository::snapshot_of(const std::optional<aspen::Entry>& meta, bool even_deleting) const {
-  if (!meta) throw Error(Code::kNotFound, "there is no repository " + name + "; `aspen repo create` makes one");
+Snapshot Repository::snapshot_of(const std::optional<aspen::Entry>& meta) const {
+  if (!meta)
+    throw Error(Code::kNotFound, "there is no repository " + name + "; `aspen repo create` makes one");
   Snapshot snapshot{parse_meta(*meta), meta->mod_revision, {}, {}};
   if (!id_.empty() && id_ != snapshot.meta.id)
     throw Error(Code::kNotFound, "the repository " + name + " was deleted and made again");
-  if (snapshot.meta.deleting && !even_deleting)
-    throw Error(Code::kNotFound, "the repository " + name + " is being deleted; `aspen repo delete` finishes that");
   return snapshot;
 }
 
@@ -194,7 +195,8 @@ Snapshot Repository::read_meta() const {
 }
 
 Snapshot Repository::read() const {
-  aspen::Scan rows = forge.node.kv_scan({.timeout = forge.timeout, .start = key("meta"), .end = key("refs0")});
+  aspen::Scan rows =
+      forge.node.kv_scan({.timeout = forge.timeout, .start = key("meta"), .end = key("refs0")});
   const std::optional<aspen::Entry> first = rows.read();
   Snapshot snapshot = snapshot_of(first && first->key == key("meta") ? first : std::nullopt);
   const size_t prefix_size = key("").size();
@@ -242,8 +244,11 @@ void Repository::set_status(const string& commit, const string& context, const J
   read_meta();
   const string under = key("status/" + commit + "/");
   const aspen::Page page =
-      forge.node.kv_range({.timeout = forge.timeout, .prefix = under, .limit = kStatusesMax, .keys_only = true}).get();
-  if (page.entries.size() == kStatusesMax && std::ranges::count(page.entries, under + context, &aspen::Entry::key) == 0)
+      forge.node
+          .kv_range({.timeout = forge.timeout, .prefix = under, .limit = kStatusesMax, .keys_only = true})
+          .get();
+  if (page.entries.size() == kStatusesMax &&
+      std::ranges::count(page.entries, under + context, &aspen::Entry::key) == 0)
     throw Error(Code::kLimitExceeded, "a commit has at most 100 statuses; reuse a context");
   aspen::Batch batch;
   batch.check(key("meta"), aspen::If::present()).put(under + context, layers::json_text(status));
@@ -287,14 +292,14 @@ std::vector<Json> list_repositories(const Forge& forge, const string& after, siz
     // Reads the first key of each name, and skips its other keys.
     for (from = std::max(from, allowed); found.size() < limit && from < end_of(allowed);) {
       const aspen::Page page =
-          forge.node.kv_range({.timeout = forge.timeout, .start = from, .end = end_of(allowed), .limit = 1}).get();
+          forge.node.kv_range({.timeout = forge.timeout, .start = from, .end = end_of(allowed), .limit = 1})
+              .get();
       if (page.entries.empty()) break;
       const aspen::Entry& entry = page.entries[0];
       const size_t slash = entry.key.find('/', forge.prefix.size());
       from = slash == string::npos ? entry.key + '\0' : end_of(entry.key.substr(0, slash + 1));
       if (slash == string::npos || entry.key.substr(slash) != "/meta") continue;
-      const Meta meta = parse_meta(entry);
-      if (!meta.deleting) found.push_back(describe(entry.key.substr(0, slash).substr(forge.prefix.size()), meta));
+      found.push_back(describe(entry.key.substr(0, slash).substr(forge.prefix.size()), parse_meta(entry)));
     }
   }
   return found;

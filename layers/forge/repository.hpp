@@ -44,7 +44,6 @@ struct Meta {
   int64_t created = 0;
   int64_t updated = 0;
   uint64_t prunes = 0;  // how often unreachable objects were dropped
-  bool deleting = false;
 
   bool protects(const string& ref) const;
 };
@@ -71,7 +70,7 @@ class Repository {
   string queue() const { return forge.prefix + ".pushes"; }
 
   void create(const string& default_branch, const string& description) const;
-  // Can be repeated after a crash.
+  // After a crash, repeating it or create() removes what is left.
   void remove() const;
   void configure(const std::function<void(Meta&)>& change) const;
 
@@ -91,7 +90,9 @@ class Repository {
   std::vector<Json> statuses(const Strings& commits) const;
 
  private:
-  Snapshot snapshot_of(const std::optional<aspen::Entry>& meta, bool even_deleting = false) const;
+  Snapshot snapshot_of(const std::optional<aspen::Entry>& meta) const;
+  // Deletes the rows under a name that has no `meta`. True if there were any.
+  bool remove_orphans() const;
 
   const string id_;
 };

@@ -37,8 +37,9 @@ RawCommit parse_commit(const string& content) {
 
 layers::Finished ssh_keygen(Strings arguments, std::vector<int> extra = {}, std::string_view input = {}) {
   arguments.insert(arguments.begin(), "ssh-keygen");
-  return layers::run({.arguments = std::move(arguments), .extra = std::move(extra), .package = "openssh-client"},
-                     {.input = input, .timeout = std::chrono::minutes(1)});
+  return layers::run(
+      {.arguments = std::move(arguments), .extra = std::move(extra), .package = "openssh-client"},
+      {.input = input, .timeout = std::chrono::minutes(1)});
 }
 
 bool is_fingerprint(const string& text) {
@@ -49,7 +50,8 @@ string maintainers_problem(const Json& fields) {
   const auto keys = field<std::map<string, string>>(fields, "keys");
   if (keys.empty() || keys.size() > kMaintainersMax) return "a repository has 1 to 256 maintainers";
   for (const auto& [key, name] : keys) {
-    if (!is_fingerprint(key) || name.size() > kTitleBytesMax) return "a maintainer's key or name is not valid";
+    if (!is_fingerprint(key) || name.size() > kTitleBytesMax)
+      return "a maintainer's key or name is not valid";
   }
   return "";
 }
@@ -81,8 +83,10 @@ string misplaced(const Thread& thread, const Operation& operation) {
   if (op == "join") return "";
   if (op == "maintainers" || (op == "open" ? operation.id : operation.text("thread")) != thread.id)
     return "it does not belong to this " + thread.noun();
-  if (op == "open" && thread.is_patch() == operation.text("commit").empty()) return "it opens no " + thread.noun();
-  if (!thread.is_patch() && (op == "revise" || op == "review" || op == "merge")) return "it is only for patches";
+  if (op == "open" && thread.is_patch() == operation.text("commit").empty())
+    return "it opens no " + thread.noun();
+  if (!thread.is_patch() && (op == "revise" || op == "review" || op == "merge"))
+    return "it is only for patches";
   return "";
 }
 
@@ -99,7 +103,8 @@ bool apply_operation(Thread& thread, const Operation& operation) {
   if ((op == "open" || op == "revise") && thread.is_patch()) thread.revisions.insert(thread.commit = commit);
   if (op == "close") thread.state = "closed";
   if (op == "reopen") thread.state = "open";
-  if (op == "merge") thread.state = "merged", thread.commit = commit, thread.merged_base = operation.text("base");
+  if (op == "merge")
+    thread.state = "merged", thread.commit = commit, thread.merged_base = operation.text("base");
   if (op == "review" && operation.text("verdict") != "comment")
     thread.verdicts[{commit, operation.key}] = operation.text("verdict");
   return true;
@@ -119,12 +124,14 @@ string fields_problem(const Json& fields) try {
   if ((op == "open" || fields.contains("title")) &&
       (title.empty() || title.size() > kTitleBytesMax || title.find('\n') != string::npos))
     return "a title is one line of 1 to 256 bytes";
-  if (const string target = text("target"); op == "open" && !text("commit").empty() && !is_ref_name("refs/heads/" + target))
+  if (const string target = text("target");
+      op == "open" && !text("commit").empty() && !is_ref_name("refs/heads/" + target))
     return "the target " + in_quotes(target) + " is not a valid branch name";
   if (op == "comment" && body.empty()) return "the comment is empty";
   if (op == "review" && verdict != "approve" && verdict != "reject" && verdict != "comment")
     return "a verdict is approve, reject or comment";
-  if (op == "revise" || op == "review" || op == "merge") return text("commit").empty() ? "it names no commit" : "";
+  if (op == "revise" || op == "review" || op == "merge")
+    return text("commit").empty() ? "it names no commit" : "";
   if (op == "maintainers") return maintainers_problem(fields);
   if (op == "join") return fields.size() == 1 ? "" : "a join has no fields";
   return op == "open" || op == "comment" || op == "edit" || op == "close" || op == "reopen"
@@ -159,7 +166,8 @@ string Threads::signer_of(const string& id, const string& payload, const string&
   if (string known = fs::read_symlink(verified_ / id, ignored); is_fingerprint(known)) return known;
   if (signature.empty()) return "";
   const layers::Fd file(memfd_create("signature", MFD_CLOEXEC));
-  if (!file || !layers::write_all(file.get(), signature)) throw Error(Code::kIo, "cannot make a temporary file");
+  if (!file || !layers::write_all(file.get(), signature))
+    throw Error(Code::kIo, "cannot make a temporary file");
   const layers::Finished done =
       ssh_keygen({"-Y", "check-novalidate", "-n", "git", "-s", "/proc/self/fd/3"}, {file.get()}, payload);
   const string said = first_line(done.output);
@@ -185,11 +193,15 @@ Operation Threads::read(const string& id) {
   operation.author = commit.author.substr(0, std::min(commit.author.find(" <"), kTitleBytesMax));
   operation.time = std::strtoll(commit.author.c_str() + (commit.author.rfind('>') + 1), nullptr, 10);
 
-  const string op = operation.text("op"), code = op == "open" || op == "revise" ? operation.text("commit") : "";
+  const string op = operation.text("op"),
+               code = op == "open" || op == "revise" ? operation.text("commit") : "";
   operation.before = commit.parents;
   if (!code.empty() && !commit.parents.empty()) operation.before.pop_back();
-  const size_t follows = op == "join" ? 2 : op == "open" || (op == "maintainers" && commit.parents.empty()) ? 0 : 1;
-  if (operation.before.size() != follows || (!code.empty() && (commit.parents.empty() || commit.parents.back() != code))) {
+  const size_t follows = op == "join"                                                      ? 2
+                         : op == "open" || (op == "maintainers" && commit.parents.empty()) ? 0
+                                                                                           : 1;
+  if (operation.before.size() != follows ||
+      (!code.empty() && (commit.parents.empty() || commit.parents.back() != code))) {
     operation.problem = "it has the wrong parents";
   } else if (op != "join" && (operation.key = signer_of(id, commit.payload, commit.signature)).empty()) {
     operation.problem = "its signature is bad or missing";
@@ -201,7 +213,8 @@ string Threads::find(const string& under, const string& id) const {
   const string noun = under == kPatches ? "patch" : "issue", start = under + id;
   const auto first = refs.lower_bound(start);
   if (id.empty() || first == refs.end() || !first->first.starts_with(start))
-    throw Error(Code::kNotFound, "there is no " + noun + " " + in_quotes(id) + "; `aspen " + noun + " list` shows them");
+    throw Error(Code::kNotFound,
+                "there is no " + noun + " " + in_quotes(id) + "; `aspen " + noun + " list` shows them");
   if (const auto second = std::next(first); second != refs.end() && second->first.starts_with(start))
     throw Error(Code::kInvalidArgument, "several ids begin with " + in_quotes(id) + "; give more digits");
   return first->first;
@@ -215,14 +228,16 @@ Thread Threads::load(const string& ref, const string& head) {
     const string id = unread.back();
     unread.pop_back();
     if (!thread.all.insert(id).second) continue;
-    if (thread.all.size() > kOperationsMax) return thread.problem = "it has more than 2000 operations", thread;
+    if (thread.all.size() > kOperationsMax)
+      return thread.problem = "it has more than 2000 operations", thread;
     const Operation& operation = operations.emplace(id, read(id)).first->second;
     unread.insert(unread.end(), operation.before.begin(), operation.before.end());
   }
   for (Operation& operation : in_causal_order(std::move(operations))) {
     if (operation.problem.empty()) operation.problem = misplaced(thread, operation);
     if (!operation.problem.empty()) {
-      if (thread.problem.empty()) thread.problem = "the commit " + operation.id + " is not valid: " + operation.problem;
+      if (thread.problem.empty())
+        thread.problem = "the commit " + operation.id + " is not valid: " + operation.problem;
       continue;
     }
     if (operation.text("op") == "join" || (thread.events.empty() && operation.id != thread.id)) continue;
@@ -278,12 +293,14 @@ string write_commit(const Git& git, const Signer& signer, const string& tree, co
     spawn.environment[role + "NAME"] = signer.name, spawn.environment[role + "EMAIL"] = "";
   const layers::Finished done = git.attempt(spawn, message);
   if (done.status != 0)
-    throw Error(Code::kInvalidArgument, "cannot sign with the SSH key " + in_quotes(signer.key) + ": " + complaint(done));
+    throw Error(Code::kInvalidArgument,
+                "cannot sign with the SSH key " + in_quotes(signer.key) + ": " + complaint(done));
   return first_line(done.output);
 }
 
 string write_operation(const Git& git, const Signer& signer, const Strings& parents, const Json& fields) {
-  if (const string problem = fields_problem(fields); !problem.empty()) throw Error(Code::kInvalidArgument, problem);
+  if (const string problem = fields_problem(fields); !problem.empty())
+    throw Error(Code::kInvalidArgument, problem);
   return write_commit(git, signer, git.line({"mktree"}), parents, layers::json_text(fields) + "\n");
 }
 
@@ -295,7 +312,8 @@ std::pair<string, string> read_public_key(const string& path) {
   const string said = first_line(ssh_keygen({"-l", "-E", "sha256", "-f", fs::absolute(path)}).output);
   const size_t start = said.find("SHA256:"), name = start + kFingerprintBytes + 1, end = said.rfind(" (");
   if (start == string::npos || end == string::npos)
-    throw Error(Code::kInvalidArgument, in_quotes(path) + " is no SSH key; `ssh-keygen -t ed25519` makes one");
+    throw Error(Code::kInvalidArgument,
+                in_quotes(path) + " is no SSH key; `ssh-keygen -t ed25519` makes one");
   return {said.substr(start, kFingerprintBytes), end > name ? said.substr(name, end - name) : ""};
 }
 

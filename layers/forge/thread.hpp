@@ -1,9 +1,10 @@
 // Issues and patches, which are both *threads*: graphs of signed commits, one for each operation.
 //
-// An operation's message is a JSON object, and its parent is the operation before it. One that brings code has
-// that commit as its last parent, so the code travels with it. An unsigned `join` unites two lines that were
-// written apart. The state is a fold in topological order with ties broken by id, so every clone computes the same.
-// A thread's id is that of its first commit, and later operations name it, so they cannot be replayed elsewhere.
+// An operation's message is a JSON object, and its parent is the operation before it. One that brings code
+// has that commit as its last parent, so the code travels with it. An unsigned `join` unites two lines that
+// were written apart. The state is a fold in topological order with ties broken by id, so every clone
+// computes the same. A thread's id is that of its first commit, and later operations name it, so they cannot
+// be replayed elsewhere.
 #pragma once
 
 #include <set>

@@ -33,7 +33,9 @@ void print_thread(const Json& thread) {
   if (!thread.value("statuses", Json()).empty()) std::cout << '\n', print_statuses(thread.at("statuses"));
   for (const Json& event : thread.at("events")) {
     const string op = cell(event, "op"), commit = cell(event, "commit");
-    std::cout << '\n' << date_of(event, "time") << ' ' << layers::display(op == "review" ? cell(event, "verdict") : op)
+    std::cout << '\n'
+              << date_of(event, "time") << ' '
+              << layers::display(op == "review" ? cell(event, "verdict") : op)
               << (commit.empty() ? "" : " " + commit.substr(0, 12)) << " by " << signer_text(event) << '\n';
     print_lines(cell(event, "body"), "    ");
   }
@@ -47,15 +49,18 @@ class ThreadCommand {
         under_(patches ? kPatches : kIssues),
         noun_(patches ? "patch" : "issue"),
         cli_(command, patches ? "propose, review and merge changes" : "track a repository's issues",
-             "It works in the clone around the current directory, and exchanges changes with its remote unless\n"
+             "It works in the clone around the current directory, and exchanges changes with its remote "
+             "unless\n"
              "--offline is given. With --repo it works on the cluster, without a clone.") {}
 
   int run() {
     Command opening = writing("open", "open one, and print its id", [this] { return open(); });
-    opening.argument("TITLE", title_, "one line").option("--body", "TEXT", body_, "the description; - reads it");
+    opening.argument("TITLE", title_, "one line")
+        .option("--body", "TEXT", body_, "the description; - reads it");
     reading("list", "list them", [this] { return list(); })
         .alias("ls")
-        .option("--state", "STATE", state_, patches_ ? "open (default), closed, merged or all" : "open (default), closed or all");
+        .option("--state", "STATE", state_,
+                patches_ ? "open (default), closed, merged or all" : "open (default), closed or all");
     with_id(reading("show", "print one with its discussion", [this] { return show(); }));
     with_id(extending("comment", "add a comment")).argument("TEXT", body_, "the comment; - reads it");
     with_id(extending("edit", "change the title or the description"))
@@ -74,8 +79,9 @@ class ThreadCommand {
   void add_patch_commands(Command& opening) {
     opening.option("--commit", "REV", revision_, "what to propose (in a clone: HEAD)")
         .option("--target", "BRANCH", target_, "where to merge it (the default branch)");
-    with_id(writing("update", "propose another commit; earlier approvals do not count for it", [this] { return extend("revise"); }))
-        .option("--commit", "REV", revision_, "what to propose (in a clone: HEAD)");
+    with_id(writing("update", "propose another commit; earlier approvals do not count for it", [this] {
+      return extend("revise");
+    })).option("--commit", "REV", revision_, "what to propose (in a clone: HEAD)");
     with_id(reading("diff", "print what it changes", [this] { return diff(); }));
     with_id(extending("review", "sign a verdict on one commit"))
         .flag("--approve", approve_, "it may be merged")
@@ -83,7 +89,8 @@ class ThreadCommand {
         .option("--body", "TEXT", body_, "a comment; - reads it")
         .option("--commit", "REV", revision_, "the commit that you have read")
         .required();
-    with_id(writing("merge", "merge an approved patch into its target, on the cluster", [this] { return merge(); }));
+    with_id(writing("merge", "merge an approved patch into its target, on the cluster",
+                    [this] { return merge(); }));
   }
 
   Command reading(const char* name, const char* summary, layers::Cli::Action action) {
@@ -131,7 +138,8 @@ class ThreadCommand {
 
   // Requires: locate().
   Update write(const std::function<Update(Threads&)>& change) {
-    if (!clone_) return change_cluster(*repository_, [&](Threads& threads) { return std::vector{change(threads)}; });
+    if (!clone_)
+      return change_cluster(*repository_, [&](Threads& threads) { return std::vector{change(threads)}; });
     const Refs refs = clone_->refs();
     Threads threads(clone_->git, refs, cache());
     Update update = change(threads);
@@ -165,7 +173,8 @@ class ThreadCommand {
   Json texts() const {
     Json fields = Json::object();
     if (title_ != kNotGiven) fields["title"] = title_;
-    if (body_ != kNotGiven) fields["body"] = body_ == "-" ? layers::decode_text_file(layers::read_value("-")) : body_;
+    if (body_ != kNotGiven)
+      fields["body"] = body_ == "-" ? layers::decode_text_file(layers::read_value("-")) : body_;
     return fields;
   }
 
@@ -174,7 +183,8 @@ class ThreadCommand {
     Json fields = texts();
     locate();
     if (patches_) fields.update({{"commit", commit_of_revision()}, {"target", target()}});
-    const string id = write([&](Threads& threads) { return open_thread(threads, signer, under_, fields); }).new_id;
+    const string id =
+        write([&](Threads& threads) { return open_thread(threads, signer, under_, fields); }).new_id;
     return report({{"id", id}}, id + "\n");
   }
 
@@ -182,36 +192,42 @@ class ThreadCommand {
     Json fields = texts();
     if (op == "edit" && fields.empty()) throw aspen::UsageError("give --title or --body");
     if (approve_ && reject_) throw aspen::UsageError("give --approve or --reject, not both");
-    if (op == "review" && !approve_ && !reject_ && fields.empty()) throw aspen::UsageError("give --approve, --reject or --body");
+    if (op == "review" && !approve_ && !reject_ && fields.empty())
+      throw aspen::UsageError("give --approve, --reject or --body");
     const Signer signer = complete_signer(signer_);
     locate();
     fields["op"] = op;
     if (op == "review") fields["verdict"] = approve_ ? "approve" : reject_ ? "reject" : "comment";
     if (op == "review" || op == "revise") fields["commit"] = commit_of_revision();
-    const Update done = write([&](Threads& threads) { return extend_thread(threads, signer, load(threads), fields); });
+    const Update done =
+        write([&](Threads& threads) { return extend_thread(threads, signer, load(threads), fields); });
     return report({{"id", done.new_id}}, "");
   }
 
   int merge() {
     const Signer signer = complete_signer(signer_);
     locate();
-    if (!repository_) throw aspen::UsageError("a merge happens on the cluster; give --repo NAME, and no --offline");
+    if (!repository_)
+      throw aspen::UsageError("a merge happens on the cluster; give --repo NAME, and no --offline");
     if (clone_) {
       const Refs refs = clone_->refs();
       clone_->send({Threads(clone_->git, refs, cache()).find(under_, id_)});
     }
-    const Update moved =
-        change_cluster(*repository_, [&](Threads& threads) { return merge_patch(threads, signer, load(threads)); });
+    const Update moved = change_cluster(
+        *repository_, [&](Threads& threads) { return merge_patch(threads, signer, load(threads)); });
     return report({{"ref", moved.ref}, {"commit", moved.new_id}}, moved.new_id + "\n");
   }
 
   int list() {
-    const Json reply = read([&](Threads& threads, const Repository* in) { return threads_json(threads, in, under_, state_, {}); });
+    const Json reply = read([&](Threads& threads, const Repository* in) {
+      return threads_json(threads, in, under_, state_, {});
+    });
     if (cli_.json()) return report(reply, "");
     std::multimap<int64_t, Strings, std::greater<>> by_time;
     for (const Json& one : reply.at(patches_ ? "patches" : "issues")) {
       Strings row{cell(one, "id").substr(0, 12), cell(one, "state"), cell(one, "author"), cell(one, "title")};
-      if (patches_) row.insert(row.begin() + 2, {one.at("reviewed") == true ? "yes" : "no", cell(one, "status")});
+      if (patches_)
+        row.insert(row.begin() + 2, {one.at("reviewed") == true ? "yes" : "no", cell(one, "status")});
       by_time.emplace(field<int64_t>(one, "time"), std::move(row));
     }
     std::vector<Strings> rows;
@@ -223,7 +239,8 @@ class ThreadCommand {
   }
 
   int show() {
-    const Json reply = read([&](Threads& threads, const Repository* in) { return thread_json(threads, in, load(threads), {}); });
+    const Json reply = read(
+        [&](Threads& threads, const Repository* in) { return thread_json(threads, in, load(threads), {}); });
     cli_.json() ? layers::print_json(reply) : print_thread(reply);
     return 0;
   }
@@ -260,7 +277,8 @@ class ThreadCommand {
   const bool patches_;
   const string under_, noun_;
   layers::Cli cli_;
-  string name_, id_, revision_, target_, remote_ = "origin", state_ = "open", title_{kNotGiven}, body_{kNotGiven};
+  string name_, id_, revision_, target_, remote_ = "origin", state_ = "open", title_{kNotGiven},
+                                         body_{kNotGiven};
   bool offline_ = false, approve_ = false, reject_ = false;
   Signer signer_;
   std::optional<Clone> clone_;
@@ -285,9 +303,11 @@ void add_signer_options(layers::Cli::Command& command, Signer& signer) {
 Signer complete_signer(Signer signer) {
   const Git git = Git::here();
   if (!signer.key.empty()) signer.key = fs::absolute(signer.key);
-  if (signer.key.empty()) signer.key = first_line(git.attempt({"config", "--type=path", "user.signingKey"}).output);
   if (signer.key.empty())
-    throw aspen::UsageError("this must be signed; give --key with an SSH key's file, or set git's user.signingKey to one");
+    signer.key = first_line(git.attempt({"config", "--type=path", "user.signingKey"}).output);
+  if (signer.key.empty())
+    throw aspen::UsageError(
+        "this must be signed; give --key with an SSH key's file, or set git's user.signingKey to one");
   if (signer.name.empty()) signer.name = first_line(git.attempt({"config", "user.name"}).output);
   if (signer.name.empty()) signer.name = "unnamed";
   return signer;

@@ -17,7 +17,8 @@ constexpr std::chrono::hours kCacheTime{24 * 30};
 constexpr uintmax_t kEmptyPackBytes = 32;
 
 constexpr const char* kViewConfig =
-    "[core]\nrepositoryformatversion = 0\nbare = true\nfsync = none\nquotePath = false\nattributesFile = /dev/null\n"
+    "[core]\nrepositoryformatversion = 0\nbare = true\nfsync = none\nquotePath = false\nattributesFile = "
+    "/dev/null\n"
     "[uploadpack]\nallowFilter = true\nallowAnySHA1InWant = true\n";
 // Old histories have these flaws, and they harm no clone.
 constexpr const char* kStrictChecks =
@@ -35,7 +36,8 @@ layers::Fd open_in_cache(const fs::path& path, int flags) {
 }
 
 void write_in_cache(const fs::path& path, std::string_view text) {
-  if (!layers::write_all(open_in_cache(path, O_WRONLY | O_CREAT | O_TRUNC).get(), text)) cache_failed(path, errno);
+  if (!layers::write_all(open_in_cache(path, O_WRONLY | O_CREAT | O_TRUNC).get(), text))
+    cache_failed(path, errno);
 }
 
 void make_private(const fs::path& directory) {
@@ -47,7 +49,8 @@ void make_private(const fs::path& directory) {
 std::vector<fs::path> entries_of(const fs::path& directory) {
   std::vector<fs::path> all;
   std::error_code error;
-  for (fs::directory_iterator each(directory, error); !error && each != fs::directory_iterator(); each.increment(error))
+  for (fs::directory_iterator each(directory, error); !error && each != fs::directory_iterator();
+       each.increment(error))
     all.push_back(each->path());
   return all;
 }
@@ -92,7 +95,8 @@ View::View(const Repository& of, Snapshot first)
       scratch_(of.forge.cache / "views"),
       cached_(of.forge.cache / "packs" / first.meta.id),
       git(Git::bare(scratch_.path, of.forge.stop)) {
-  for (const fs::path& directory : {cached_, path() / "refs", path() / "objects/pack"}) make_private(directory);
+  for (const fs::path& directory : {cached_, path() / "refs", path() / "objects/pack"})
+    make_private(directory);
   write_in_cache(path() / "config", kViewConfig);
   advance(std::move(first));
 }
@@ -105,7 +109,8 @@ void View::advance(Snapshot next) {
     } catch (const Error& error) {
       Snapshot later = repository.read_again(next, 0);
       if (later.packs.contains(each->first))
-        throw Error(error.code, "cannot read the pack " + each->first + " of " + repository.name + ": " + error.what());
+        throw Error(error.code,
+                    "cannot read the pack " + each->first + " of " + repository.name + ": " + error.what());
       next = std::move(later);
       each = next.packs.begin();
     }
@@ -134,7 +139,8 @@ void View::fetch(const Pack& pack) const {
     const layers::Fd output = open_in_cache(own, O_WRONLY | O_CREAT | O_EXCL);
     for (uint64_t done = 0; done < size;) {
       if (repository.forge.stop.stop_requested()) throw Error(Code::kCancelled, "the download was cancelled");
-      const string part = blob->read(start + done, std::min<uint64_t>(kBlobPartBytes, size - done), options).get();
+      const string part =
+          blob->read(start + done, std::min<uint64_t>(kBlobPartBytes, size - done), options).get();
       if (part.empty()) throw Error(Code::kCorrupt, "the blob is shorter than its row says");
       if (!layers::write_all(output.get(), part)) cache_failed(own, errno);
       done += part.size();
@@ -166,25 +172,29 @@ string View::resolve(const string& revision) const {
   if (id.empty() && is_hex(name, name.size())) id = name;
   if (!id.empty()) id = git.find(id + "^{commit}");
   if (id.empty())
-    throw Error(Code::kNotFound, "the repository " + repository.name + " has no branch, tag or commit " + in_quotes(name));
+    throw Error(Code::kNotFound,
+                "the repository " + repository.name + " has no branch, tag or commit " + in_quotes(name));
   return id;
 }
 
 std::optional<NewPack> View::receive_pack(int fd) {
   const fs::path stem = path() / "objects/pack" / ("pack-" + random_hex(8));
-  layers::Spawn spawn = git.spawn({"index-pack", "--stdin", "--fix-thin", kStrictChecks,
-                                   "--max-input-size=" + std::to_string(kPackBytesMax), with_ending(stem, ".pack")});
+  layers::Spawn spawn =
+      git.spawn({"index-pack", "--stdin", "--fix-thin", kStrictChecks,
+                 "--max-input-size=" + std::to_string(kPackBytesMax), with_ending(stem, ".pack")});
   spawn.input = fd;
   const layers::Finished done = git.attempt(spawn);
   if (done.status == 0) return unless_empty(stem);
   const bool incomplete = done.errors.find("did not receive expected object") != string::npos;
-  throw Error(Code::kCorrupt, "the pack was refused: " + complaint(done) +
-                                  (incomplete ? "; in a shallow clone, run `git fetch --unshallow` first" : ""));
+  throw Error(Code::kCorrupt,
+              "the pack was refused: " + complaint(done) +
+                  (incomplete ? "; in a shallow clone, run `git fetch --unshallow` first" : ""));
 }
 
 std::optional<NewPack> View::pack_objects(const char* mode, const string& input) {
   const string base = path() / "objects/pack" / ("pack-" + random_hex(8));
-  return unless_empty(base + "-" + git.line({"pack-objects", "--quiet", "--delta-base-offset", mode, base}, input));
+  return unless_empty(base + "-" +
+                      git.line({"pack-objects", "--quiet", "--delta-base-offset", mode, base}, input));
 }
 
 std::optional<NewPack> View::pack_reachable(const Strings& wanted, const Strings& known) {
@@ -203,16 +213,19 @@ std::optional<NewPack> View::pack_together(const Strings& digests) {
 void View::upload(NewPack& pack) const {
   const Forge& forge = repository.forge;
   const fs::path files[] = {with_ending(pack.stem, ".pack"), with_ending(pack.stem, ".idx")};
-  const aspen::BlobPutOptions options{.timeout = forge.timeout, .pin = repository.pin(), .ttl = kUploadPinTime};
+  const aspen::BlobPutOptions options{
+      .timeout = forge.timeout, .pin = repository.pin(), .ttl = kUploadPinTime};
   pack.stored = {"", fs::file_size(files[0]), fs::file_size(files[1])};
   if (pack.stored.pack_bytes + pack.stored.index_bytes <= kBlobPartBytes) {
-    const string whole = layers::read_file(files[0], kBlobPartBytes) + layers::read_file(files[1], kBlobPartBytes);
+    const string whole =
+        layers::read_file(files[0], kBlobPartBytes) + layers::read_file(files[1], kBlobPartBytes);
     pack.stored.digest = forge.node.blob_put(whole, options).get().digest;
   } else {
     const aspen::BlobWriter blob = forge.node.blob_create(options).get();
     for (const fs::path& file : files) {
       const layers::Fd input = open_in_cache(file, O_RDONLY);
-      for (string part; !(part = read_some(input.get(), kBlobPartBytes)).empty();) blob.write(part, {forge.timeout}).get();
+      for (string part; !(part = read_some(input.get(), kBlobPartBytes)).empty();)
+        blob.write(part, {forge.timeout}).get();
     }
     pack.stored.digest = blob.finish({forge.timeout}).get().digest;
   }

@@ -1,8 +1,7 @@
 // A snapshot as a temporary bare repository, on which stock git can work.
 //
-// Its packs are hard links into a cache that the user's processes share, so making a view is cheap and nothing
-// that another process evicts or repacks can change it.
-// Thread safety: none.
+// Its packs are hard links into a cache that the user's processes share, so making a view is cheap and
+// nothing that another process evicts or repacks can change it. Thread safety: none.
 #pragma once
 
 #include "layers/forge/repository.hpp"
@@ -33,7 +32,8 @@ class View {
   View(const Repository& of, Snapshot first);
   explicit View(const Repository& of) : View(of, of.read()) {}
 
-  // Adds the packs of `next`, and takes its refs. If one of them was repacked meanwhile, `snapshot` is a later one.
+  // Adds the packs of `next`, and takes its refs. If one of them was repacked meanwhile, `snapshot` is a
+  // later one.
   void advance(Snapshot next);
 
   // The commit that an id, a branch, a tag or a full ref names; the default branch if it is empty.
@@ -49,7 +49,8 @@ class View {
   // Stores the blob with a pin that expires, unless a batch makes it permanent.
   void upload(NewPack& pack) const;
   // Repository::commit that also adds uploaded packs.
-  bool commit(const Snapshot& base, std::vector<NewPack>& packs, const std::function<void(aspen::Batch&)>& fill) const;
+  bool commit(const Snapshot& base, std::vector<NewPack>& packs,
+              const std::function<void(aspen::Batch&)>& fill) const;
 
   const fs::path& path() const { return scratch_.path; }
 

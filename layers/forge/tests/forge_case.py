@@ -128,3 +128,11 @@ class ForgeCase(unittest.TestCase):
         if not path.exists():
             subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", path], check=True)
         return path
+
+    def maintained(self) -> tuple[Folder, Folder]:
+        """The clones of a maintainer and of a contributor."""
+        ada = self.start()
+        ada.git("config", "user.signingKey", self.key("ada"))
+        ada.aspen("repo", "maintainer", "add", f"{self.key('ada')}.pub", "--repo", self.name)
+        bob = self.clone("-c", f"user.signingKey={self.key('bob')}", "-c", "user.name=Bob", ticket=self.ticket("contribute"))
+        return ada, bob

@@ -1,5 +1,7 @@
 """The forge on three members: many random sequences, racing pushers, a killed leader, and repacking under traffic."""
 
+import random
+import subprocess
 import threading
 import unittest
 from collections import Counter
@@ -33,11 +35,14 @@ class Long(SequenceCase):
             statuses.update(self.run_sequence(seed, through_gate=seed % 4 == 1))
 
         for seed in range(SEQUENCES):
-            if seed % 40 == 20:
-                killer = threading.Timer(0.3, self.restart_leader, [self.cluster.leader])
+            if seed % 20 == 10:
+                leader = self.cluster.leader()
+                killer = threading.Timer(seed / SEQUENCES, leader.kill)
                 killer.start()
                 run(seed)
                 killer.join()
+                leader.start()
+                self.cluster.wait_until_healthy()
             else:
                 run(seed)
         print(f"{SEQUENCES} sequences; exit statuses: {dict(statuses)}")
@@ -45,6 +50,7 @@ class Long(SequenceCase):
 
     def test_no_acknowledged_push_is_lost_to_races_repacking_or_a_killed_leader(self):
         self.start()
+        self.cluster.ok("queue", "remove", "forge/.pushes")
         users = [self.clone(ticket=ticket) for ticket in (None, None, self.ticket("write"))]
         with ThreadPoolExecutor() as pool:
             pushers = [pool.submit(self.keep_pushing, user, 15) for user in users]
@@ -61,7 +67,45 @@ class Long(SequenceCase):
         history = self.checked_mirror().git("rev-list", "main").split()
         self.assertLessEqual(set(acknowledged), set(history))
         self.assertGreaterEqual(rounds, 2)
-        self.assertEqual([event["new"] for event in self.events()], history[::-1])
+        self.assertEqual([event["new"] for event in self.events()], history[-2::-1])
+
+    def test_a_push_of_many_refs_takes_several_batches(self):
+        work = self.start()
+        head = work.commit()
+        (work.path / ".git/packed-refs").write_text("".join(f"{head} refs/tags/{n}\n" for n in range(2100)))
+        self.assertIn("at most 1000 refs", work.refused("push", "--atomic", "--tags", self.url))
+        work.git("push", "--tags", self.url)
+        self.assertEqual(len(self.checked_mirror().git("tag").split()), 2100)
+        self.cluster.ok("repo", "delete", self.name)
+        self.assertEqual(self.cluster.ok("kv", "list", "--prefix", f"forge/{self.name}/", "--count").strip(), "0")
+
+    def test_a_revision_that_arrives_during_a_merge_stops_it(self):
+        ada, bob = self.maintained()
+        first = bob.commit()
+        patch = bob.aspen("patch", "open", "A feature")
+        ada.aspen("patch", "review", patch, "--approve", "--commit", first)
+        bob.commit()
+        bob.aspen("patch", "sync")
+        bob.aspen("patch", "update", patch, "--offline")
+        # This ssh-keygen lets Bob push his revision just when the merge is being signed.
+        tools = self.folder().path
+        (tools / "ssh-keygen").write_text(
+            f'#!/bin/sh\nPATH=${{PATH#*:}}\nunset GIT_DIR\n[ "$2" != sign ] || git -C {bob.path} push -q origin refs/patches/{patch}\n'
+            'exec ssh-keygen "$@"\n'
+        )
+        (tools / "ssh-keygen").chmod(0o755)
+        environment = ada.environment()
+        environment["PATH"] = f"{tools}:{environment['PATH']}"
+        done = subprocess.run(["aspen", "patch", "merge", patch], cwd=ada.path, env=environment, capture_output=True)
+        self.assertIn(b"needs a maintainer's approval", done.stderr)
+        self.assertEqual(ada.refs(self.url)["refs/heads/main"], ada.git("rev-parse", "HEAD"))
+
+    def test_a_large_pack_passes_the_gate(self):
+        work = self.start()
+        (work.path / "large").write_bytes(random.randbytes(20 << 20))
+        head, work.ticket = work.commit(), self.ticket("write")
+        work.git("-c", "core.compression=0", "push", "origin", "main")
+        self.assertEqual(self.checked_mirror().git("rev-parse", "main"), head)
 
     def test_packs_are_merged_under_pushes_to_many_branches(self):
         self.start()

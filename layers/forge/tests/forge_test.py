@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import subprocess
 import unittest
 
@@ -40,7 +41,7 @@ class Forge(SequenceCase):
         return user.run("pack-objects", "--stdout", "--revs", stdin=revisions.encode()).stdout
 
     def test_random_sequences_agree_with_a_file_remote(self):
-        statuses = self.run_sequence(0) + self.run_sequence(1, through_gate=True)
+        statuses = self.run_sequence(1)
         self.assertTrue(statuses[0] and statuses[1], statuses)
 
     def test_a_push_is_queued_and_announced(self):
@@ -128,19 +129,6 @@ class Forge(SequenceCase):
         self.cluster.ok("blob", "gc")
         self.assertEqual(self.checked_mirror().git("rev-parse", "late"), new)
 
-    def test_packs_are_merged_and_many_refs_go_in_one_push(self):
-        work = self.start()
-        for _ in range(24):
-            work.git("commit", "-q", "--allow-empty", "-m", "more")
-            work.git("push", "origin", "main")
-        self.assertLessEqual(self.call("repo")["packs"], 12)
-        tags = [f"{work.git('rev-parse', 'HEAD')} refs/tags/"] * 1100
-        (work.path / ".git/packed-refs").write_text("".join(f"{tag}{n}\n" for n, tag in enumerate(tags)))
-        self.assertIn("at most 1000 refs", work.refused("push", "--atomic", "--tags", self.url))
-        work.git("push", "--tags", self.url)
-        self.assertEqual(len(self.checked_mirror().git("tag").split()), 1100)
-        self.cluster.ok("queue", "remove", "forge/.pushes")
-
     def test_tickets_give_read_write_and_protected_branches(self):
         work = self.start()
         self.cluster.ok("repo", "protect", self.name, "main")
@@ -159,7 +147,7 @@ class Forge(SequenceCase):
         for user in keeper, work:
             self.assertIn("only be fast-forwarded", user.refused("push", "--force", "origin", f"{old}:main"))
         rows = f"forge/{self.name}"
-        (pack, *_) = self.cluster.ok("kv", "list", f"{rows}/packs/", "--keys-only").split()
+        pack = re.search(r"\S+/packs/\w+", self.cluster.ok("kv", "list", "--prefix", f"{rows}/packs/"))[0]
         for direct in [
             ("kv", "put", f"{rows}/refs/heads/main", old),
             ("kv", "put", f"{rows}/refs/heads/dev/z", "junk"),
@@ -177,14 +165,6 @@ class Forge(SequenceCase):
         self.folder("").git("clone", own.replace("//", f"//{reader.ticket}/"), ".")
         caller = Folder(self.cluster, work.path, self.cluster.restricted("kv-read", "blob-read", "call"))
         self.assertIn("may not write this ref", caller.refused("push", self.url, "main"))
-
-    def maintained(self):
-        """The clones of a maintainer and of a contributor."""
-        ada = self.start()
-        ada.git("config", "user.signingKey", self.key("ada"))
-        ada.aspen("repo", "maintainer", "add", f"{self.key('ada')}.pub", "--repo", self.name)
-        bob = self.clone("-c", f"user.signingKey={self.key('bob')}", "-c", "user.name=Bob", ticket=self.ticket("contribute"))
-        return ada, bob
 
     def test_issues_work_offline_and_merge(self):
         ada, bob = self.maintained()
@@ -205,6 +185,10 @@ class Forge(SequenceCase):
         signers.write_text("ada " + (self.home / "ada.pub").read_text())
         ada.git("-c", f"gpg.ssh.allowedSignersFile={signers}", "verify-commit", issue)
         self.assertIn("drop operations", bob.refused("push", "--force", "origin", f"{issue}:refs/issues/{issue}"))
+        dropped = bob.git("rev-parse", f"refs/issues/{issue}")
+        ada.git("push", "origin", f":refs/issues/{issue}")
+        self.assertNotIn(issue[:12], bob.aspen("issue", "list", "--state", "all"))
+        self.assertEqual(bob.git("rev-parse", f"refs/aspen-dropped/{dropped}"), dropped)
 
     def test_an_approval_names_one_commit(self):
         ada, bob = self.maintained()
@@ -234,27 +218,6 @@ class Forge(SequenceCase):
         self.assertEqual(self.checked_mirror().git("rev-parse", "main", "main^@").split(), [merged, tip, second])
         self.assertEqual(self.call("patches")["patches"][0]["state"], "merged")
         self.assertEqual(self.call("patch_diff", id=patch)["files"], [{"path": "feature", "added": 1, "deleted": 0}])
-
-    def test_a_revision_that_arrives_during_a_merge_stops_it(self):
-        ada, bob = self.maintained()
-        first = bob.commit()
-        patch = bob.aspen("patch", "open", "A feature")
-        ada.aspen("patch", "review", patch, "--approve", "--commit", first)
-        bob.commit()
-        bob.aspen("patch", "sync")
-        bob.aspen("patch", "update", patch, "--offline")
-        # This ssh-keygen lets Bob push his revision just when the merge is being signed.
-        tools = self.folder().path
-        (tools / "ssh-keygen").write_text(
-            f'#!/bin/sh\nPATH=${{PATH#*:}}\nunset GIT_DIR\n[ "$2" != sign ] || git -C {bob.path} push -q origin refs/patches/{patch}\n'
-            'exec ssh-keygen "$@"\n'
-        )
-        (tools / "ssh-keygen").chmod(0o755)
-        environment = ada.environment()
-        environment["PATH"] = f"{tools}:{environment['PATH']}"
-        done = subprocess.run(["aspen", "patch", "merge", patch], cwd=ada.path, env=environment, capture_output=True)
-        self.assertIn(b"needs a maintainer's approval", done.stderr)
-        self.assertEqual(ada.refs(self.url)["refs/heads/main"], ada.git("rev-parse", "HEAD"))
 
     def test_bad_signatures_are_refused_and_skipped(self):
         ada, bob = self.maintained()
@@ -288,7 +251,7 @@ class Forge(SequenceCase):
         self.assertEqual([one["name"] for one in self.pages("tree", "entries", limit=3)], ["README", "binary", "dir", "link"])
         self.assertEqual(len(self.pages("refs", "refs", limit=2)), 3)
         self.assertIn(self.name, [one["name"] for one in self.pages("repos", "repos", limit=7)])
-        expected = work.git("-c", "core.quotePath=false", "diff-tree", "-rp", "HEAD~", "HEAD")
+        expected = work.git("-c", "core.quotePath=false", "diff-tree", "-r", "-p", "HEAD~", "HEAD")
         self.assertEqual(self.pages("commit", "diff", rev="main").strip(), expected)
         part = self.call("file", path="dir/-é", offset=8, length=9)
         self.assertEqual((part["text"], part["next"]), ("é line\n", 16))
@@ -299,8 +262,15 @@ class Forge(SequenceCase):
             self.assertEqual(os.readlink(target.path / "link"), "README")
             self.assertEqual((target.path / ".git").exists(), history)
         self.assertEqual(target.git("status", "--porcelain"), "")
+        reused = {"directory": str(self.home / "reused"), "index": str(self.home / "index")}
+        self.call("checkout", **reused)
+        self.call("checkout", rev="refs/tags/main", **reused)
+        self.assertEqual(os.listdir(self.home / "reused"), ["README"])
+        work.commit("dir/.gitattributes", "* eol=crlf")
+        work.git("push", "origin", "HEAD:other")
         for cause, method, request in [
             ("empty directory", "checkout", {"directory": str(work.path)}),
+            ("does not fit", "checkout", {"rev": "other", **reused}),
             ("has no file", "file", {"path": "../config"}),
             ("has no branch", "log", {"rev": "--all"}),
             ("`after`", "tree", {"after": "-1"}),
@@ -336,7 +306,7 @@ class Forge(SequenceCase):
         late = self.begin_push(work, ZERO, new, "refs/heads/late")
         self.cluster.ok("repo", "delete", self.name)
         self.assertIn("aspen repo create", work.refused("fetch"))
-        self.assertEqual(self.cluster.ok("kv", "list", f"forge/{self.name}/", "--keys-only"), "")
+        self.assertEqual(self.cluster.ok("kv", "list", "--prefix", f"forge/{self.name}/", "--keys-only"), "")
         self.cluster.ok("repo", "create", self.name)
         self.assertIn(b"deleted and made again", late.communicate(self.pack(work, f"{new}\n"))[0])
         self.fails("deleted and made again", "forge", "repo", json.dumps({"repo": self.name, "repo_id": old_id}))

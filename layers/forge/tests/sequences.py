@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from forge_case import Folder, ForgeCase
 
 BRANCHES = ["main", "main", "a", "a/b", "dev"]
-STEPS = 8
+STEPS = 6
 SEEDED = b"""commit refs/heads/main
 committer Ada <ada@example.org> 1700000000 +0000
 data 1
@@ -62,7 +62,8 @@ class SequenceCase(ForgeCase):
 
     def run_sequence(self, seed: int, through_gate: bool = False) -> Counter[int]:
         """Returns how often the remote commands gave each exit status."""
-        rng, statuses, history = random.Random(seed), Counter[int](), []
+        rng, statuses = random.Random(seed), Counter[int]()
+        history: list[tuple[object, ...]] = []
         self.create()
         plain = self.folder()
         plain.git("init", "-q", "--bare")
@@ -70,6 +71,10 @@ class SequenceCase(ForgeCase):
         users = [self.twins((self.url, f"file://{plain.path}"), ticket) for _ in range(2)]
         for step in range(STEPS):
             pair, mark = rng.choice(users), f"{seed}.{step}"
+            if rng.random() < 0.15:
+                history.append(("race", branch := rng.choice(BRANCHES)))
+                statuses.update(self.race_twins(users, mark, branch))
+                continue
             for folder in pair:
                 (folder.path / "file").write_text(mark)
             for command in random_commands(rng, mark):
@@ -81,6 +86,18 @@ class SequenceCase(ForgeCase):
         for mine, twin in [*users, (self.checked_mirror(), plain)]:
             self.assertEqual(mine.git("for-each-ref"), twin.git("for-each-ref"), f"seed {seed}: {history}")
         return statuses
+
+    def race_twins(self, users: list[list[Folder]], mark: str, branch: str) -> list[int]:
+        """Both users push at once. The file:// remote must give the same results with the winner first."""
+        for number, pair in enumerate(users):
+            for folder in pair:
+                (folder.path / "file").write_text(f"{mark} by {number}")
+                folder.git("commit", "-qam", mark)
+        push = "push", "origin", f"HEAD:refs/heads/{branch}"
+        raced = self.race([ours for ours, _ in users], *push)
+        for done, (_, twin) in sorted(zip(raced, users, strict=True), key=lambda each: each[0].returncode):
+            self.assertEqual(done.returncode, twin.run(*push).returncode, f"step {mark}: {done.stderr.decode()}")
+        return [done.returncode for done in raced]
 
     def race(self, users: list[Folder], *arguments: str) -> list[subprocess.CompletedProcess[bytes]]:
         with ThreadPoolExecutor(len(users)) as pool:
