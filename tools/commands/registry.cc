@@ -127,6 +127,7 @@ void add_registry(Program& program) {
   enter->add_option("--probe", given->probe, "check its health: tcp, http, or a tcp:// or http:// URL")
       ->option_text("HOW");
   Program::add_time(enter, "--probe-interval", given->probe_interval_ns, "between probes (default 5s)");
+  program.add_log(enter);
   CLI::App* lookup = add("list", "print the healthy endpoints", lookup_endpoints);
   lookup->add_flag("--all", given->unhealthy, "include unhealthy endpoints");
   lookup->add_flag("--local", given->local, "read without a quorum; may be stale");

@@ -103,6 +103,8 @@ Result<Probe> Probe::parse(std::string_view text, std::string_view address) {
   }
   const size_t slash = std::min(target.find('/'), target.size());
   const std::string_view host = target.substr(0, slash);
+  if (host.contains('@'))
+    return fail(Code::INVALID_ARGUMENT, "a probe cannot log in; give it a URL without a user and password");
   Probe probe{.host_port = std::string(host)};
   if (plain && (!host.contains(':') || host.ends_with(']'))) probe.host_port += ":80";
   if (!net::split_host_port(probe.host_port))
@@ -126,8 +128,10 @@ rt::Task<Result<std::string>> Probe::check(rt::Cx& cx) const {
   const ProbeAddresses addresses = look_up.get();
   if (!addresses) co_return std::string("the name does not resolve");
   std::string why;
-  for (const net::Address& address : *addresses) {
-    ASPEN_CO_TRY(why, co_await probe_address(cx, due, address, request));
+  for (size_t i = 0; i < addresses->size(); ++i) {
+    const DurationNs share =
+        std::max<DurationNs>(due - cx.now(), 0) / static_cast<DurationNs>(addresses->size() - i);
+    ASPEN_CO_TRY(why, co_await probe_address(cx, cx.after(share), (*addresses)[i], request));
     if (why.empty()) break;
   }
   co_return why;
