@@ -4,12 +4,19 @@ namespace layers::fuse {
 namespace {
 
 constexpr size_t kCachedBlobsMax = 24;
+// Less than two chunks, so whole chunks bypass it, and it keeps only what random reads have fetched.
+constexpr uint64_t kNodeCacheBytes = 7 << 20;
 
 }  // namespace
 
+BlobCache::BlobCache(Store& store) : store_(store) {
+  store.wait(store.node.blob_configure({.cache_bytes = kNodeCacheBytes}));
+}
+
 // An Op without a result type, because taking the result as a string would copy it for each read.
 BlobCache::Fetch BlobCache::start(const Chunk& chunk, uint64_t offset, uint64_t size) const {
-  aspen::detail::Pending pending = store_.node.blob_get(chunk.digest, offset, size, {store_.options().timeout});
+  aspen::detail::Pending pending =
+      store_.node.blob_get(chunk.digest, offset, size, {store_.options().timeout});
   return std::make_shared<const aspen::Op<>>(std::move(pending));
 }
 
@@ -39,6 +46,11 @@ void BlobCache::prefetch(const Chunk& chunk) {
   if (chunk.blob_bytes == 0 || find(chunk)) return;
   cached_.push_front({chunk.digest, chunk.blob_bytes, start(chunk, 0, chunk.blob_bytes)});
   if (cached_.size() > kCachedBlobsMax) cached_.pop_back();
+}
+
+void BlobCache::evict(const Chunk& chunk) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(cached_, [&](const Cached& each) { return each.digest == chunk.digest; });
 }
 
 Bytes BlobCache::read(const Chunk& chunk, uint64_t offset, uint64_t size) {

@@ -11,10 +11,12 @@ namespace layers::fuse {
 
 class BlobCache {
  public:
-  explicit BlobCache(Store& store) : store_(store) {}
+  // It shrinks the node's own blob cache.
+  explicit BlobCache(Store& store);
 
   // Starts to fetch a chunk's blob, unless it is there.
   void prefetch(const Chunk& chunk);
+  void evict(const Chunk& chunk);
   // From the cache, or else only this range from the cluster. Requires: offset + size <= chunk.blob_bytes.
   Bytes read(const Chunk& chunk, uint64_t offset, uint64_t size);
 

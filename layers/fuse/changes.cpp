@@ -25,7 +25,8 @@ void Changes::insert(uint64_t offset, std::string_view data) {
   while (!data.empty()) {
     const auto next = extents_.upper_bound(offset);
     const auto before = next == extents_.begin() ? extents_.end() : std::prev(next);
-    size_t count = next == extents_.end() ? data.size() : std::min<uint64_t>(data.size(), next->first - offset);
+    size_t count =
+        next == extents_.end() ? data.size() : std::min<uint64_t>(data.size(), next->first - offset);
     if (before == extents_.end() || end_of(*before) < offset) {
       extents_.emplace(offset, data.substr(0, count));
       bytes_ += count;

@@ -10,7 +10,7 @@ constexpr size_t kWrittenChunksMax = 48;
 constexpr size_t kDroppedChunksMax = 100;
 constexpr uint64_t kUnstoredFileBytesMax = 32 << 20;
 constexpr size_t kUploadsAtOnce = 4;
-constexpr uint64_t kChunksReadAhead = 3;
+constexpr uint64_t kChunksReadAhead = 2;
 constexpr size_t kSaltBytes = 16;
 constexpr aspen::Duration kUploadTtl = 1h;
 
@@ -58,15 +58,16 @@ void Inode::load(bool with_chunks) {
   uint64_t revision = 0;
   int64_t entries_changed_ns = 0;
   Chunks chunks;
-  volume_.store.scan({.start = key, .end = with_chunks ? prefix_end(key) : key + "/"}, [&](const aspen::Entry& entry) {
-    if (entry.key == key) {
-      row = Attributes::decode(entry), revision = entry.mod_revision;
-    } else if (entry.key == time_key) {
-      entries_changed_ns = static_cast<int64_t>(decode_number(entry));
-    } else {
-      chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
-    }
-  });
+  volume_.store.scan({.start = key, .end = with_chunks ? prefix_end(key) : key + "/"},
+                     [&](const aspen::Entry& entry) {
+                       if (entry.key == key) {
+                         row = Attributes::decode(entry), revision = entry.mod_revision;
+                       } else if (entry.key == time_key) {
+                         entries_changed_ns = static_cast<int64_t>(decode_number(entry));
+                       } else {
+                         chunks.emplace(Layout::last_number(entry.key), Chunk::decode(entry));
+                       }
+                     });
   if (row && row->content_version != row_.content_version) {
     if (!with_chunks && opens_ != 0) return load(true);
     chunks_.reset();
@@ -145,7 +146,8 @@ void Inode::copy_chunk(const Chunk& chunk, uint64_t offset, std::span<char> byte
     offset += count;
     bytes = bytes.subspan(count);
   }
-  if (!bytes.empty() && offset < chunk.size()) chunk.tail.copy(bytes.data(), bytes.size(), offset - chunk.blob_bytes);
+  if (!bytes.empty() && offset < chunk.size())
+    chunk.tail.copy(bytes.data(), bytes.size(), offset - chunk.blob_bytes);
 }
 
 Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
@@ -168,6 +170,10 @@ Bytes Inode::read_chunks(uint64_t offset, uint64_t size) {
 Bytes Inode::read(uint64_t offset, uint64_t size, bool sequential) {
   if (sequential) {
     const uint64_t index = offset / kChunkBytes, last = index + std::min(kChunksReadAhead, offset >> 20);
+    // The kernel has the chunk before by now. Reusing its memory saves the page faults of new memory.
+    if (const auto passed = chunks_->find(index - 1);
+        passed != chunks_->end() && offset % kChunkBytes >= kChunkBytes / 2)
+      volume_.blobs.evict(passed->second);
     for (auto each = chunks_->lower_bound(index); each != chunks_->end() && each->first <= last; ++each)
       volume_.blobs.prefetch(each->second);
   }
@@ -268,7 +274,8 @@ bool Inode::claim_name(Update& update, bool first) {
     const std::optional<Attributes> other = update.inode(taken->id);
     if (!other || taken->id == id) return false;
     if (!S_ISREG(other->mode) || (other->uid != row_.uid && row_.uid != 0))
-      throw Errno(EEXIST, "another mount has created this name meanwhile, for another user or as another type");
+      throw Errno(EEXIST,
+                  "another mount has created this name meanwhile, for another user or as another type");
     update.drop_link(taken->id, *other, 0);
   }
   update.set_entry(*new_place_, Link{id, row_.mode & S_IFMT});
@@ -283,7 +290,8 @@ bool Inode::store(Update& update, Attributes next, Chunks changed) {
     const auto before = chunks_->find(index);
     const std::string old_digest = before == chunks_->end() ? "" : before->second.digest;
     if (chunk.digest != old_digest) {
-      if (!chunk.digest.empty()) update.batch.pin(chunk.digest, layout.data_pin()).unpin(chunk.digest, layout.upload_pin());
+      if (!chunk.digest.empty())
+        update.batch.pin(chunk.digest, layout.data_pin()).unpin(chunk.digest, layout.upload_pin());
       if (!old_digest.empty()) update.batch.unpin(old_digest, layout.data_pin());
     }
     if (chunk.size() == 0) {
@@ -314,7 +322,9 @@ bool Inode::shorten() {
   while (changes_.cut() != Changes::kNoCut) {
     Chunks dropped;
     for (auto each = chunks_->rbegin();
-         each != chunks_->rend() && each->first * kChunkBytes >= changes_.cut() && dropped.size() < kDroppedChunksMax; ++each)
+         each != chunks_->rend() && each->first * kChunkBytes >= changes_.cut() &&
+         dropped.size() < kDroppedChunksMax;
+         ++each)
       dropped[each->first] = {};
     if (dropped.size() < kDroppedChunksMax) break;
     Attributes next = row_;

@@ -28,8 +28,8 @@ class Inode {
 
   Inode(VolumeContext& volume, InodeId number) : id(number), volume_(volume) {}
 
-  // Makes it a new inode. Its first commit stores it at `place`; with `replace`, also over a file that another
-  // mount has created there meanwhile.
+  // Makes it a new inode. Its first commit stores it at `place`; with `replace`, also over a file that
+  // another mount has created there meanwhile.
   void start_new(const Place& place, const Attributes& attributes, bool replace);
   // Where a new inode is to be stored.
   const std::optional<Place>& new_place() const { return new_place_; }

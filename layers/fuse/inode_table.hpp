@@ -25,7 +25,8 @@ class InodeTable {
   void forget(InodeId id, uint64_t references) {
     const std::lock_guard lock(mutex_);
     const auto found = known_.find(id);
-    if (id != kRoot && found != known_.end() && (found->second.references -= references) == 0) known_.erase(found);
+    if (id != kRoot && found != known_.end() && (found->second.references -= references) == 0)
+      known_.erase(found);
   }
   Pointer find(InodeId id) {
     const std::lock_guard lock(mutex_);
@@ -50,7 +51,8 @@ class InodeTable {
   std::map<std::string, Pointer> new_in(InodeId directory) {
     const std::lock_guard lock(mutex_);
     std::map<std::string, Pointer> found;
-    for (auto each = new_.lower_bound({directory, ""}); each != new_.end() && each->first.first == directory; ++each)
+    for (auto each = new_.lower_bound({directory, ""}); each != new_.end() && each->first.first == directory;
+         ++each)
       found.emplace(each->first.second, each->second);
     return found;
   }

@@ -26,7 +26,8 @@ inline std::string name_of(const KeyPart& part) {
 inline std::optional<KeyPart> part_of(std::string_view name) {
   if (!name.starts_with('%')) return KeyPart{std::string(name)};
   KeyPart part{{}, name.size() > 1 && name.ends_with('%')};
-  for (std::string_view rest = name.substr(1, name.size() - (part.beside_directory ? 2 : 1)); !rest.empty();) {
+  for (std::string_view rest = name.substr(1, name.size() - (part.beside_directory ? 2 : 1));
+       !rest.empty();) {
     part.bytes += rest.starts_with("%00") ? '\0' : rest[0];
     rest.remove_prefix(rest.starts_with("%00") || rest.starts_with("%25") ? 3 : 1);
   }

@@ -307,7 +307,8 @@ class KeyView final : public FileSystem {
       value.resize(node.changes.size(value.size()));
       node.changes.overlay(0, value);
       aspen::Batch batch;
-      if (!whole) batch.check(node.path, base ? aspen::If::revision(base->mod_revision) : aspen::If::absent());
+      if (!whole)
+        batch.check(node.path, base ? aspen::If::revision(base->mod_revision) : aspen::If::absent());
       aspen::Outcome put;
       try {
         put = store_.apply(batch.put(node.path, value));
@@ -353,7 +354,8 @@ class KeyView final : public FileSystem {
 
   // A directory stays after its last key has gone, or `rm -r` would fail.
   void keep(InodeId directory) {
-    if (empty_directories_.size() < kEmptyDirectoriesMax) empty_directories_.insert(nodes_.at(directory).path);
+    if (empty_directories_.size() < kEmptyDirectoriesMax)
+      empty_directories_.insert(nodes_.at(directory).path);
   }
 
   void require_empty(const std::string& prefix) {
@@ -368,7 +370,8 @@ class KeyView final : public FileSystem {
     std::set<std::string> directories, files;
     const auto add = [&](const std::string& path) {
       const size_t slash = path.find('/', prefix.size());
-      (slash == std::string::npos ? files : directories).insert(path.substr(prefix.size(), slash - prefix.size()));
+      (slash == std::string::npos ? files : directories)
+          .insert(path.substr(prefix.size(), slash - prefix.size()));
       return slash;
     };
     aspen::RangeOptions range{.start = prefix, .end = prefix_end(prefix), .limit = 256, .keys_only = true};
@@ -417,7 +420,10 @@ class KeyView final : public FileSystem {
       require_empty(target);
       const aspen::Page page = store_.range({.prefix = source, .limit = kRenamedKeysMax});
       aspen::Batch batch;
-      batch.compare({.key = source, .end = prefix_end(source), .target = Target::kUnchangedSince, .number = page.revision});
+      batch.compare({.key = source,
+                     .end = prefix_end(source),
+                     .target = Target::kUnchangedSince,
+                     .number = page.revision});
       batch.compare({.key = target, .end = prefix_end(target), .target = Target::kExists, .number = 0});
       uint64_t bytes = 0;
       for (const aspen::Entry& entry : page.entries) {
@@ -430,7 +436,8 @@ class KeyView final : public FileSystem {
       return store_.apply(batch).succeeded;
     });
     for (auto& [id, node] : nodes_) {
-      if (!node.removed && node.path.starts_with(source)) move(node, target + node.path.substr(source.size()));
+      if (!node.removed && node.path.starts_with(source))
+        move(node, target + node.path.substr(source.size()));
     }
     for (auto each = empty_directories_.lower_bound(source);
          each != empty_directories_.end() && each->starts_with(source); each = empty_directories_.erase(each))

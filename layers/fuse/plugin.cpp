@@ -75,7 +75,8 @@ int run_mount(aspen::PluginCommand& command) {
 }
 
 int run_volume(aspen::PluginCommand& command) {
-  Cli cli(command, "manage the volumes of `aspen mount`", "Examples:\n  aspen volume list\n  aspen volume delete builds");
+  Cli cli(command, "manage the volumes of `aspen mount`",
+          "Examples:\n  aspen volume list\n  aspen volume delete builds");
   const std::string prefix = volumes_prefix(command);
   std::string name;
   const auto list = [&] {
@@ -88,7 +89,8 @@ int run_volume(aspen::PluginCommand& command) {
     const std::string home = volume_home(prefix, name);
     Store store(command.load(), call_timeout(command));
     if (!delete_volume(store, home))
-      throw aspen::Error(aspen::Code::kNotFound, "there is no volume `" + name + "`; see `aspen volume list`");
+      throw aspen::Error(aspen::Code::kNotFound,
+                         "there is no volume `" + name + "`; see `aspen volume list`");
     if (cli.json()) print_json({{"deleted", name}});
     return 0;
   };
@@ -104,7 +106,9 @@ int run_volume(aspen::PluginCommand& command) {
     return 0;
   };
   cli.command("list", "list the volumes", list).alias("ls");
-  cli.command("delete", "delete a volume with all its files", erase).alias("rm").argument("NAME", name, "the volume");
+  cli.command("delete", "delete a volume with all its files", erase)
+      .alias("rm")
+      .argument("NAME", name, "the volume");
   cli.command("sweep", "free what killed mounts have left", sweep).argument("NAME", name, "the volume");
   return cli.run();
 }

@@ -55,7 +55,8 @@ std::string Attributes::encode() const {
 Attributes Attributes::decode(const aspen::Entry& row) {
   RowReader reader(row);
   Attributes a;
-  for (uint64_t* field : {&a.mode, &a.uid, &a.gid, &a.links, &a.size, &a.device, &a.parent, &a.content_version, &a.large})
+  for (uint64_t* field :
+       {&a.mode, &a.uid, &a.gid, &a.links, &a.size, &a.device, &a.parent, &a.content_version, &a.large})
     *field = reader.number();
   for (int64_t* time : {&a.atime_ns, &a.mtime_ns, &a.ctime_ns}) *time = static_cast<int64_t>(reader.number());
   a.target = reader.rest();

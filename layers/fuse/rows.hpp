@@ -1,5 +1,5 @@
-// The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian, in
-// values. The key PREFIX/NAME/volume holds a random id, and all other rows are under PREFIX/NAME/ID/:
+// The keys and values of a volume, format 1. Numbers are 16 hex digits in keys, and 8 bytes, little-endian,
+// in values. The key PREFIX/NAME/volume holds a random id, and all other rows are under PREFIX/NAME/ID/:
 //
 //   n               the next free inode number
 //   i/INODE         Attributes
@@ -63,7 +63,8 @@ uint64_t decode_number(const aspen::Entry& row);
 class Layout {
  public:
   // `home` is PREFIX/NAME/.
-  Layout(std::string home, std::string id) : home_(std::move(home)), id_(std::move(id)), root_(home_ + id_ + "/") {}
+  Layout(std::string home, std::string id)
+      : home_(std::move(home)), id_(std::move(id)), root_(home_ + id_ + "/") {}
 
   const std::string& home() const { return home_; }
   const std::string& id() const { return id_; }
@@ -75,7 +76,9 @@ class Layout {
   std::string inode(InodeId id) const { return inodes() + digits(id); }
   std::string time(InodeId id) const { return inode(id) + ".t"; }
   std::string chunk(InodeId id, uint64_t index) const { return inode(id) + "/" + digits(index); }
-  std::string entry(const Place& place) const { return root_ + "e/" + digits(place.directory) + "/" + place.name; }
+  std::string entry(const Place& place) const {
+    return root_ + "e/" + digits(place.directory) + "/" + place.name;
+  }
   std::string orphan(InodeId id) const { return orphans() + digits(id); }
   std::string hold(InodeId id) const { return root_ + "h/" + digits(id); }
   std::string data_pin() const { return home_ + "data"; }

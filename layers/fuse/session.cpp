@@ -195,7 +195,8 @@ void on_open(fuse_req_t request, fuse_ino_t id, fuse_file_info* info) {
   });
 }
 
-void on_create(fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode, fuse_file_info* info) {
+void on_create(fuse_req_t request, fuse_ino_t directory, const char* name, mode_t mode,
+               fuse_file_info* info) {
   answer(request, "create", directory, name, [&](FileSystem& files) {
     std::unique_ptr<Handle> handle = new_handle(info);
     const fuse_entry_param entry =
@@ -314,7 +315,8 @@ fuse_lowlevel_ops operations() {
   on.read = on_read;
   on.write = on_write;
   on.flush = [](fuse_req_t request, fuse_ino_t id, fuse_file_info*) { on_sync(request, id); };
-  on.fsync = on.fsyncdir = [](fuse_req_t request, fuse_ino_t id, int, fuse_file_info*) { on_sync(request, id); };
+  on.fsync =
+      on.fsyncdir = [](fuse_req_t request, fuse_ino_t id, int, fuse_file_info*) { on_sync(request, id); };
   on.release = on_release;
   on.opendir = on_opendir;
   on.readdir = on_readdir;
@@ -326,7 +328,8 @@ fuse_lowlevel_ops operations() {
 void maintain_until_stopped(const std::stop_token& stop, FileSystem& files) {
   sigset_t all;
   sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, nullptr);  // libfuse's loop ends only if a signal interrupts its own thread
+  pthread_sigmask(SIG_BLOCK, &all,
+                  nullptr);  // libfuse's loop ends only if a signal interrupts its own thread
   while (!aspen::Cancellable(stop).wait_cancelled(1s)) files.maintain();
 }
 
@@ -337,7 +340,8 @@ void check_mount_point(const std::string& directory) {
     throw aspen::Error(aspen::Code::kIo, "cannot mount on `" + directory + "`: " + cause);
   };
   std::error_code error;
-  const bool empty = std::filesystem::directory_iterator(directory, error) == std::filesystem::directory_iterator();
+  const bool empty =
+      std::filesystem::directory_iterator(directory, error) == std::filesystem::directory_iterator();
   if (error == std::errc::not_connected)
     refuse("an earlier mount was killed; remove it with `fusermount3 -u`");
   if (error) refuse(error.message() + "; it must be an empty directory");
@@ -348,10 +352,12 @@ void check_mount_point(const std::string& directory) {
     refuse("something is mounted there already");
   if (access("/dev/fuse", F_OK) != 0)
     refuse("/dev/fuse is missing; run `modprobe fuse`, or start the container with `--device /dev/fuse`");
-  if (access("/dev/fuse", R_OK | W_OK) != 0) refuse("this user may not open /dev/fuse; run as root, or change its mode");
+  if (access("/dev/fuse", R_OK | W_OK) != 0)
+    refuse("this user may not open /dev/fuse; run as root, or change its mode");
 }
 
-bool serve(FileSystem& files, Store& store, const MountOptions& options, const std::function<void()>& mounted) {
+bool serve(FileSystem& files, Store& store, const MountOptions& options,
+           const std::function<void()>& mounted) {
   std::string program = "aspen", flags = "-odefault_permissions,noatime,fsname=aspen,subtype=aspen";
   if (options.read_only) flags += ",ro";
   if (options.allow_other) flags += ",allow_other";
@@ -369,8 +375,9 @@ bool serve(FileSystem& files, Store& store, const MountOptions& options, const s
   mount.session = session.get();
   if (!session || fuse_set_signal_handlers(session.get()) != 0 ||
       fuse_session_mount(session.get(), std::filesystem::canonical(options.directory).c_str()) != 0) {
-    throw aspen::Error(aspen::Code::kIo, "cannot mount on `" + options.directory +
-                                             "`; mounting needs CAP_SYS_ADMIN, or fusermount3 of the package fuse3");
+    throw aspen::Error(aspen::Code::kIo,
+                       "cannot mount on `" + options.directory +
+                           "`; mounting needs CAP_SYS_ADMIN, or fusermount3 of the package fuse3");
   }
   mounted();
   int status = 0;

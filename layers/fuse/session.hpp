@@ -15,7 +15,9 @@ struct MountOptions {
 // Throws if the directory cannot be mounted on, or FUSE is not usable.
 void check_mount_point(const std::string& directory);
 
-// Mounts, calls `mounted`, and serves until an unmount, SIGINT, SIGTERM or SIGHUP. False if changes were lost.
-bool serve(FileSystem& files, Store& store, const MountOptions& options, const std::function<void()>& mounted);
+// Mounts, calls `mounted`, and serves until an unmount, SIGINT, SIGTERM or SIGHUP. False if changes were
+// lost.
+bool serve(FileSystem& files, Store& store, const MountOptions& options,
+           const std::function<void()>& mounted);
 
 }  // namespace layers::fuse

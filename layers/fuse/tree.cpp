@@ -137,7 +137,8 @@ void Tree::rename(const Place& from, const Place& to, bool replace) {
     update.put(id, *attributes);
     update.set_entry(from, std::nullopt);
     update.set_entry(to, source);
-    return target ? commit_dropping(update, to, *target, attributes->directory(), true) : update.commit() != 0;
+    return target ? commit_dropping(update, to, *target, attributes->directory(), true)
+                  : update.commit() != 0;
   });
   changed(id, &from, &to);
   changed(from.directory);

@@ -2,7 +2,8 @@
 
 namespace layers::fuse {
 
-Update::Update(Store& store, const Layout& layout, bool frugal) : store_(store), layout_(layout), frugal_(frugal) {
+Update::Update(Store& store, const Layout& layout, bool frugal)
+    : store_(store), layout_(layout), frugal_(frugal) {
   batch.check(layout.volume(), aspen::If::value(layout.id()));
 }
 

@@ -1,5 +1,5 @@
-// One attempt at an atomic change of a volume. It commits only if the volume still exists and the rows that it
-// read are unchanged.
+// One attempt at an atomic change of a volume. It commits only if the volume still exists and the rows that
+// it read are unchanged.
 #pragma once
 
 #include "layers/fuse/rows.hpp"

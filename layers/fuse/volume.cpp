@@ -128,7 +128,8 @@ class Volume final : public FileSystem {
   // A create that would overwrite the file anyway needs no commit of its own: the first sync stores the name
   // with the contents.
   Stat create(const Caller& caller, const Place& place, mode_t mode, Handle& handle) override {
-    const bool deferred = (handle.flags & (O_TRUNC | O_EXCL)) == O_TRUNC && (handle.flags & O_ACCMODE) != O_RDONLY;
+    const bool deferred =
+        (handle.flags & (O_TRUNC | O_EXCL)) == O_TRUNC && (handle.flags & O_ACCMODE) != O_RDONLY;
     return *with_reference(next_number(), [&](const LockedInode& inode) {
       start_new(inode, caller, place, {.mode = mode}, deferred);
       if (deferred) {
@@ -192,7 +193,8 @@ class Volume final : public FileSystem {
 
   Bytes read(InodeId id, Handle& handle, uint64_t offset, size_t size) override {
     const uint64_t previous = handle.read_end.exchange(offset + size);
-    const bool sequential = previous != 0 && std::max(previous, offset) - std::min(previous, offset) < kSequentialGapBytes;
+    const bool sequential =
+        previous != 0 && std::max(previous, offset) - std::min(previous, offset) < kSequentialGapBytes;
     return LockedInode(inodes_.find(id))->read(offset, size, sequential);
   }
 
@@ -223,7 +225,9 @@ class Volume final : public FileSystem {
     store_open_files(kWriteBackAfter);
     {
       const std::lock_guard lock(reopening_mutex_);
-      std::erase_if(reopening_, [&](const auto& each) { return Clock::now() - each.second.since > volume_.store.timeout; });
+      std::erase_if(reopening_, [&](const auto& each) {
+        return Clock::now() - each.second.since > volume_.store.timeout;
+      });
     }
     if (read_only_ || Clock::now() < next_sweep_) return;
     next_sweep_ = Clock::now() + kSweepInterval;
@@ -280,7 +284,8 @@ class Volume final : public FileSystem {
   }
 
   // The reference stays only if `body` gives attributes for the kernel.
-  std::optional<Stat> with_reference(InodeId id, const std::function<std::optional<Stat>(const LockedInode&)>& body) {
+  std::optional<Stat> with_reference(InodeId id,
+                                     const std::function<std::optional<Stat>(const LockedInode&)>& body) {
     const LockedInode inode(inodes_.refer(id));
     try {
       if (const std::optional<Stat> stat = body(inode)) return stat;
@@ -308,14 +313,21 @@ class Volume final : public FileSystem {
     return first;
   }
 
-  void start_new(const LockedInode& inode, const Caller& caller, const Place& place, const NewFile& file, bool replace) {
+  void start_new(const LockedInode& inode, const Caller& caller, const Place& place, const NewFile& file,
+                 bool replace) {
     const Stat parent = attributes(place.directory);
     if (parent.st_nlink == 0) throw Errno(ENOENT);
-    Attributes made{.mode = file.mode, .uid = caller.uid, .gid = caller.gid, .links = 1,
-                    .size = file.target.size(), .device = file.device, .target = file.target};
+    Attributes made{.mode = file.mode,
+                    .uid = caller.uid,
+                    .gid = caller.gid,
+                    .links = 1,
+                    .size = file.target.size(),
+                    .device = file.device,
+                    .target = file.target};
     made.atime_ns = made.mtime_ns = made.ctime_ns = now_ns();
     if (parent.st_mode & S_ISGID) made.gid = parent.st_gid;
-    if (made.directory()) made.links = 2, made.parent = place.directory, made.mode |= parent.st_mode & S_ISGID;
+    if (made.directory())
+      made.links = 2, made.parent = place.directory, made.mode |= parent.st_mode & S_ISGID;
     inode->start_new(place, made, replace);
     inode->entry_keys.insert(volume_.layout.entry(place));
   }
@@ -389,7 +401,8 @@ class Volume final : public FileSystem {
 
   // The kernel leaves this to the file system when an open truncates.
   static void drop_privileges(const LockedInode& inode) {
-    const uint64_t mode = inode->attributes().mode, bits = mode & (mode & S_IXGRP ? S_ISUID | S_ISGID : S_ISUID);
+    const uint64_t mode = inode->attributes().mode,
+                   bits = mode & (mode & S_IXGRP ? S_ISUID | S_ISGID : S_ISUID);
     if (bits != 0) inode->edit([bits](Attributes& attributes) { attributes.mode &= ~bits; });
   }
 

@@ -10,8 +10,8 @@ namespace {
 constexpr size_t kVolumeNameBytesMax = 64;
 constexpr size_t kPurgedRowsMax = 250;  // a batch has at most 256 unpins
 
-// Deletes a range of rows with their pins, for as long as `layout` describes the volume that has this name, or
-// none has it. Returns whether there were any.
+// Deletes a range of rows with their pins, for as long as `layout` describes the volume that has this name,
+// or none has it. Returns whether there were any.
 bool purge_range(Store& store, const Layout& layout, const std::string& start, const std::string& end) {
   aspen::RangeOptions range{.start = start, .end = end, .limit = kPurgedRowsMax};
   for (bool found = false;;) {
@@ -25,7 +25,8 @@ bool purge_range(Store& store, const Layout& layout, const std::string& start, c
       batch.check(row.key, aspen::If::revision(row.mod_revision)).erase(row.key);
       if (!layout.is_chunk(row.key)) continue;
       try {
-        if (const Chunk chunk = Chunk::decode(row); chunk.blob_bytes != 0) batch.unpin(chunk.digest, layout.data_pin());
+        if (const Chunk chunk = Chunk::decode(row); chunk.blob_bytes != 0)
+          batch.unpin(chunk.digest, layout.data_pin());
       } catch (const Errno& damaged) {
         warn(damaged.what());
       }
@@ -55,10 +56,14 @@ std::set<std::pair<std::string, std::string>> volume_pins(Store& store, const La
 }  // namespace
 
 std::string volume_home(const std::string& prefix, const std::string& name) {
-  const auto allowed = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.'; };
-  if (name.empty() || name.size() > kVolumeNameBytesMax || name[0] == '.' || !std::ranges::all_of(name, allowed)) {
-    throw aspen::Error(aspen::Code::kInvalidArgument,
-                       "a volume's name has 1 to 64 letters, digits, `-`, `_` and `.`, and does not start with `.`");
+  const auto allowed = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+  };
+  if (name.empty() || name.size() > kVolumeNameBytesMax || name[0] == '.' ||
+      !std::ranges::all_of(name, allowed)) {
+    throw aspen::Error(
+        aspen::Code::kInvalidArgument,
+        "a volume's name has 1 to 64 letters, digits, `-`, `_` and `.`, and does not start with `.`");
   }
   return prefix + name + "/";
 }
@@ -127,8 +132,8 @@ Swept sweep_volume(Store& store, const Layout& layout) {
   purge_range(store, layout, layout.home(), layout.root());
   purge_range(store, layout, prefix_end(layout.root()), layout.volume());
 
-  // Pins are read first. One whose row is missing afterwards can never get a row again. A mount that loses the
-  // pin of an upload uploads again.
+  // Pins are read first. One whose row is missing afterwards can never get a row again. A mount that loses
+  // the pin of an upload uploads again.
   std::set<std::pair<std::string, std::string>> leaked = volume_pins(store, layout);
   std::set<InodeId> without_inode;
   std::string inode_key = "none";
@@ -141,7 +146,8 @@ Swept sweep_volume(Store& store, const Layout& layout) {
   for (const InodeId id : without_inode) purge_orphan(store, layout, id);
   swept.files += without_inode.size();
   for (const auto& [digest, pin] : leaked) {
-    if (!store.apply(aspen::Batch().check(layout.volume(), aspen::If::value(layout.id())).unpin(digest, pin)).succeeded)
+    if (!store.apply(aspen::Batch().check(layout.volume(), aspen::If::value(layout.id())).unpin(digest, pin))
+             .succeeded)
       throw Errno(ESTALE, "the volume was deleted meanwhile");
     ++swept.blobs;
   }

@@ -50,7 +50,8 @@ TEST(Changes, OnlyAppendsThatWereNeverSentFollowTheEnd) {
 }
 
 TEST(KeyName, EveryPartHasOneValidName) {
-  for (const std::string& bytes : std::vector<std::string>{{"a\0b", 3}, "", ".", "..", "%", "%25", "%00", "a%"}) {
+  for (const std::string& bytes :
+       std::vector<std::string>{{"a\0b", 3}, "", ".", "..", "%", "%25", "%00", "a%"}) {
     for (const bool beside_directory : {false, true}) {
       const std::string name = name_of({bytes, beside_directory});
       EXPECT_TRUE(!name.empty() && name != "." && name != ".." && name.find('\0') == std::string::npos);

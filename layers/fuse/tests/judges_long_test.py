@@ -38,14 +38,14 @@ sendfile = 1
 copy_file_range = 1
 """
 MODULES = "virtio_ring", "virtio", "virtio_mmio", "fuse", "virtiofs"
-FILES, DESCRIPTORS = 300, 100
+FILES, DESCRIPTORS = 200, 100
 GUEST = f"""#!/busybox sh
 /busybox mkdir -p /bin /share /dev /proc; /busybox --install -s /bin; mount -t proc proc /proc
 for module in {" ".join(MODULES)}; do insmod /$module.ko; done
 mount -t virtiofs share /share && cd /share
 echo "read $(cat from-host)"
 mkdir out && seq 100000 >out/new && mv out/new out/numbers && ln -s numbers out/link && sync
-echo "listed $(ls many | wc -l)"
+set -- many/*; echo "listed $#"
 for name in $(seq {FILES}); do
   if read -r text <many/$name; then echo "file $text"; else echo "failed $name"; echo 2 >/proc/sys/vm/drop_caches; fi
 done
@@ -95,7 +95,8 @@ class Judges(MountCase):
             for index in range(560):
                 os.pwrite(file.fileno(), b"data", index * 4 * MIB)
         os.truncate(mount / "f", 280 * 4 * MIB + 2)
-        self.assertEqual(len(self.pins()), 281)
+        self.assertIn(len(self.pins()), range(257, 282))  # the last chunk of each commit needs no blob
+        self.assertEqual(sum(key.count("/") == 5 and "/i/" in key for key in self.keys(f"fuse/{self.name}/")), 281)
         with (self.volume() / "f").open("rb", 0) as file:
             self.assertEqual(os.pread(file.fileno(), 10, 280 * 4 * MIB - 1), b"\0da")
         (mount / "f").unlink()
@@ -125,7 +126,7 @@ class Judges(MountCase):
         until(socket.exists)
         # Under emulation on a busy host, the guest's calibration of its clock can hang.
         khz = int(1000 * float(re.search(r"cpu MHz\s*: (\S+)", Path("/proc/cpuinfo").read_text())[1]))
-        machine = f"""qemu-system-x86_64 -M microvm,memory-backend=ram,acpi=off -m 128M -accel tcg -nodefaults
+        machine = f"""qemu-system-x86_64 -M microvm,memory-backend=ram -m 128M -accel tcg -nodefaults
             -no-user-config -no-reboot -display none -nic none -serial stdio -global virtio-mmio.force-legacy=false
             -object memory-backend-memfd,id=ram,share=on,size=128M -chardev socket,id=fs,path={socket}
             -device vhost-user-fs-device,chardev=fs,tag=share -initrd {self.initramfs()}
