@@ -7,7 +7,6 @@
 #include <set>
 
 #include "layers/ci/executor.hpp"
-#include "layers/ci/forge.hpp"
 #include "layers/ci/runner.hpp"
 
 namespace ci {
@@ -18,6 +17,8 @@ constexpr size_t kStepArtifactsMax = 250;
 constexpr size_t kRunArtifactsMax = 4000;
 constexpr size_t kSecretBytesMax = 64 << 10;
 constexpr size_t kStepErrorBytesMax = 1024;
+// Then the attempt is lost, so that a repository at its quota does not hold a slot for ever.
+constexpr Duration kRecordPatience = 10min;
 
 class Attempt {
  public:
@@ -32,13 +33,13 @@ class Attempt {
         log_(ledger, run_.run, state_, lease) {}
 
   // `kept` renews the lease.
-  void run(const aspen::Op<>& kept) {
+  void run(const aspen::Op<>& kept, Checkouts& checkouts) {
     Ending ending = Ending::kPassed;
     string cause;
     try {
       const Step step = patient([&] { return read_step(); });
       const std::jthread guard([&](const std::stop_token& done) { supervise(kept, step.timeout, done); });
-      execute(step);
+      execute(step, checkouts);
     } catch (const std::exception& error) {
       ending = runner_stop_.stop_requested() ? Ending::kHandedBack
                : kept.done()                 ? Ending::kLost
@@ -49,7 +50,10 @@ class Attempt {
                                             : log_.masked(error.what()).substr(0, kStepErrorBytesMax);
       log_.note(cause);
     }
-    patiently(runner_stop_, warn, [&] { record(ending, cause); });
+    patiently(runner_stop_, warn, [&, deadline = Clock::now() + kRecordPatience] {
+      if (Clock::now() > deadline) throw std::runtime_error("cannot store a result of " + run_.title());
+      record(ending, cause);
+    });
     log_.drop_chunks();
   }
 
@@ -114,13 +118,10 @@ class Attempt {
     return env;
   }
 
-  void execute(const Step& step) {
+  void execute(const Step& step, Checkouts& checkouts) {
     if (step.network && !options_.host.network)
       throw Error(Code::kPermissionDenied, "the step asks for the network; give the runner --network");
-    patient([&] {
-      Forge(ledger_.node, run_, stop_.get_token())
-          .check_out(folder_.emplace(options_.directory).path() + "/work");
-    });
+    folder_ = patient([&] { return checkouts.take(run_, stop_.get_token()); });
     for (const string& name : state_.needs) {
       for (const Artifact& artifact : run_.step(name).artifacts) patient([&] { download(artifact); });
     }
@@ -212,7 +213,7 @@ class Attempt {
   const StepState& state_;
   StepLog log_;
   bool timed_out_ = false;
-  std::optional<Folder> folder_;  // deleted last, so that the result does not wait for that
+  std::unique_ptr<Folder> folder_;  // deleted last, so that the result does not wait for that
   std::vector<Artifact> artifacts_;
   Strings outputs_;
 };
@@ -220,7 +221,7 @@ class Attempt {
 }  // namespace
 
 bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, const RunnerOptions& options,
-                  const std::stop_token& stop) {
+                  Checkouts& checkouts, const std::stop_token& stop) {
   const uint64_t lease = await(ledger.node.lease_grant(options.lease), stop).id;
   const aspen::Op<> kept = ledger.node.lease_keep(lease);
   bool claimed = false;
@@ -235,7 +236,7 @@ bool attempt_step(const Ledger& ledger, uint64_t number, const string& name, con
     txn.put(ledger.claim(number, name), "", lease);
     claimed = true;
   });
-  if (claimed) Attempt(ledger, std::move(run), name, lease, options, stop).run(kept);
+  if (claimed) Attempt(ledger, std::move(run), name, lease, options, stop).run(kept, checkouts);
   static_cast<void>(ledger.node.lease_revoke(lease, {.timeout = 1s}).result());
   return claimed;
 }

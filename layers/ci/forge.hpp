@@ -19,10 +19,6 @@ class Forge {
   Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(await(call, stop_).data); }
   Json call(const string& method, Json request) const { return reply(start(method, std::move(request))); }
 
-  void check_out(const string& directory) const {
-    call("checkout", {{"rev", run_.commit}, {"directory", directory}});
-  }
-
  private:
   const aspen::Node node_;
   const Run& run_;

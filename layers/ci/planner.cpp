@@ -31,11 +31,11 @@ std::optional<PipelineFile> find_pipeline(const Forge& forge, const Run& run) {
   return std::nullopt;
 }
 
-Json document_of(const PipelineFile& file, const Forge& forge, const RunnerOptions& options,
+Json document_of(const PipelineFile& file, const Run& run, const Forge& forge, const RunnerOptions& options,
                  const std::stop_token& stop) {
   if (file.name.ends_with(".json")) return parse_json_pipeline(file);
   const Folder folder(options.directory);
-  forge.check_out(folder.path() + "/work");
+  forge.call("checkout", {{"rev", run.commit}, {"directory", folder.path() + "/work"}});
   layers::write_all(folder.create("work/" + file.name, false).get(), file.text);  // as UTF-8
   return evaluate_nickel(Sandbox(folder), folder, file.name, options.host, stop);
 }
@@ -56,7 +56,7 @@ bool plan(const Json& push, Run& run, Json& document, const Forge& forge, const 
   try {
     const std::optional<PipelineFile> file = find_pipeline(forge, run);
     if (!file) return false;
-    document = document_of(*file, forge, options, stop);
+    document = document_of(*file, run, forge, options, stop);
     for (const Step& step : steps_for(steps_of(document, *file), run.ref))
       run.steps.push_back({.name = step.name,
                            .executor = step.executor,

@@ -51,7 +51,8 @@ void show_on_commit(const Ledger& ledger, const Run& run, const std::stop_token&
 
 class Runner {
  public:
-  Runner(aspen::Node node, const RunnerOptions& options) : node_(std::move(node)), options_(options) {
+  Runner(aspen::Node node, const RunnerOptions& options)
+      : node_(std::move(node)), options_(options), checkouts_(node_, options.directory) {
     for (const char* executor : {"shell", "nix", "vm"}) {
       const bool named = std::ranges::count(options.executors, executor) > 0;
       if (!named && !options.executors.empty()) continue;
@@ -76,6 +77,7 @@ class Runner {
     for (const string& prefix : prefixes) loops.push_back(repeat([this, prefix] { mirror(prefix); }));
     if (options_.repos.empty()) loops.push_back(repeat([this] { take_push(); }));
     loops.push_back(repeat([this] { tend(); }));
+    loops.push_back(repeat([this] { prepare_when_idle(); }));
     loops.push_back(repeat([this] {
       Folder::sweep(options_.directory);
       pause(10s);
@@ -203,8 +205,18 @@ class Runner {
     };
     with_work(wanted, [&](const Ledger& ledger, const Work& work) {
       // The mirror may lag behind another runner's claim.
-      if (!attempt_step(ledger, work.run, work.step, options_, aborting_.get_token())) pause(20ms);
+      if (!attempt_step(ledger, work.run, work.step, options_, checkouts_, aborting_.get_token()))
+        pause(20ms);
     });
+  }
+
+  void prepare_when_idle() {
+    std::unique_lock lock(mutex_);
+    if (!changed_.wait(lock, closing_.get_token(),
+                       [&] { return mine_.empty() && checkouts_.lacks_a_spare(); }))
+      return;
+    lock.unlock();
+    checkouts_.make_spare(closing_.get_token());
   }
 
   void take_push() {
@@ -219,8 +231,13 @@ class Runner {
     try {
       plan_push(node_, options_, push, closing_.get_token());
     } catch (const std::exception& exception) {
-      // Only a fault of the push itself may bring it nearer to the dead letters.
       const auto* error = dynamic_cast<const Error*>(&exception);
+      if (error != nullptr && error->code == Code::kQuotaExceeded) {
+        aspen::Batch postpone;  // other repositories' pushes go first
+        postpone.enqueue(queue, push.data, {.delay = 5s}).ack(queue, push.receipt);
+        if (node_.kv_apply(postpone).result()) return warn(string("a push waits: ") + error->what());
+      }
+      // Only a fault of the push itself may bring it nearer to the dead letters.
       const bool blameless = closing_.stop_requested() ||
                              (error != nullptr && (is_transient(*error) || ends_the_runner(*error)));
       const auto action = blameless ? aspen::NackAction::kRelease : aspen::NackAction::kRetry;
@@ -267,6 +284,7 @@ class Runner {
 
   const aspen::Node node_;
   const RunnerOptions& options_;
+  Checkouts checkouts_;
   Strings executors_;
   Headers lacking_;            // what to say, by executor
   std::stop_source closing_;   // it takes no more work

@@ -2,6 +2,7 @@
 // them share the work through the store, and hold nothing that another could not take over.
 #pragma once
 
+#include "layers/ci/checkouts.hpp"
 #include "layers/ci/host.hpp"
 #include "layers/ci/ledger.hpp"
 
@@ -33,6 +34,6 @@ void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspe
 // Claims a step, runs it and records the result. False if it was not to be had. After `stop` it is handed
 // back.
 bool attempt_step(const Ledger& ledger, uint64_t run, const string& step, const RunnerOptions& options,
-                  const std::stop_token& stop);
+                  Checkouts& checkouts, const std::stop_token& stop);
 
 }  // namespace ci

@@ -127,7 +127,7 @@ void Sandbox::mount_view(const Folder& folder, const string& root) {
   }
   options.insert(options.end(),
                  {"--bind", folder.path() + "/work", root + "/work", "--bind", folder.path() + "/tmp",
-                  root + "/tmp", "--symlink", "/tmp", root + "/var/tmp"});
+                  root + "/tmp", "--bind", folder.path() + "/tmp", root + "/var/tmp"});
 }
 
 void Sandbox::mount_readable(const Headers& paths, const string& root) {

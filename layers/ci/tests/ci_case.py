@@ -27,6 +27,14 @@ def start_runner(cluster: Cluster, *options: object, ticket: str | None = None) 
     return runner
 
 
+def used_folders(cluster: Cluster) -> list[Path]:
+    """The runners' checkouts in which a step has run `touch used`, as opposed to spare ones."""
+    try:
+        return list(cluster.folder.glob("steps/*/work/used"))
+    except FileNotFoundError:
+        return [cluster.folder]
+
+
 def descendants(pid: int) -> list[int]:
     children = [int(one) for file in Path(f"/proc/{pid}/task").glob("*/children") for one in _read(file).split()]
     return children + [one for child in children for one in descendants(child)]

@@ -2,6 +2,8 @@
 
 #include <random>
 
+#include "layers/ci/folder.hpp"
+#include "layers/ci/ledger.hpp"
 #include "layers/ci/masker.hpp"
 #include "layers/ci/pipeline.hpp"
 #include "layers/ci/run.hpp"
@@ -83,6 +85,53 @@ TEST(Transitions, OnlyFailuresUseRetriesAndLossesHaveTheirOwnLimit) {
   run.retry();
   EXPECT_EQ(attempt(Ending::kFailed), "running queued waiting");
   EXPECT_EQ(attempt(Ending::kPassed), "running passed queued");
+}
+
+TEST(Methods, ReadAndChangeARun) {
+  const Folder folder(testing::TempDir());
+  const aspen::Node node = aspen::open(folder.path() + "/work").get();
+  node.plugin_load("ci").get();
+  const auto call = [&](const string& method, Json request) {
+    request["repo"] = "shop";
+    return Json::parse(node.plugin_call("ci." + method, request.dump(), true, {.timeout = 100s}).get().data);
+  };
+  const Ledger ledger(node, "ci/", "shop");
+  for (int i = 0; i < 3; ++i) {
+    const ci::Run run{.commit = string(40, static_cast<char>('a' + i)), .steps = {{.name = "a"}}};
+    node.transact([&](aspen::Transaction& txn) { ledger.add(txn, run, {}); });
+  }
+  const Json page = call("list", {{"before", 3}, {"limit", 1}});
+  EXPECT_EQ(page["runs"].at(0)["run"], 2);
+  EXPECT_EQ(page["more"], true);
+  EXPECT_EQ(call("list", {{"before", 2}, {"limit", 1}})["more"], false);
+
+  const string digest = node.blob_put("tea", {.pin = ledger.pin(1)}).get().digest;
+  ledger.update(1, [&](ci::Run& run, aspen::Transaction& txn) {
+    run.steps[0].begin_attempt("r", 1);
+    run.steps[0].artifacts = {{"menu", digest, 3}};
+    txn.put(ledger.claim(1, "a"), "");
+    txn.put(ledger.logs(1, "a", 1) + padded(2), "a\xc3");
+  });
+  const Json artifact{{"repo", "shop"}, {"run", 1}, {"step", "a"}, {"path", "menu"}};
+  EXPECT_EQ(node.plugin_call_stream("ci.artifact", artifact.dump(), true).get().read()->data, "tea");
+  // A character is not split, and chunks may overlap.
+  EXPECT_EQ(call("log", {{"run", 1}, {"step", "a"}}),
+            (Json{{"text", "a"}, {"offset", 1}, {"attempt", 1}, {"done", false}}));
+  auto waiting = std::async(std::launch::async, call, "log",
+                            Json{{"run", 1}, {"step", "a"}, {"offset", 1}, {"wait_ms", 30000}});
+  node.kv_put(ledger.logs(1, "a", 1) + padded(4), "a\xc3\xa9z").get();
+  EXPECT_EQ(waiting.get()["text"], "\xc3\xa9z");
+
+  waiting = std::async(std::launch::async, call, "wait", Json{{"commit", "aaaaaaa"}});
+  call("cancel", {{"run", 1}});
+  EXPECT_EQ(waiting.get()["state"], "cancelled");
+  EXPECT_EQ(call("log", {{"run", 1}, {"step", "a"}, {"offset", 4}})["done"], true);
+  EXPECT_EQ(call("retry", {{"run", 1}})["steps"][0]["state"], "queued");
+  EXPECT_THROW(call("remove", {{"run", 1}}), Error);
+  call("cancel", {{"run", 1}});
+  call("remove", {{"run", 1}});
+  for (const Json& number : {Json(1), Json(0), Json(-1), Json("2")})
+    EXPECT_THROW(call("get", {{"run", number}}), Error);
 }
 
 string masked_in_pieces(const Strings& secrets, const string& text, size_t piece) {

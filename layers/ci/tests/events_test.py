@@ -2,10 +2,10 @@
 
 import unittest
 
-from ci_case import Repo, alive, descendants, require_sandbox, start_runner, steps
+from ci_case import Repo, alive, descendants, require_sandbox, start_runner, steps, used_folders
 from layer_case import Cluster, until
 
-SECOND_TIME = "echo started; test $CI_ATTEMPT != 1 || { setsid sleep 1000 & sleep 1000; }; echo made >file"
+SECOND_TIME = "touch used; echo started; test $CI_ATTEMPT != 1 || { setsid sleep 1000 & sleep 1000; }; echo made >file"
 
 
 class Events(unittest.TestCase):
@@ -31,7 +31,7 @@ class Events(unittest.TestCase):
         runner = start_runner(cluster, "--keep=2")
         self.assertEqual(repo.wait(4)["steps"][0]["losses"], 1)
         until(lambda: [run["run"] for run in repo.runs()] == [4, 3])
-        until(lambda: not list((cluster.folder / "steps").iterdir()))
+        until(lambda: not used_folders(cluster))
 
         # An orderly stop costs neither a retry nor a loss.
         repo.push()
@@ -72,11 +72,17 @@ class Events(unittest.TestCase):
         cluster.ok("kv", "put", key, cluster.ok("kv", "get", key).replace(own, digest))
         self.assertIn(b"lost its pin", cluster.run("ci", "artifact", "shop", 1, "a", "file").stderr)
 
+        cluster.ok("quota", "set", "ci/shop2/", "--keys", 1)
+        theirs.push()
+        until(lambda: "a push waits" in planner.errors())
+
         cluster.ok("repo", "delete", "shop")
         ours = Repo(cluster, "shop")
         ours.push(steps(a=SECOND_TIME))
         ours.await_log(2, "a", "started")
         self.assertIn(b"has no run 1", cluster.run("ci", "logs", "shop", 1).stderr)
+        cluster.ok("quota", "set", "ci/shop2/")
+        theirs.wait(2)
         planner.end()
 
         writing = "kv-write:ci/shop/", "kv-write:ci/.work/shop/", "blob-write:ci/shop/", "kv-write:forge/shop/status/"

@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from ci_case import JUDGES, Repo, alive, descendants, require_sandbox, start_runner, states, steps
+from ci_case import JUDGES, Repo, alive, descendants, require_sandbox, start_runner, states, steps, used_folders
 from layer_case import Cluster, until
 
 # `slow` waits for long enough to kill its runner. The twins have equal archives.
@@ -88,7 +88,7 @@ class Executors(unittest.TestCase):
     def test_one_pipeline_on_all_executors_with_a_runner_killed_in_each(self):
         repo, cluster = self.repo, self.cluster
         self.add_flake()
-        script = "echo started; test $CI_ATTEMPT != 1 || sleep 1000; "
+        script = "touch used; echo started; test $CI_ATTEMPT != 1 || sleep 1000; "
         guest = "cat result host >guest; uname -r; ls /sys/class/net; printf %s \"$WORD\" >>guest; sleep 1000 &"
         pipeline = steps(
             shell={"run": script + "echo shell >host", "artifacts": ["host"]},
@@ -109,7 +109,7 @@ class Executors(unittest.TestCase):
         self.assertEqual([(step["attempt"], step["losses"]) for step in run["steps"]], [(2, 1)] * 3)
         self.assertEqual(repo.ci("artifact", 1, "vm", "guest"), "made\nshell\nit's $x")
         self.assertRegex(repo.log(1, "vm"), r"under emulation\nstarted\n\S+-cloud-amd64\nlo\n$")
-        until(lambda: not list((cluster.folder / "steps").iterdir()))
+        until(lambda: not used_folders(cluster))
         self.assertNotIn(str(cluster.folder), Path("/proc/mounts").read_text())
 
     def test_a_guest_fails_with_its_status_or_its_console(self):

@@ -5,7 +5,7 @@ import os
 import subprocess
 import unittest
 
-from ci_case import JUDGES, Repo, require_sandbox, start_runner, states, steps
+from ci_case import JUDGES, Repo, require_sandbox, start_runner, states, steps, used_folders
 from layer_case import Cluster, until
 
 NICKEL = JUDGES / "nickel"
@@ -76,9 +76,26 @@ class Pipelines(unittest.TestCase):
         again = {step["name"]: (step["state"], step["attempt"]) for step in repo.wait(1, "failed")["steps"]}
         self.assertEqual([again[name] for name in ("flaky", "broken", "after")], [("passed", 2)] * 2 + [("passed", 1)])
 
+    def test_each_checkout_is_exactly_its_commit(self):
+        repo = self.repo()
+        pipeline = steps(a="tail -v -n 9 *; touch left; echo spoilt | tee -a * >/dev/null")
+        for run, (change, expected) in enumerate(
+            [
+                ("echo 1 >a; echo 2 >b; echo 3 >c", "==> a <==\n1\n\n==> b <==\n2\n\n==> c <==\n3\n"),
+                ("echo 4 >a; rm b", "==> a <==\n4\n\n==> c <==\n3\n"),
+                ("rm a; echo 'c eol=crlf' >.gitattributes", "==> c <==\n3\r\n"),
+            ],
+            1,
+        ):
+            subprocess.run(["sh", "-c", change], cwd=repo.path, check=True)
+            repo.git("config", "core.safecrlf", "false")
+            repo.push(pipeline)
+            repo.wait(run)
+            self.assertEqual(repo.log(run, "a"), expected)
+
     def test_live_logs_and_cancelling(self):
         repo = self.repo()
-        script = "echo first; until test -e /shared/go; do sleep 0.1; done; echo second; sleep 1000"
+        script = "touch used; echo first; until test -e /shared/go; do sleep 0.1; done; echo second; sleep 1000"
         repo.push(steps(a=script, guest={"executor": "vm", "run": "true"}))
         until(repo.runs)
         follower = self.cluster.start("ci", "logs", repo.name, "--follow")
@@ -90,7 +107,7 @@ class Pipelines(unittest.TestCase):
         repo.ci("cancel", 1)
         repo.wait(1, "cancelled")
         self.assertEqual(follower.process.wait(60), 0)
-        until(lambda: not list((self.cluster.folder / "steps").iterdir()))
+        until(lambda: not used_folders(self.cluster))
 
     def test_sandbox_and_hostile_names(self):
         repo = self.repo()
