@@ -4,7 +4,9 @@ package aspen
 
 import (
 	"io"
+	"net"
 	"testing"
+	"time"
 )
 
 func TestMapsSetsAndLists(t *testing.T) {
@@ -53,4 +55,23 @@ func TestRegistry(t *testing.T) {
 	defer watch.Close()
 	wantEqual(t, registry.Deregister(ctx, "db", "a:1"), nil)
 	wantEqual(t, []any{must(watch.Next(ctx)), must(watch.Next(ctx)).Removed}, []any{endpoint, true})
+}
+
+func TestAProbeFollowsItsEndpointAndBadOnesAreRefused(t *testing.T) {
+	ctx, registry := background(t), embedded(t).Registry()
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer listener.Close()
+	register := func(probe Probe) error {
+		return registry.RegisterWithProbe(ctx, "db", listener.Addr().String(), probe, EndpointOptions{})
+	}
+	for _, bad := range []Probe{{"ping", 0}, {"tcp://127.0.0.1", 0}, {"tcp", time.Millisecond}, {"", time.Second}} {
+		wantCode(t, register(bad), ErrInvalidArgument)
+	}
+	watch := must(registry.Watch(ctx, "db"))
+	defer watch.Close()
+	wantEqual(t, register(Probe{"tcp", 100 * time.Millisecond}), nil)
+	wantEqual(t, must(watch.Next(ctx)).Healthy, true)
+	listener.Close()
+	changed := must(watch.Next(ctx))
+	wantEqual(t, []bool{changed.Healthy, changed.Removed}, []bool{false, false})
 }

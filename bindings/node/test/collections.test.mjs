@@ -1,5 +1,7 @@
 // Collections and the service registry.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 
 import { embedded, rejects } from './help.mjs';
@@ -54,4 +56,25 @@ test('the registry', async (t) => {
   const watch = await registry.watch('db');
   await registry.deregister('db', 'a:1');
   assert.deepEqual([await watch.next(), (await watch.next()).removed], [endpoint, true]);
+});
+
+test('a probe follows its endpoint, and bad ones are refused', async (t) => {
+  const { registry } = await embedded(t);
+  let status = 200;
+  const server = createServer((_, response) => response.writeHead(status).end()).listen(0, '127.0.0.1');
+  t.after(() => server.close());
+  await once(server, 'listening');
+  const address = `127.0.0.1:${server.address().port}`;
+  for (const [options, message] of [
+    [{ probe: 'udp' }, /a probe is tcp, http/],
+    [{ probe: 'http', probeIntervalMs: 10 }, /at least 100 ms/],
+    [{ probeIntervalMs: 1000 }, /needs a probe/],
+  ]) {
+    await rejects(registry.register('web', address, options), { code: 'INVALID_ARGUMENT', message });
+  }
+  const watch = await registry.watch('web');
+  await registry.register('web', address, { probe: 'http', probeIntervalMs: 100 });
+  assert.equal((await watch.next()).healthy, true);
+  status = 503;
+  assert.deepEqual(await watch.next(), { address, metadata: {}, healthy: false, removed: false });
 });

@@ -1,6 +1,7 @@
 """Collections, compared with Python's own, and the service registry."""
 
 import random
+import socket
 from concurrent.futures import ThreadPoolExecutor
 from itertools import compress, islice
 
@@ -143,6 +144,26 @@ def test_registry(node):
             registry.register("db", address, ttl=ttl)
     with pytest.raises(aspen.NotFound):
         registry.deregister("db", "a:1")
+
+
+def test_a_probe_follows_its_endpoint_and_bad_ones_are_refused(embedded):
+    registry = embedded.registry
+    with socket.create_server(("127.0.0.1", 0)) as listener, registry.watch("db") as watch:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+        for options, cause in [
+            ({"probe": f"https://{address}"}, "no TLS"),
+            ({"probe": f"http://{address}/a\r\nX: y"}, "printable"),
+            ({"probe": "tcp://127.0.0.1"}, "HOST:PORT"),
+            ({"probe": "tcp", "probe_interval": 0.01}, "at least 100 ms"),
+            ({"probe": "tcp", "healthy": False}, "marked unhealthy"),
+            ({"probe_interval": 1}, "needs a probe"),
+        ]:
+            with pytest.raises(aspen.InvalidArgument, match=cause):
+                registry.register("db", address, **options)
+        registry.register("db", address, probe="tcp", probe_interval=0.1)
+        assert watch.next(30).healthy
+        listener.close()
+        assert watch.next(30) == aspen.Endpoint(address, {}, False, False)
 
 
 def test_concurrent_updates_never_remove_an_endpoint(embedded):
