@@ -151,6 +151,6 @@ class LaunchedCluster:
             thread.join()
         if errors:
             raise Failure(f"{len(errors)} writes failed; the first: {errors[0]}")
-        stored = self.json("kv", "list", "--prefix", prefix)["entries"]
+        stored = self.json("kv", "list", "--prefix", prefix, "--timeout", "60s")["entries"]
         if lost := set(keys) - {entry["key"] for entry in stored if entry["value"] == entry["key"]}:
             raise Failure(f"{len(lost)} acknowledged writes are lost, such as {min(lost)}")
