@@ -14,7 +14,7 @@ func TestAVaultKeepsSecretsEncryptsSignsAndIssues(t *testing.T) {
 		wantEqual(t, vault.Call(ctx, method, members, &reply), nil)
 		return reply
 	}
-	call("serve", map[string]any{"key": call("init", nil)["key"]})
+	wantEqual(t, vault.Call(ctx, "serve", map[string]any{"key": call("init", nil)["key"]}, nil), nil)
 	wantEqual(t, []uint64{must(vault.PutIf(ctx, "a", []byte{0, 255}, 0)), must(vault.Put(ctx, "a", nil))}, []uint64{1, 2})
 	wantEqual(t, must(vault.GetVersion(ctx, "a", 1)), []byte{0, 255})
 	wantEqual(t, len(must(vault.Get(ctx, "a"))), 0)

@@ -95,14 +95,14 @@ string Client::find_keeper(const aspen::PluginCall& caller, const Deadline& dead
   for (aspen::Duration limit = timeout();; limit = std::min(2 * limit, deadline.left() / 2)) {
     const Greeted greeted = greet_all(caller, session, limit);
     if (!greeted.keepers.empty()) return greeted.keepers[number_of(random_bytes(2)) % greeted.keepers.size()];
-    if (!greeted.late.empty() && deadline.left() > 200ms) continue;
+    if (!greeted.late.empty() && deadline.left() > 400ms && !caller.wait_cancelled(100ms)) continue;
     if (!greeted.forged.empty() && patience.passed()) {
       fail(Code::kWrongPeer, "the node " + greeted.forged[0] + " poses as a keeper of " + place_.title() +
                                  " without its key, and no real keeper runs; nothing was sent to it");
     }
     if (!greeted.late.empty())
-      fail(Code::kUnavailable,
-           "the keeper " + greeted.late[0] + " of " + place_.title() + " does not answer");
+      fail(Code::kUnavailable, "the keeper " + greeted.late[0] + " of " + place_.title() +
+                                   " does not answer, or cannot read the store");
     if (patience.passed() || caller.wait_cancelled(100ms))
       fail(Code::kUnavailable, place_.title() + " has no keeper; start one with `aspen secret serve`");
     limit = timeout() / 2;
@@ -120,7 +120,7 @@ Client::Greeted Client::greet_all(const aspen::PluginCall& caller, const Session
       const auto opened = session.open_reply(hello, reply.data);
       if (opened && *opened && **opened == reply.node) {
         greeted.keepers.push_back(reply.node);
-      } else if (code == Code::kDeadlineExceeded || code == Code::kOverloaded) {
+      } else if ((opened && !*opened) || code == Code::kDeadlineExceeded || code == Code::kOverloaded) {
         greeted.late.push_back(reply.node);
       } else if (code != Code::kUnavailable && code != Code::kConnectionLost) {
         greeted.forged.push_back(reply.node);

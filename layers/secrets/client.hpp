@@ -31,7 +31,7 @@ class Client {
   };
   struct Greeted {
     aspen::Strings keepers;
-    aspen::Strings late;
+    aspen::Strings late;  // or unable to serve
     aspen::Strings forged;
   };
 

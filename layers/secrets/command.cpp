@@ -125,9 +125,15 @@ Json Shell::call(const string& method, const Json& request) {
     throw aspen::UsageError("an argument or a file is not UTF-8");
   }
   if (!node_) node_ = command.load();
-  const string reply =
-      node_->plugin_call("secrets." + method, text, true, {.timeout = command.timeout}).get().data;
-  return reply.empty() ? Json::object() : Json::parse(reply);
+  const auto reply =
+      node_->plugin_call("secrets." + method, text, true, {.timeout = command.timeout}).result();
+  // Every error of a method says "maybe applied", but these are refusals.
+  for (const Code refusal :
+       {Code::kInvalidArgument, Code::kBadRequest, Code::kLimitExceeded, Code::kNotFound,
+        Code::kAlreadyExists, Code::kPermissionDenied, Code::kFenced, Code::kWrongKind, Code::kCorrupt}) {
+    if (!reply && reply.error().code == refusal) fail(refusal, reply.error().what());
+  }
+  return reply->data.empty() ? Json::object() : Json::parse(reply->data);
 }
 
 Json Shell::call_on(const string& method, Json request, const string* other_path) {

@@ -7,7 +7,7 @@ constexpr uint32_t kRequestsMax = 1024;
 constexpr size_t kWorkersMax = 64;
 constexpr size_t kSessionsMax = 16384;
 constexpr size_t kPartBytes = size_t{1} << 20U;
-constexpr aspen::Duration kSnapshotTimeout = 8s;
+constexpr aspen::Duration kSnapshotTimeout = 3s;
 
 aspen::Strings texts_of(const std::vector<aspen::AllowedPrefix>& allowed) {
   aspen::Strings texts;
@@ -60,6 +60,7 @@ struct Keeper::Call {
   Deadline deadline;
   std::shared_ptr<const Session> session;
   string head;  // of the request, up to its nonce
+  bool is_hello = false;
   const Operation* operation = nullptr;
   Json body{};
   string name{};
@@ -134,25 +135,27 @@ void Keeper::take(std::vector<aspen::RpcRequest> requests) {
                 [](const aspen::RpcRequest& each) { return each.kind == aspen::RequestKind::kCancel; });
   if (requests.empty()) return;
   const aspen::Result<Snapshot> snapshot = refresh();
-  if (vault_.lost()) {
-    for (const aspen::RpcRequest& request : requests)
-      service_.reject(request.call, "the keeper is ending", false);
-    return;
-  }
   const std::shared_ptr<const Keyring> keyring = vault_.keyring();
   Calls calls;
   for (aspen::RpcRequest& request : requests) {
-    if (std::shared_ptr<Call> call = open(request, *keyring)) calls.push_back(std::move(call));
+    std::shared_ptr<Call> call = open(request, *keyring);
+    if (call && call->is_hello) {
+      answer(*call, snapshot ? aspen::Result<string>(id_) : snapshot.error());
+    } else if (call && snapshot) {
+      calls.push_back(std::move(call));
+    } else {  // "not applied", so that the client may try another keeper
+      service_.reject(request.call,
+                      call ? snapshot.error().what() : "the request is not sealed to this keeper's vault",
+                      false);
+    }
   }
   find_rights(calls);
 
   std::vector<AccessLog::Entry> entries;
   for (const std::shared_ptr<Call>& call : calls) {
-    if (!snapshot) call->refusal = snapshot.error();
-    const Snapshot state = snapshot ? *snapshot : Snapshot();
     try {
       if (call->streams || (call->is(kChanges) && !call->refusal)) throw MustWait();
-      View view(node_, place_, state, nullptr);
+      View view(node_, place_, *snapshot, nullptr);
       string record;
       aspen::Result<string> reply = attempt(*call, view, record);
       auto send = [this, call, reply = std::move(reply)](const aspen::Result<>& logged) {
@@ -160,13 +163,13 @@ void Keeper::take(std::vector<aspen::RpcRequest> requests) {
       };
       entries.push_back({std::move(record), call->is(kFreesSpace) && !call->refusal, std::move(send)});
     } catch (const MustWait&) {
-      workers_.post([this, call, state] { answer(*call, complete(*call, state)); });
+      workers_.post([this, call, state = *snapshot] { answer(*call, complete(*call, state)); });
     }
   }
   log_.submit(std::move(entries));
 }
 
-// Null if the request has been answered.
+// Null if it does not open.
 std::shared_ptr<Keeper::Call> Keeper::open(aspen::RpcRequest& request, const Keyring& keyring) {
   const string header = request.data.substr(0, Session::kHeaderBytes);
   std::shared_ptr<const Session> session;
@@ -178,17 +181,12 @@ std::shared_ptr<Keeper::Call> Keeper::open(aspen::RpcRequest& request, const Key
   }
   const bool streams = request.kind == aspen::RequestKind::kStream;
   const auto opened = session ? session->open_request(request.data) : std::nullopt;
-  if (!opened || (opened->first == kHello && streams)) {
-    service_.reject(request.call, "the request is not sealed to this keeper's vault", false);
-    return nullptr;
-  }
+  if (!opened || (opened->first == kHello && streams)) return nullptr;
   auto call =
       std::make_shared<Call>(Call{request.call, streams, request.caller, Deadline(request.timeout), session,
                                   request.data.substr(0, Session::kHeaderBytes + kNonceBytes)});
-  if (opened->first == kHello) {
-    answer(*call, id_);
-    return nullptr;
-  }
+  call->is_hello = opened->first == kHello;
+  if (call->is_hello) return call;
   try {
     call->operation = &find_operation(opened->first);
     call->body = parse_request(opened->second);

@@ -17,7 +17,8 @@
 
 namespace secrets {
 
-// Proves that a provider is a keeper. The reply is its node id. It touches no name, and is not logged.
+// Proves that a provider is a keeper. The reply is its node id, or its error if it cannot read the store.
+// A hello touches no name, and is not logged.
 inline constexpr const char* kHello = "hello";
 
 class Keeper {

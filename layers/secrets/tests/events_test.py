@@ -1,6 +1,7 @@
 """A vault through the events of a cluster's life. usage: events_test.py ASPEN"""
 
 import base64
+import contextlib
 import itertools
 import threading
 import unittest
@@ -9,6 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from layer_case import Cluster, until
 from vault_case import MARKER, Vault
 
+CONTROL = b"control-91d2e4-purple-monkey-staple"  # in an ordinary key
+
 
 def spellings(secret):
     """As it is, as hex, and as base64 at each alignment."""
@@ -16,25 +19,23 @@ def spellings(secret):
 
 
 class Events(unittest.TestCase):
-    def assert_nowhere(self, clusters, *secrets):
-        """In no data directory, backup or log of a member or keeper. The name shows that the search can see rows."""
-        for cluster in clusters:
-            files = [path for path in cluster.folder.rglob("*") if path.is_file() and path.suffix != ".key"]
-            with_name = 0
-            for path in files:
-                try:
-                    content = path.read_bytes()
-                except FileNotFoundError:  # merged away meanwhile
-                    continue
-                with_name += b"rows/secret/marked" in content
+    def assert_nowhere(self, cluster, *secrets):
+        """In no data directory, backup or log. Each directory must show the control, or the search proves nothing."""
+        stores = {*cluster.folder.glob("member-*"), *cluster.folder.glob("backup")}
+        for path in cluster.folder.rglob("*"):
+            with contextlib.suppress(FileNotFoundError, IsADirectoryError):
+                content = path.read_bytes() if path.suffix != ".key" else b""
+                if CONTROL in content:
+                    stores -= set(path.parents)
                 for text in itertools.chain(*map(spellings, secrets)):
                     self.assertFalse(text in content, path)
-            self.assertGreater(with_name, 0)
+        self.assertEqual(stores, set())
 
     def test_members_keepers_backups_and_tickets_change(self):
         cluster = self.enterContext(Cluster(1))
         v = Vault(cluster, "v")
         v.ok("put", "v/marked", "--log", "debug", stdin=MARKER)
+        cluster.ok("kv", "put", "control", CONTROL.decode())
         sealed = v.ok("encrypt", "v/k", stdin=MARKER)
         root = v.ok("ca", "create", "v/root", "--common-name", "Root")
         v.ok("role", "put", "v/web", "--ca", "root", "--domain", "a.test")
@@ -78,7 +79,8 @@ class Events(unittest.TestCase):
         self.assertEqual(int(restored.ok("get", "v/counter")), restored.json("versions", "v/counter")["version"])
         self.assertIn("holder_remove", [one["operation"] for one in restored.accesses()])
         keys = [path.read_bytes().split()[-1] for path in (v.key, second_key, v.recovery)]
-        self.assert_nowhere([cluster, copy], MARKER, leaf_key, *keys, b"BEGIN PRIVATE KEY")
+        for each in cluster, copy:
+            self.assert_nowhere(each, MARKER, leaf_key, *keys, b"BEGIN PRIVATE KEY")
 
         reader = v.ticket("--read", "marked")
         v.ok("get", "v/marked", ticket=reader)
@@ -94,7 +96,7 @@ class Events(unittest.TestCase):
         # Nothing of a dropped vault fits its successor.
         fingerprint = v.json("info", "v")["fingerprint"]
         v.ok("drop", "v", "--yes")
-        self.assertEqual(second.process.wait(60), 1)
+        self.assertEqual(second.process.wait(60), 3)
         self.assertEqual(cluster.ok("kv", "list", "secrets/v/").strip(), "")
         again = Vault(cluster, "v")
         again.fails("does not belong", "serve", "v", "--key-file", v.recovery)
