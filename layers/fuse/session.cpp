@@ -1,7 +1,7 @@
 #include "layers/fuse/session.hpp"
 
 #define FUSE_USE_VERSION 312
-#include <fuse_lowlevel.h>
+#include <fuse3/fuse_lowlevel.h>
 #include <signal.h>
 #include <unistd.h>
 

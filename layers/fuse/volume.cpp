@@ -40,7 +40,7 @@ class Volume final : public FileSystem {
 
   std::string describe(InodeId id) override {
     if (id == kRoot) return "the root directory";
-    const std::string number = "inode " + std::to_string(id);
+    std::string number = "inode " + std::to_string(id);
     const InodeTable::Pointer inode = inodes_.find(id);
     if (!inode) return number;
     const LockedInode locked(inode);

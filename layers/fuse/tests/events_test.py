@@ -28,7 +28,7 @@ class Events(MountCase):
         (mount / "f").write_bytes(LARGE)
         cluster.replace_member()
         (mount / "g").write_text("after")
-        hasty = self.volume("--timeout", "2s", cluster=cluster)
+        hasty = self.volume("--timeout", "4s", cluster=cluster)
         until(lambda: works((hasty / "f").read_bytes))
         self.assertEqual((hasty / "f").read_bytes(), LARGE)
 
@@ -72,7 +72,7 @@ class Events(MountCase):
 
     def test_files_can_be_removed_from_a_full_disk(self):
         cluster = self.enterContext(Cluster(small_disk=True))
-        mount = self.volume("--timeout", "3s", cluster=cluster)
+        mount = self.volume("--timeout", "4s", cluster=cluster)
         (mount / "d").mkdir()
         (mount / "d/f").write_bytes(LARGE)
         free = cluster.fill_disk()

@@ -121,7 +121,12 @@ class Judges(MountCase):
         for name in range(1, FILES + 1):
             (mount / f"many/{name}").write_text(f"{name}\n")
         virtiofsd = shutil.which("virtiofsd", path="/usr/libexec:/usr/lib/qemu")
-        options = f"--socket-path={socket}", f"--rlimit-nofile={DESCRIPTORS}", "-o", f"source={mount.path},no_readdirplus"
+        options = (
+            f"--socket-path={socket}",
+            f"--rlimit-nofile={DESCRIPTORS}",
+            "-o",
+            f"source={mount.path},no_readdirplus",
+        )
         self.addCleanup(Background([virtiofsd, *options], os.environ, self.folder / "log").kill)
         until(socket.exists)
         # Under emulation on a busy host, the guest's calibration of its clock can hang.

@@ -42,7 +42,9 @@ class KeyView(MountCase):
         for key in [*names, "x" * 256]:
             self.put(key, key.encode())
         mount = self.view()
-        found = {path.read_text(): str(path.relative_to(mount.path)) for path in mount.path.rglob("*") if path.is_file()}
+        found = {
+            path.read_text(): str(path.relative_to(mount.path)) for path in mount.path.rglob("*") if path.is_file()
+        }
         self.assertEqual(found, names)
         self.assertIn("is not listed", mount.program.errors())
         with self.fails(errno.EINVAL):

@@ -23,7 +23,9 @@ class Volume(MountCase):
             mkdir -p d/e; echo text >d/f; ln d/f g; ln -s d/f s; mkfifo p; chmod 640 g; mv d/e .
             touch -d @1000.5 g e"""
         self.shell(script, a.path)
-        shown = self.shell("stat -c '%n %h %s' . d s; stat -c '%a %h %.1Y' d/f; stat -c %Y e; cat s; test -p p", self.volume().path)
+        shown = self.shell(
+            "stat -c '%n %h %s' . d s; stat -c '%a %h %.1Y' d/f; stat -c %Y e; cat s; test -p p", self.volume().path
+        )
         self.assertEqual(shown, ". 4 0\nd 2 0\ns 1 3\n640 2 1000.5\n1000\ntext\n")
         with self.fails(errno.ENOTEMPTY):
             (a / "d").rmdir()
@@ -198,7 +200,8 @@ class Volume(MountCase):
         script = """
             export GIT_CONFIG_GLOBAL=/dev/null; git init -q --template= -b main one; cd one; seq 30000 >f; git add f
             git -c user.name=a -c user.email=a@example.org commit -qm first; cd ..
-            git clone -q --template= --no-local one two; git -C two fsck --strict; git -C two status -s; tail -1 two/f"""
+            git clone -q --template= --no-local one two; git -C two fsck --strict; git -C two status -s
+            tail -1 two/f"""
         self.assertEqual(self.shell(script, self.volume().path), "30000\n")
 
 
