@@ -27,6 +27,15 @@ void download(const aspen::Node& node, const Release& release, const fs::path& p
     throw aspen::Error(aspen::Code::kCorrupt, "the stored archive is not the one that was signed");
 }
 
+// Not syncfs, which would also wait for everything that other programs have written.
+void sync_tree(const fs::path& folder) {
+  for (const fs::directory_entry& each : fs::recursive_directory_iterator(folder)) {
+    if (each.is_symlink() || !(each.is_regular_file() || each.is_directory())) continue;
+    if (fsync(open_file(each, O_RDONLY).get()) != 0) throw_io("sync", each);
+  }
+  sync_directory(folder);
+}
+
 }  // namespace
 
 StateDirectory::StateDirectory(const fs::path& path, const std::string& target) {
@@ -95,7 +104,7 @@ void StateDirectory::fetch(const aspen::Node& node, const Release& release,
       throw aspen::Error(aspen::Code::kInvalidArgument,
                          "cannot unpack the release" + last_words(done.errors));
     fs::remove(archive);
-    if (syncfs(lock_.get()) != 0) throw_io("sync", unpacked);
+    sync_tree(unpacked);
     fs::rename(unpacked, folder_of(release.digest));
     sync_directory(path_ / "releases");
   } catch (...) {
