@@ -122,12 +122,14 @@ int ui(aspen::PluginCommand& command) {
   layers::Cli cli(command, "serve the web console and its JSON API", kExamples);
   Arguments arguments;
   Settings& settings = arguments.settings;
+  if (const char* user = std::getenv("USER")) settings.author = user;
   cli.root()
       .option("--listen", "HOST:PORT", arguments.listen,
               "default: 127.0.0.1:7780, or a free port if that is taken")
       .flag("--open", arguments.open, "open the page in a browser")
       .flag("--read-only", settings.read_only, "refuse actions, writes, calls and publishing")
       .option("--key", "FILE", settings.key, "the SSH key that signs reviews and comments in the forge")
+      .option("--author", "NAME", settings.author, "the name on them; default: $USER")
       .option("--token-file", "FILE", arguments.token_file, "use this token instead of a new one")
       .option("--allow-host", "NAME", settings.hosts, "also answer under this name; repeatable")
       .option("--allow-origin", "ORIGIN", settings.origins, "let this site's pages use the API; repeatable")

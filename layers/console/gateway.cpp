@@ -310,7 +310,7 @@ HttpResponse Gateway::with_headers(const HttpRequest& request, HttpResponse resp
                            {"Content-Security-Policy", kContentPolicy},
                            {"Cross-Origin-Opener-Policy", "same-origin"},
                            {"Cross-Origin-Resource-Policy", "same-origin"},
-                           {"Referrer-Policy", "no-referrer"},
+                           {"Referrer-Policy", "same-origin"},
                            {"X-Content-Type-Options", "nosniff"}});
   if (const std::string origin = request.header("origin"); is_among(origin, settings_.origins)) {
     response.headers.insert({{"Access-Control-Allow-Origin", origin},

@@ -34,6 +34,7 @@ Route signed_by_operator(const char* name, const char* method, const char* param
               throw Refusal(403, "NO_KEY", "signing needs a key; start `aspen ui --key FILE`");
             Json request = r.parameters;
             request["key"] = r.settings.key;
+            request["author"] = r.settings.author;
             return call_layer(r, "forge", method, request);
           }};
 }

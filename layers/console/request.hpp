@@ -23,7 +23,8 @@ inline constexpr aspen::Duration kTick = 200ms;  // how soon a waiting request s
 struct Settings {
   std::string token;
   bool read_only = false;
-  std::string key;  // the SSH key that signs reviews and comments
+  std::string key;     // the SSH key that signs reviews and comments
+  std::string author;  // the name on them
   aspen::Strings hosts, origins;
   std::map<std::string, aspen::Headers> layers;  // the settings of the plug-ins that routes load
 };

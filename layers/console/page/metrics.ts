@@ -68,6 +68,7 @@ export const metrics = new Store<{ latest?: Reading; history: Point[]; error?: A
 export function sampleMetrics(): () => void {
   return poll(2000, async (signal) => {
     const { latest: before, history } = metrics.value;
+    if (before && Date.now() / 1000 - before.time < 1) return true; // too soon for a steady rate
     try {
       const { nodes } = await read('cluster/metrics', { names: NAMES.join(), timeout_ms: 4500 }, signal);
       const ready = await read('cluster/ready', { timeout_ms: 3000 }, signal).catch(() => null);

@@ -139,7 +139,6 @@ const REMEDIES = new Map([
   ['PERMISSION_DENIED', 'Start the console with a ticket that has this permission.'],
   ['UNAVAILABLE', 'The overview shows which members are reachable.'],
   ['DEADLINE_EXCEEDED', 'The overview shows which members are reachable.'],
-  ['NOT_FOUND', 'It may have expired or been deleted.'],
 ]);
 
 export function Failure({ error, stale, retry }: { error: ApiError; stale?: boolean; retry?: boolean }) {

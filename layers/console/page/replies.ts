@@ -63,7 +63,7 @@ export type Changes = { diff: string; next: string | null };
 export type CommitStatus = Texts<'context' | 'state' | 'description'>;
 export type Topic = Texts<'id' | 'title' | 'state' | 'author'> & Numbers<'time' | 'comments'>;
 export type TopicEvent = Texts<'id' | 'op' | 'author' | 'key'> &
-  Partial<Texts<'body' | 'title' | 'commit' | 'verdict'>> & { time: number };
+  Partial<Texts<'body' | 'title' | 'commit' | 'verdict'>> & { time: number; maintainer: boolean };
 export type Thread = Topic & { body: string; key: string; events: TopicEvent[]; next: string | null };
 export type Patch = Topic & Texts<'target' | 'commit'> & { reviewed: boolean; status: string | null };
 export type Step = Texts<'name' | 'state' | 'error'> &

@@ -19,8 +19,7 @@ class Browser(unittest.TestCase):
                 cluster.start("ci", "runner", "--dir", cluster.folder / "steps").line()
                 endless = {"steps": {"wait": {"run": "cat README.md; sleep 600"}}}
                 (cluster.folder / "clone/.aspen/ci.json").write_text(json.dumps(endless))
-                author = "-c", "user.name=Ada", "-c", "user.email=ada@example.org"
-                subprocess.run(["git", *author, "commit", "-qam", "Wait"], cwd=cluster.folder / "clone", check=True)
+                subprocess.run(["git", "commit", "-qam", "Wait"], cwd=cluster.folder / "clone", check=True)
             scene |= {
                 "url": Console(cluster, *signing).url,
                 "read_only_url": Console(cluster, "--read-only").url,

@@ -98,8 +98,7 @@ def make_repository(cluster, text=""):
     clone, key, author = (cluster.folder / name for name in ("clone", "grace", "ada"))
 
     def git(*words):
-        command = ["git", "-c", "user.name=Ada Lovelace", "-c", "user.email=ada@example.org", *words]
-        subprocess.run(command, cwd=clone, env=cluster.environment(), check=True, capture_output=True)
+        subprocess.run(["git", *words], cwd=clone, env=cluster.environment(), check=True, capture_output=True)
 
     def commit(message, files, branch):
         for name, contents in files.items():
@@ -111,6 +110,8 @@ def make_repository(cluster, text=""):
 
     clone.mkdir()
     git("init", "-b", "main")
+    git("config", "user.name", "Ada Lovelace")
+    git("config", "user.email", "ada@example.org")
     for each in key, author:
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", each.name, "-f", each], check=True)
     cluster.ok("forge", "create", json.dumps({"repo": "shop", "description": f"The tea shop's back end {text}"}))
@@ -127,10 +128,10 @@ def make_repository(cluster, text=""):
     commit("Ship large orders for free", {"src/prices.py": prices + free}, "free-shipping")
     signed = "--repo=shop", "--key", author
     body = f"Customers leave at the last step when they see the **shipping fee**.\n\n{text}"
-    issue = cluster.ok("issue", "open", f"Large orders pay for shipping {text}", "--body", body, *signed)
+    issue = cluster.ok("issue", "open", f"Large orders pay for shipping {text}", "--body", body, *signed, cwd=clone)
     body = f"Orders from 50.00 ship for free. See `total()`.\n\n{text}"
     title = f"Ship large orders for free {text}"
-    patch = cluster.ok("patch", "open", title, "--body", body, "--commit=free-shipping", *signed)
+    patch = cluster.ok("patch", "open", title, "--body", body, "--commit=free-shipping", *signed, cwd=clone)
     return ("--key", key), {"issue": issue.strip(), "patch": patch.strip()}
 
 

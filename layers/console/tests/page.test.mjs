@@ -100,7 +100,7 @@ test('redrives a dead letter', async () => {
   await confirm('Redrive');
   await link('Items').click();
   await sees('exampel');
-  assert.equal(aspen('queue', 'info', 'mail').dead, 1);
+  assert.equal(aspen('queue', 'info', 'mail').queues[0].dead, 1);
 });
 
 test('watches a migration, and drains a host', async () => {
@@ -129,7 +129,7 @@ test('reviews a patch', async () => {
   await button('Approve').click();
   assert.equal(aspen('patch', 'show', scene.patch, '--repo=shop').reviewed, false);
   await confirm('Approve');
-  await page.locator('.post em', { hasText: 'right' }).waitFor();
+  await page.locator('.post', { hasText: 'maintainer' }).locator('em', { hasText: 'right' }).waitFor();
   assert.equal(aspen('patch', 'show', scene.patch, '--repo=shop').reviewed, true);
 });
 
@@ -172,7 +172,7 @@ test('sees a killed leader, and then the loss of the quorum', async () => {
   process.kill(scene.members[leader], 'SIGKILL');
   await state('degraded');
   await page.getByRole('img', { name: new RegExp(`${leader.slice(0, 8)} unreachable`) }).waitFor();
-  await sees('2 of 3');
+  await link('Members up 2 of 3').waitFor();
   await region('Health checks').locator('li', { hasText: 'reachability' }).locator('.remedy').waitFor();
 
   process.kill(Object.entries(scene.members).find(([id]) => id !== leader)[1], 'SIGKILL');

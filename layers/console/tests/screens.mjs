@@ -7,7 +7,7 @@ const { page, faults, visit } = await open(browser, scene.url);
 const repo = 'shop';
 const click = (name) => page.getByRole('button', { name, exact: true }).last().click();
 const wanted = (name) => new RegExp(scene.only).test(name);
-const settled = () => page.waitForTimeout(400).then(() => page.waitForFunction('!document.querySelector(".loading")'));
+const settled = () => page.waitForTimeout(400).then(() => page.locator('.loading').first().waitFor({ state: 'detached' }));
 
 async function shoot(name, path, search, prepare) {
   if (!wanted(name)) return;
@@ -61,7 +61,7 @@ await shoot('issue', '/issue', { repo, id: scene.issue });
 await shoot('patch', '/patch', { repo, id: scene.patch });
 await shoot('pipeline', '/pipeline', { repo, run: 1 });
 await shoot('error-missing', '/job', { id: 'charge/999' });
-await shoot('overview', '/', {}, () => page.waitForFunction('performance.now() > 40000'));
+await shoot('overview', '/', {}, () => page.waitForTimeout(Math.max(40_000 - performance.now(), 0)));
 if (wanted('readme')) await visit('/').then(settled).then(() => page.screenshot({ path: `${scene.output}/readme.png` }));
 
 await page.emulateMedia({ colorScheme: 'dark' });
@@ -85,10 +85,10 @@ for (const [i, state] of ['degraded', 'unhealthy'].entries()) {
     await page.locator('.findings li', { hasText: i === 0 ? /failure\s*reachability/ : /failure\s*quorum/ }).first().waitFor();
   });
 }
+if (faults.length > 0) throw new Error(faults.join("\n"));
 await page.goto(scene.empty_url);
 await shoot('empty-overview', '/');
 await shoot('empty-daemons', '/daemons');
 await page.goto(scene.empty_url + 'x');
 await shoot('sign-in');
 await browser.close();
-if (faults.length > 0) throw new Error(faults.join('\n'));

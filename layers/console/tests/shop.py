@@ -97,7 +97,7 @@ def add_hostile():
     web.kv.put("ticket", web.ticket(allow=["kv-read:public/"]))
     web.event_log(HOSTILE).append(HOSTILE)
     dead_letters(HOSTILE, [HOSTILE], HOSTILE)
-    kept.append(web.lock(HOSTILE))
+    kept.append(web.lock(f"lock/{HOSTILE}"))
     kept.append(web.serve("evil", {"echo": lambda text: text}))
 
 
@@ -115,7 +115,7 @@ def add_rest():
     web.kv.set_quota("users/", bytes_max=300, keys_max=1000)
     web.kv.set_quota("reports/", bytes_max=2**20, covers="all")
     web.blobs.put(b"day,orders,cents\n" + b"monday,412,1893400\n" * 9000, pin="reports/monday")
-    web.jobs.schedule("report", "nightly", cron="0 3 * * *")
+    web.jobs.schedule("report", name="nightly", cron="0 3 * * *")
     web.jobs.submit("report", {"day": "monday"})
     web.jobs.submit("fulfil", {"order": 1041}).signal("approval", "grace")
     web.jobs.submit("fulfil", {"order": 1043})

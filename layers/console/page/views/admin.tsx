@@ -20,7 +20,7 @@ export function Locks({ search: { prefix, after } }: { search: Search }) {
             ['Claim', (claim) => <><Badge state={claim.waiting ? 'waiting' : 'holder'} />{claim.shared && ' shared'}</>],
             ['Program', (claim) => <Line text={claim.program && `${claim.program} (${claim.pid}) on ${claim.host}`} />, 'fill extra'],
             ['Node', (claim) => <Id id={claim.node} />, 'extra'],
-            ['Fencing token', (claim) => claim.token || '', 'number extra'],
+            ['Fencing token', (claim) => (!claim.waiting && claim.token) || '', 'number extra'],
             ['Since', (claim) => <Time ms={claim.since_ms} />, 'number'],
           ]}
         />
@@ -68,7 +68,7 @@ export function Audit({ search: { after } }: { search: Search }) {
             ['Target', (entry) => <Line mono text={entry.target} />, 'half'],
             ['Detail', (entry) => <Line text={entry.detail} />, 'half extra'],
             ['By node', (entry) => <Id id={entry.by} />, 'extra'],
-            ['Ticket', (entry) => <Line mono text={entry.ticket} />, 'extra'],
+            ['Ticket', (entry) => <code title={entry.ticket}>{entry.ticket.slice(0, 15)}</code>, 'extra'],
           ]}
         />
       </Card>

@@ -28,7 +28,7 @@ export function RepoView({ repo, tab, title, children, ...head }: RepoProps) {
 
 export function Statuses({ statuses }: { statuses: CommitStatus[] }) {
   if (statuses.length === 0) return <Dash />;
-  return <div class="row">{statuses.map((one) => <span title={one.description}><Badge state={one.state} /> <Name text={one.context} /></span>)}</div>;
+  return <div class="checks">{statuses.map((one) => <div><Badge state={one.state} /><Line text={one.context} /></div>)}</div>;
 }
 
 export function Repos({ search: { after } }: { search: Search }) {

@@ -64,11 +64,11 @@ function Failures({ id }: { id: string }) {
   );
 }
 
-// An event has only its own time, so its bar begins at the event before it.
+// Only a workflow has one. An event has only its own time, so its bar begins at the event before it.
 function Timeline({ job }: { job: Info }) {
   const query = useQuery('jobs/history', { id: job.id });
   const events = query.data?.items ?? [];
-  if (query.data && events.length === 0) return null;
+  if (!query.error && events.every(({ kind }) => kind === 'attempt' || kind === 'failure')) return null;
   const start = query.data?.omitted ? events[0].time_ms : job.submitted_ms;
   const end = Math.max(job.finished_ms || Date.now(), events.at(-1)?.time_ms ?? 0, start + 1);
   const rows = events.map((event, i) => {

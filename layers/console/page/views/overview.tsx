@@ -11,6 +11,7 @@ import { PEERS_DRAWN_MAX, roleOf, Topology } from './topology';
 
 const PEERS_LISTED_MAX = 100;
 const PATHS_MAX = 32;
+const PROBLEMS_SHOWN = 2;
 
 function Tile({ label, value, to, alarm }: { label: string; value?: string | number; to: string; alarm?: boolean }) {
   return (
@@ -90,7 +91,7 @@ function Nodes({ members, peers, paths }: { members: Member[]; peers: Peer[]; pa
       <Card title="Peers" tools={peers.length > PEERS_LISTED_MAX && `The first ${PEERS_LISTED_MAX} of ${count(peers.length)}`}>
         <Table
           rows={peers.slice(0, PEERS_LISTED_MAX)}
-          empty={<Empty title="No peers" hint="Programs that connect with a ticket appear here." />}
+          empty={<Empty title="No peers" hint="Programs that use services, channels or daemons appear here." />}
           columns={[
             ['Node', (peer) => <Id id={peer.id} />],
             ['State', (peer) => <Badge state={peer.state} />],
@@ -119,12 +120,18 @@ export function Overview() {
   const paths = useRef(new Map<string, Path>()); // kept while the list of nodes changes
   if (pings.data) paths.current = new Map(pings.data.items.map((path) => [path.node, path]));
   const state = health.error ? undefined : health.data?.state;
+  const problems = health.data?.problems.map((problem) => <div class="message">{visible(problem)}</div>) ?? [];
   return (
     <View title="Overview" state={state && <Badge state={state} />}>
       {health.error && <Failure error={health.error} retry />}
       {state && state !== 'healthy' && (
         <div class={`notice ${state === 'degraded' ? 'warn' : 'bad'}`} role="alert">
-          <div>{health.data!.problems.map((problem) => <div class="message">{visible(problem)}</div>)}</div>
+          <div>
+            {problems.slice(0, PROBLEMS_SHOWN)}
+            {problems.length > PROBLEMS_SHOWN && (
+              <details><summary>{problems.length - PROBLEMS_SHOWN} more</summary>{problems.slice(PROBLEMS_SHOWN)}</details>
+            )}
+          </div>
         </div>
       )}
       <Tiles members={status.error ? undefined : status.data?.members} />

@@ -77,6 +77,7 @@ function Post({ event }: { event: TopicEvent }) {
       <header>
         <div class="row">
           <b><Name text={event.author} /></b>
+          {event.maintainer && <Badge state="maintainer" />}
           <span>{VERBS.get(event.op) ?? visible(event.op)}</span>
           {event.commit && <Id id={event.commit} />}
           {event.verdict && event.verdict !== 'comment' && <Badge state={event.verdict === 'approve' ? 'approved' : 'changes requested'} tone={event.verdict === 'approve' ? 'good' : 'bad'} />}

@@ -52,7 +52,7 @@ export function Topology({ members, peers, paths }: { members: Member[]; peers: 
       <svg class="topology" viewBox={`0 0 ${WIDTH} ${height}`} role="img" aria-label={`Members: ${summary}`}>
         <text x={LEFT} y="14" class="heading">Members</text>
         <text x={RIGHT} y="14" class="heading">{peers.length > drawn.length ? `Peers, ${drawn.length} of ${peers.length}` : 'Peers'}</text>
-        {drawn.length === 0 && <text x={RIGHT} y={centre + 4} class="detail">No program is connected</text>}
+        {drawn.length === 0 && <text x={RIGHT} y={centre + 4} class="detail">None yet</text>}
         {members.map((member, i) => {
           const [y, role] = [place(i, members.length), roleOf(member)];
           const top = place(leader, members.length);
