@@ -79,14 +79,14 @@ class Receiver {
     const string& ref = update.ref;
     if (!is_ref_name(ref) || ref == "refs/heads/HEAD") return "the name is not valid, or too long";
     if (!is_id(update.old_id) || !is_id(update.new_id)) return "an object id is not valid";
+    if (is_deletion(update) && ref == "refs/heads/" + base_.meta.default_branch)
+      return "the default branch cannot be deleted";
     if (update.old_id == update.new_id) return "";
     if (!covers(writable_, repository_.key("write/" + ref + "/"))) return "the ticket may not write this ref";
     const bool ordinary = is_thread_ref(ref) || covers({"refs/heads/", "refs/tags/", "refs/notes/"}, ref);
     if (!maintains_ && (!ordinary || base_.meta.protects(ref) || (is_thread_ref(ref) && is_deletion(update))))
       return "the ref is protected; this needs a ticket with the role maintain";
     if (is_deletion(update) && base_.meta.protects(ref)) return "a protected branch cannot be deleted";
-    if (is_deletion(update) && ref == "refs/heads/" + base_.meta.default_branch)
-      return "the default branch cannot be deleted";
     return "";
   }
 
@@ -99,14 +99,15 @@ class Receiver {
       if (refusal.empty() && !seen.insert(update.ref).second) refusal = "the push names the ref twice";
       if (refusal.empty()) refusal = rights_refusal(update);
       if (refusal.empty() && id_of(refs, update.ref) != update.old_id) refusal = kMoved;
-      if (!changes(update)) continue;
+      if (!refusal.empty()) continue;
       if (is_deletion(update) && !push_.atomic) refs.erase(update.ref);
       if (update.old_id != kNoObject) continue;
+      // As in git, a clash also refuses the deletion of a ref that does not exist.
       if (const string other = clashing_ref(refs, update.ref); !other.empty()) {
         refusal = "it cannot exist beside " + other;
-      } else if (refs.size() >= kRefsMax) {
+      } else if (!is_deletion(update) && refs.size() >= kRefsMax) {
         refusal = "a repository has at most 100000 refs; delete some";
-      } else {
+      } else if (!is_deletion(update) || push_.atomic) {
         refs[update.ref] = update.new_id;
       }
     }

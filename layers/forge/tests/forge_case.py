@@ -69,7 +69,9 @@ class ForgeCase(unittest.TestCase):
         cls.home = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aspen-forge-")))
         for name in [name for name in os.environ if name.startswith(("GIT_", "SSH_"))]:
             del os.environ[name]
-        (cls.home / "config").write_text("[init]\ndefaultBranch = main\n[maintenance]\nauto = false\n[core]\nfsync = none\n")
+        (cls.home / "config").write_text(
+            "[init]\ndefaultBranch = main\n[maintenance]\nauto = false\n[core]\nfsync = none\n"
+        )
         os.environ.update(WHO, GIT_CONFIG_GLOBAL=str(cls.home / "config"), GIT_CONFIG_NOSYSTEM="1", LC_ALL="C")
         os.environ.update(XDG_CACHE_HOME=str(cls.home / "cache"), GIT_TEMPLATE_DIR="")
         cls.cluster = cls.enterClassContext(Cluster(cls.members))
@@ -106,7 +108,9 @@ class ForgeCase(unittest.TestCase):
         return folder
 
     def call(self, method: str, **request: object) -> dict[str, object]:
-        reply: dict[str, object] = json.loads(self.cluster.ok("forge", method, json.dumps({"repo": self.name, **request})))
+        reply: dict[str, object] = json.loads(
+            self.cluster.ok("forge", method, json.dumps({"repo": self.name, **request}))
+        )
         return reply
 
     def events(self) -> list[dict[str, object]]:
@@ -134,5 +138,7 @@ class ForgeCase(unittest.TestCase):
         ada = self.start()
         ada.git("config", "user.signingKey", self.key("ada"))
         ada.aspen("repo", "maintainer", "add", f"{self.key('ada')}.pub", "--repo", self.name)
-        bob = self.clone("-c", f"user.signingKey={self.key('bob')}", "-c", "user.name=Bob", ticket=self.ticket("contribute"))
+        bob = self.clone(
+            "-c", f"user.signingKey={self.key('bob')}", "-c", "user.name=Bob", ticket=self.ticket("contribute")
+        )
         return ada, bob

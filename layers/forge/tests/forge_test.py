@@ -26,7 +26,10 @@ class Forge(SequenceCase):
     def begin_push(self, user, old, new, ref):
         """Plays git's part up to the pack, so that a test can choose the pack and its time."""
         helper = subprocess.Popen(
-            ["git-remote-aspen", "origin", self.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=user.environment()
+            ["git-remote-aspen", "origin", self.url],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            env=user.environment(),
         )
         self.addCleanup(lambda: (helper.kill(), helper.wait(), helper.stdout.close(), helper.stdin.close()))
         helper.stdin.write(b"connect git-receive-pack\n" + packet(f"{old} {new} {ref}\0report-status") + b"0000")
@@ -65,7 +68,7 @@ class Forge(SequenceCase):
         commits = [user.commit() for user in users]
         for ref in "refs/heads/main", "refs/heads/new":
             done = self.race(users, "push", "origin", f"HEAD:{ref}")
-            winners = [commit for commit, one in zip(commits, done) if one.returncode == 0]
+            winners = [commit for commit, one in zip(commits, done, strict=True) if one.returncode == 0]
             self.assertEqual(winners, [users[0].refs(self.url)[ref]])
             self.assertEqual(sum(b"fetch first" in one.stderr for one in done), 3)
         self.checked_mirror()
@@ -105,7 +108,9 @@ class Forge(SequenceCase):
                 (self.pack(work, f"{new}\n^{middle}\n"), "the pack was refused"),
                 (self.pack(work, ""), "is missing"),
             ]:
-                self.assertRegex(self.push_pack(user, old, new, "refs/heads/main", pack), f"ng refs/heads/main .*{cause}")
+                self.assertRegex(
+                    self.push_pack(user, old, new, "refs/heads/main", pack), f"ng refs/heads/main .*{cause}"
+                )
             self.assertIn("fetch first", self.push_pack(user, middle, new, "refs/heads/main", good))
             self.assertIn("not valid", self.push_pack(user, ZERO, new, "refs/heads/../meta", good))
             self.assertIn("too long", user.refused("push", "origin", "main:refs/heads/" + "x" * 300))
@@ -132,7 +137,9 @@ class Forge(SequenceCase):
     def test_tickets_give_read_write_and_protected_branches(self):
         work = self.start()
         self.cluster.ok("repo", "protect", self.name, "main")
-        reader, writer, keeper = (Folder(self.cluster, work.path, self.ticket(role)) for role in ("read", "write", "maintain"))
+        reader, writer, keeper = (
+            Folder(self.cluster, work.path, self.ticket(role)) for role in ("read", "write", "maintain")
+        )
         limited = Folder(self.cluster, work.path, self.ticket("write", "--branch", "dev"))
         old, new = work.git("rev-parse", "HEAD"), work.commit()
         self.assertIn("may not push", reader.refused("push", "origin", "HEAD:dev"))
@@ -158,7 +165,9 @@ class Forge(SequenceCase):
             ("repo", "delete", self.name),
         ]:
             self.fails("PERMISSION_DENIED", *direct, "-o", "json", ticket=writer.ticket)
-        self.assertEqual([one["name"] for one in self.cluster.json("repo", "list", ticket=reader.ticket)["repos"]], [self.name])
+        self.assertEqual(
+            [one["name"] for one in self.cluster.json("repo", "list", ticket=reader.ticket)["repos"]], [self.name]
+        )
         own = self.url
         self.create()
         self.assertIn("kv-read", keeper.refused("push", self.url, "main"))
@@ -232,14 +241,20 @@ class Forge(SequenceCase):
         joined = ada.git("commit-tree", f"{other}^{{tree}}", "-p", other, "-p", rejection, "-m", '{"op":"join"}')
         self.assertIn("does not belong", ada.refused("push", "origin", f"{joined}:refs/patches/{other}"))
         self.assertIn("no operation", ada.refused("push", "--force", "origin", f"main:{ref}"))
-        self.fails("only a maintainer's key", "repo", "maintainer", "add", self.key("bob"), "--repo", self.name, cwd=bob.path)
+        self.fails(
+            "only a maintainer's key", "repo", "maintainer", "add", self.key("bob"), "--repo", self.name, cwd=bob.path
+        )
         self.assertEqual(ada.refs(self.url), before)
         ada.git("update-ref", ref, forged)
         self.assertIn("reviewed: false", ada.aspen("patch", "show", patch, "--offline"))
 
     def pages(self, method, member, **request):
         reply = self.call(method, **request)
-        return reply[member] + self.pages(method, member, **{**request, "after": reply["next"]}) if reply["next"] else reply[member]
+        return (
+            reply[member] + self.pages(method, member, **{**request, "after": reply["next"]})
+            if reply["next"]
+            else reply[member]
+        )
 
     def test_methods_browse_in_pages_and_check_out(self):
         work = self.start()
@@ -247,8 +262,12 @@ class Forge(SequenceCase):
         (work.path / "binary").write_bytes(b"\0\xff")
         head = work.commit("dir/-é", "é line\n" * 50_000, message="$(subject) \x1b[2J")
         work.git("push", "origin", "main", "main:other", "main~:refs/tags/main")
-        self.assertEqual([one["id"] for one in self.pages("log", "commits", limit=1)], work.git("rev-list", "HEAD").split())
-        self.assertEqual([one["name"] for one in self.pages("tree", "entries", limit=3)], ["README", "binary", "dir", "link"])
+        self.assertEqual(
+            [one["id"] for one in self.pages("log", "commits", limit=1)], work.git("rev-list", "HEAD").split()
+        )
+        self.assertEqual(
+            [one["name"] for one in self.pages("tree", "entries", limit=3)], ["README", "binary", "dir", "link"]
+        )
         self.assertEqual(len(self.pages("refs", "refs", limit=2)), 3)
         self.assertIn(self.name, [one["name"] for one in self.pages("repos", "repos", limit=7)])
         expected = work.git("-c", "core.quotePath=false", "diff-tree", "-r", "-p", "HEAD~", "HEAD")

@@ -27,7 +27,9 @@ def random_commands(rng: random.Random, mark: str) -> list[list[str]]:
     one, other, tag = rng.choice(BRANCHES), rng.choice(BRANCHES), rng.choice(["v1", "v2"])
     to, also = f"HEAD:refs/heads/{one}", f"HEAD~1:refs/heads/{other}"
     commit = ["commit", "-qam", mark]
-    local = rng.choice([[commit], [commit], [[*commit, "--amend"]], [["reset", "-q", "--hard", f"origin/{other}"], commit], []])
+    local = rng.choice(
+        [[commit], [commit], [[*commit, "--amend"]], [["reset", "-q", "--hard", f"origin/{other}"], commit], []]
+    )
     remote = rng.choice(
         [
             *[[["push", "origin", to]]] * 4,
