@@ -12,31 +12,17 @@ from layer_case import Background, Cluster, until
 
 JUDGES = Path(__file__).resolve().parents[3] / "build/judges"
 _home = tempfile.TemporaryDirectory(prefix="aspen-ci-home-")
-os.environ.update(
-    XDG_CACHE_HOME=_home.name, GIT_CONFIG_GLOBAL="/dev/null", GIT_CONFIG_NOSYSTEM="1"
-)
+os.environ.update(XDG_CACHE_HOME=_home.name, GIT_CONFIG_GLOBAL="/dev/null", GIT_CONFIG_NOSYSTEM="1")
 
 
 def require_sandbox() -> None:
-    if subprocess.run(
-        ["bwrap", "--unshare-all", "--ro-bind", "/", "/", "true"], capture_output=True
-    ).returncode:
+    if subprocess.run(["bwrap", "--unshare-all", "--ro-bind", "/", "/", "true"], capture_output=True).returncode:
         raise unittest.SkipTest("this user may not create user namespaces")
 
 
-def start_runner(
-    cluster: Cluster, *options: object, ticket: str | None = None
-) -> Background:
+def start_runner(cluster: Cluster, *options: object, ticket: str | None = None) -> Background:
     cluster.folder.chmod(0o711)  # Nix runs as nobody if the test is root
-    runner = cluster.start(
-        "ci",
-        "runner",
-        "--dir",
-        cluster.folder / "steps",
-        "--grace=0s",
-        *options,
-        ticket=ticket,
-    )
+    runner = cluster.start("ci", "runner", "--dir", cluster.folder / "steps", "--grace=0s", *options, ticket=ticket)
     runner.line()
     return runner
 
@@ -50,11 +36,7 @@ def used_folders(cluster: Cluster) -> list[Path]:
 
 
 def descendants(pid: int) -> list[int]:
-    children = [
-        int(one)
-        for file in Path(f"/proc/{pid}/task").glob("*/children")
-        for one in _read(file).split()
-    ]
+    children = [int(one) for file in Path(f"/proc/{pid}/task").glob("*/children") for one in _read(file).split()]
     return children + [one for child in children for one in descendants(child)]
 
 
@@ -80,30 +62,12 @@ class Repo:
         (self.path / ".aspen").mkdir()
 
     def git(self, *words: str) -> str:
-        command = [
-            "git",
-            "-c",
-            "user.name=Ada",
-            "-c",
-            "user.email=ada@example.org",
-            *words,
-        ]
-        done = subprocess.run(
-            command,
-            cwd=self.path,
-            env=self.cluster.environment(),
-            capture_output=True,
-            text=True,
-        )
+        command = ["git", "-c", "user.name=Ada", "-c", "user.email=ada@example.org", *words]
+        done = subprocess.run(command, cwd=self.path, env=self.cluster.environment(), capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
-    def push(
-        self,
-        pipeline: object = None,
-        ref: str = "refs/heads/main",
-        message: str = "change",
-    ) -> str:
+    def push(self, pipeline: object = None, ref: str = "refs/heads/main", message: str = "change") -> str:
         """Commits all files and pushes them. Returns the commit."""
         if pipeline is not None:
             (self.path / ".aspen/ci.json").write_text(json.dumps(pipeline, indent=1))
@@ -119,9 +83,7 @@ class Repo:
         return self.cluster.json("ci", "list", self.name)["runs"]
 
     def wait(self, run: int, state: str = "passed") -> Any:
-        done = self.cluster.run(
-            "ci", "wait", self.name, run, "-o", "json", "--timeout=110s"
-        )
+        done = self.cluster.run("ci", "wait", self.name, run, "-o", "json", "--timeout=110s")
         assert done.stdout, done.stderr.decode()
         result = json.loads(done.stdout)
         assert result["state"] == state, f"{result}\n{self.ci('logs', run)}"
@@ -133,9 +95,7 @@ class Repo:
 
     def await_log(self, run: int, step: str, text: str) -> None:
         until(lambda: self.cluster.run("ci", "show", self.name, run).returncode == 0)
-        follower = self.cluster.start(
-            "ci", "logs", self.name, run, "--step", step, "--follow"
-        )
+        follower = self.cluster.start("ci", "logs", self.name, run, "--step", step, "--follow")
         while text not in follower.line():
             pass
         follower.kill()
@@ -143,12 +103,7 @@ class Repo:
 
 def steps(**named: object) -> dict[str, object]:
     """A pipeline. A text is a step with only that script."""
-    return {
-        "steps": {
-            name: {"run": step} if isinstance(step, str) else step
-            for name, step in named.items()
-        }
-    }
+    return {"steps": {name: {"run": step} if isinstance(step, str) else step for name, step in named.items()}}
 
 
 def states(run: Any) -> dict[str, str]:

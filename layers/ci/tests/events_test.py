@@ -2,15 +2,7 @@
 
 import unittest
 
-from ci_case import (
-    Repo,
-    alive,
-    descendants,
-    require_sandbox,
-    start_runner,
-    steps,
-    used_folders,
-)
+from ci_case import Repo, alive, descendants, require_sandbox, start_runner, steps, used_folders
 from layer_case import Cluster, until
 
 SECOND_TIME = "touch used; echo started; test $CI_ATTEMPT != 1 || { setsid sleep 1000 & sleep 1000; }; echo made >file"
@@ -23,9 +15,7 @@ class Events(unittest.TestCase):
     def test_runners_end_a_member_is_replaced_and_a_backup_restored(self):
         cluster = self.enterContext(Cluster(1))
         repo = Repo(cluster, "shop")
-        commits = [
-            repo.push(steps(a="true"), message=str(n)) for n in range(3)
-        ]  # before there is a runner
+        commits = [repo.push(steps(a="true"), message=str(n)) for n in range(3)]  # before there is a runner
         runners = [start_runner(cluster, "--lease=2s") for _ in range(2)]
         self.assertCountEqual([repo.wait(run)["commit"] for run in (1, 2, 3)], commits)
 
@@ -48,9 +38,7 @@ class Events(unittest.TestCase):
         repo.await_log(5, "a", "started")
         self.assertEqual(runner.end(), 0)
         step = repo.runs()[0]["steps"][0]
-        self.assertEqual(
-            (step["state"], step["failures"], step["losses"]), ("queued", 0, 0)
-        )
+        self.assertEqual((step["state"], step["failures"], step["losses"]), ("queued", 0, 0))
 
         start_runner(cluster)
         cluster.replace_member()
@@ -60,9 +48,7 @@ class Events(unittest.TestCase):
         repo.cluster = restored
         start_runner(restored)
         repo.wait(4)
-        self.assertEqual(
-            repo.ci("logs", 4), "== a\nstarted\n== a, attempt 2\nstarted\n"
-        )
+        self.assertEqual(repo.ci("logs", 4), "== a\nstarted\n== a, attempt 2\nstarted\n")
         self.assertEqual(len(repo.runs()), 4)
 
     def test_tickets_and_a_repository_that_is_made_again(self):
@@ -70,37 +56,21 @@ class Events(unittest.TestCase):
         ours, theirs = Repo(cluster, "shop"), Repo(cluster, "shop2")
         planner = start_runner(cluster)
         for repo in ours, theirs:
-            repo.push(
-                steps(a={"run": "echo $CI_REPO | tee file", "artifacts": ["file"]})
-            )
+            repo.push(steps(a={"run": "echo $CI_REPO | tee file", "artifacts": ["file"]}))
         digest = theirs.wait(1)["steps"][0]["artifacts"][0]["digest"]
         ours.wait(1)
-        reading = (
-            "kv-read:ci/.plugin",
-            "kv-read:ci/shop/",
-            "kv-read:ci/.work/shop/",
-            "blob-read:ci/shop/",
-        )
+        reading = ("kv-read:ci/.plugin", "kv-read:ci/shop/", "kv-read:ci/.work/shop/", "blob-read:ci/shop/")
         reader = cluster.restricted(*reading)
         self.assertEqual(ours.ci("logs", ticket=reader), "== a\nshop\n")
         self.assertEqual(ours.ci("artifact", 1, "a", "file", ticket=reader), "shop\n")
-        for words in (
-            ("logs", "shop2"),
-            ("remove", "shop", 1),
-            ("runner", "--dir", cluster.folder / "steps"),
-        ):
-            self.assertIn(
-                b"PERMISSION_DENIED", cluster.run("ci", *words, ticket=reader).stderr
-            )
+        for words in (("logs", "shop2"), ("remove", "shop", 1), ("runner", "--dir", cluster.folder / "steps")):
+            self.assertIn(b"PERMISSION_DENIED", cluster.run("ci", *words, ticket=reader).stderr)
 
         # A run that names another repository's blob does not get it through a stronger ticket.
         key = f"ci/shop/runs/{1:020}"
         own = ours.runs()[0]["steps"][0]["artifacts"][0]["digest"]
         cluster.ok("kv", "put", key, cluster.ok("kv", "get", key).replace(own, digest))
-        self.assertIn(
-            b"lost its pin",
-            cluster.run("ci", "artifact", "shop", 1, "a", "file").stderr,
-        )
+        self.assertIn(b"lost its pin", cluster.run("ci", "artifact", "shop", 1, "a", "file").stderr)
 
         cluster.ok("quota", "set", "ci/shop2/", "--keys", 1)
         theirs.push()
@@ -115,18 +85,9 @@ class Events(unittest.TestCase):
         theirs.wait(2)
         planner.end()
 
-        writing = (
-            "kv-write:ci/shop/",
-            "kv-write:ci/.work/shop/",
-            "blob-write:ci/shop/",
-            "kv-write:forge/shop/status/",
-        )
+        writing = ("kv-write:ci/shop/", "kv-write:ci/.work/shop/", "blob-write:ci/shop/", "kv-write:forge/shop/status/")
         ticket = cluster.restricted(
-            *reading,
-            *writing,
-            "kv-read:forge/.plugin",
-            "kv-read:forge/shop/",
-            "blob-read:forge/shop/",
+            *reading, *writing, "kv-read:forge/.plugin", "kv-read:forge/shop/", "blob-read:forge/shop/"
         )
         runner = start_runner(cluster, "shop", ticket=ticket)
         ours.wait(2)

@@ -10,17 +10,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from ci_case import (
-    JUDGES,
-    Repo,
-    alive,
-    descendants,
-    require_sandbox,
-    start_runner,
-    states,
-    steps,
-    used_folders,
-)
+from ci_case import JUDGES, Repo, alive, descendants, require_sandbox, start_runner, states, steps, used_folders
 from layer_case import Cluster, until
 
 # `slow` waits for long enough to kill its runner. The twins have equal archives.
@@ -50,9 +40,7 @@ def http(url, data=None):
     """The status and the body. With `data` it is a PUT."""
     request = urllib.request.Request(url, data, method="GET" if data is None else "PUT")
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
-            request, timeout=60
-        ) as reply:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as reply:
             return reply.status, reply.read()
     except urllib.error.HTTPError as error:
         return error.code, error.read()
@@ -74,20 +62,9 @@ class Executors(unittest.TestCase):
             "experimental-features = nix-command flakes\nsubstituters =\nbuild-users-group =\nuse-registries = false\n"
             f"flake-registry = {home}/registry.json\nstore = {store or self.store()}\n"
         )
-        environment = {
-            "PATH": os.environ["PATH"],
-            "HOME": str(home),
-            "NIX_CONF_DIR": str(home),
-        }
+        environment = {"PATH": os.environ["PATH"], "HOME": str(home), "NIX_CONF_DIR": str(home)}
         command = ["nix", "--option", "substitute", "true", *map(str, words)]
-        return subprocess.run(
-            command,
-            input=stdin,
-            env=environment,
-            capture_output=True,
-            text=True,
-            timeout=120,
-        )
+        return subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, timeout=120)
 
     def store(self):
         return Path(tempfile.mkdtemp(dir=self.cluster.folder))
@@ -126,12 +103,7 @@ class Executors(unittest.TestCase):
         guest = 'cat result host >guest; uname -r; ls /sys/class/net; printf %s "$WORD" >>guest; sleep 1000 &'
         pipeline = steps(
             shell={"run": script + "echo shell >host", "artifacts": ["host"]},
-            nix={
-                "executor": "nix",
-                "flake": ".#slow",
-                "needs": ["shell"],
-                "artifacts": ["result"],
-            },
+            nix={"executor": "nix", "flake": ".#slow", "needs": ["shell"], "artifacts": ["result"]},
             vm={
                 "executor": "vm",
                 "run": script + guest,
@@ -151,46 +123,24 @@ class Executors(unittest.TestCase):
             until(lambda: not any(map(alive, processes)))  # noqa: B023
         start_runner(cluster, *options)
         run = repo.wait(1)
-        self.assertEqual(
-            [(step["attempt"], step["losses"]) for step in run["steps"]], [(2, 1)] * 3
-        )
+        self.assertEqual([(step["attempt"], step["losses"]) for step in run["steps"]], [(2, 1)] * 3)
         self.assertEqual(repo.ci("artifact", 1, "vm", "guest"), "made\nshell\nit's $x")
-        self.assertRegex(
-            repo.log(1, "vm"), r"under emulation\nstarted\n\S+-cloud-amd64\nlo\n$"
-        )
+        self.assertRegex(repo.log(1, "vm"), r"under emulation\nstarted\n\S+-cloud-amd64\nlo\n$")
         until(lambda: not used_folders(cluster))
         self.assertNotIn(str(cluster.folder), Path("/proc/mounts").read_text())
 
     def test_a_guest_fails_with_its_status_or_its_console(self):
         runner = start_runner(self.cluster, *KERNEL)
-        self.repo.push(
-            steps(
-                a={
-                    "executor": "vm",
-                    "run": "echo oops >/dev/stderr; ! touch /usr/x; exit 9",
-                }
-            )
-        )
-        self.assertEqual(
-            self.repo.wait(1, "failed")["steps"][0]["error"],
-            "exit status 9",
-            self.repo.log(1, "a"),
-        )
+        self.repo.push(steps(a={"executor": "vm", "run": "echo oops >/dev/stderr; ! touch /usr/x; exit 9"}))
+        self.assertEqual(self.repo.wait(1, "failed")["steps"][0]["error"], "exit status 9", self.repo.log(1, "a"))
         self.assertRegex(self.repo.log(1, "a"), "oops\n.*Read-only")
         runner.end()
 
         # Without its modules the guest cannot mount the share.
         broken = self.store()
         shutil.copytree(JUDGES / "kernel/boot", broken / "boot")
-        (
-            broken
-            / "lib/modules"
-            / next((JUDGES / "kernel/lib/modules").iterdir()).name
-        ).mkdir(parents=True)
-        for options, words in (
-            (["--boot-timeout=200ms"], "did not start"),
-            ([], "without a result"),
-        ):
+        (broken / "lib/modules" / next((JUDGES / "kernel/lib/modules").iterdir()).name).mkdir(parents=True)
+        for options, words in ((["--boot-timeout=200ms"], "did not start"), ([], "without a result")):
             runner = start_runner(self.cluster, "--kernel", broken, *options)
             self.repo.ci("retry", 1)
             self.assertIn(words, self.repo.wait(1, "failed")["steps"][0]["error"])
@@ -223,24 +173,13 @@ class Executors(unittest.TestCase):
         self.assertIn("not signed by any of the keys", done.stderr)
         self.assertFalse(Path(f"{store}{path}").exists())
 
-    def test_the_first_upload_wins_and_eviction_leaves_no_path_without_its_archive(
-        self,
-    ):
+    def test_the_first_upload_wins_and_eviction_leaves_no_path_without_its_archive(self):
         repo, cluster = self.repo, self.cluster
         self.add_flake()
         start_runner(cluster, "--nix-key", self.key)
-        repo.push(
-            steps(
-                **{
-                    name: {"executor": "nix", "flake": f".#{name}"}
-                    for name in ("one", "two", "missing")
-                }
-            )
-        )
+        repo.push(steps(**{name: {"executor": "nix", "flake": f".#{name}"} for name in ("one", "two", "missing")}))
         run = repo.wait(1, "failed")
-        self.assertEqual(
-            states(run), {"missing": "failed", "one": "passed", "two": "passed"}
-        )
+        self.assertEqual(states(run), {"missing": "failed", "one": "passed", "two": "passed"})
         one, two = (step["outputs"][0] for step in run["steps"][1:])
         upload = cluster.start("ci", "cache", "shop", "--write").line()
         url, name = upload.rpartition("/")[0], f"{one[11:43]}.narinfo"
@@ -262,22 +201,16 @@ class Executors(unittest.TestCase):
 
         # An archive that has lost its pin hides its path, and copying repairs that.
         for _ in range(2):
-            copied = self.nix(
-                "copy", "--to", f"{upload}?compression=none", one, store=store
-            )
+            copied = self.nix("copy", "--to", f"{upload}?compression=none", one, store=store)
             self.assertEqual(copied.returncode, 0, copied.stderr)
             self.assertEqual(self.substitute(url, one, self.public)[0].returncode, 0)
-            digest = json.loads(cluster.ok("kv", "get", f"ci/shop/nix/{one[11:43]}"))[
-                "digest"
-            ]
+            digest = json.loads(cluster.ok("kv", "get", f"ci/shop/nix/{one[11:43]}"))["digest"]
             cluster.ok("blob", "unpin", digest, f"ci/shop/nix/{one[11:43]}")
             self.assertEqual(http(f"{url}/{name}")[0], 404)
 
     def test_endless_nickel_and_an_endless_log_are_cut_off(self):
         start_runner(self.cluster, "--nickel", JUDGES / "nickel")
-        (self.repo.path / ".aspen/ci.ncl").write_text(
-            "let rec f = fun x => 1 + f (x + 1) in f 0"
-        )
+        (self.repo.path / ".aspen/ci.ncl").write_text("let rec f = fun x => 1 + f (x + 1) in f 0")
         self.repo.push()
         self.assertIn("endless recursion", self.repo.wait(1, "failed")["error"])
         self.repo.push(steps(a="yes | head -c 40000000; echo last"))

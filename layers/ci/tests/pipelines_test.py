@@ -5,15 +5,7 @@ import os
 import subprocess
 import unittest
 
-from ci_case import (
-    JUDGES,
-    Repo,
-    require_sandbox,
-    start_runner,
-    states,
-    steps,
-    used_folders,
-)
+from ci_case import JUDGES, Repo, require_sandbox, start_runner, states, steps, used_folders
 from layer_case import Cluster, until
 
 NICKEL = JUDGES / "nickel"
@@ -30,26 +22,14 @@ class Pipelines(unittest.TestCase):
         key = cluster.folder / "keeper.key"
         cluster.ok("secret", "init", "v", "--key-file", key)
         cluster.start("secret", "serve", "v", "--key-file", key).line()
-        options = (
-            "--read",
-            f"{cls.shared}:/shared",
-            "--vault=v",
-            "--nickel",
-            NICKEL,
-            "--kernel",
-            cls.shared,
-        )
+        options = ("--read", f"{cls.shared}:/shared", "--vault=v", "--nickel", NICKEL, "--kernel", cls.shared)
         start_runner(cluster, *options, "--slots=4")
 
     def repo(self):
         return Repo(self.cluster, self._testMethodName[5:25])
 
     def status(self, repo, commit):
-        return json.loads(
-            self.cluster.ok(
-                "forge", "statuses", json.dumps({"repo": repo.name, "rev": commit})
-            )
-        )
+        return json.loads(self.cluster.ok("forge", "statuses", json.dumps({"repo": repo.name, "rev": commit})))
 
     def test_stages_pass_artifacts_on_and_the_commit_shows_the_result(self):
         repo = self.repo()
@@ -57,48 +37,29 @@ class Pipelines(unittest.TestCase):
         build = "mkdir out; cat source /shared/package >out/a; echo 'echo ran' >tool; chmod +x tool; seq 30000"
         pipeline = steps(
             build={"stage": "one", "run": build, "artifacts": ["out", "tool"]},
-            check={
-                "stage": "two",
-                "run": 'cat out/a; ./tool; echo "$A $CI_REF $CI_COMMIT"',
-                "env": {"A": "b c"},
-            },
+            check={"stage": "two", "run": 'cat out/a; ./tool; echo "$A $CI_REF $CI_COMMIT"', "env": {"A": "b c"}},
             release={"stage": "two", "run": "false", "refs": ["refs/tags/*"]},
         )
         commit = repo.push({"stages": ["one", "two"], **pipeline})
-        self.assertEqual(
-            repo.ci("wait", "--commit", commit[:8]), f"run 1 of {repo.name} passed\n"
-        )
+        self.assertEqual(repo.ci("wait", "--commit", commit[:8]), f"run 1 of {repo.name} passed\n")
         self.assertEqual(states(repo.wait(1)), {"build": "passed", "check": "passed"})
-        self.assertEqual(
-            repo.log(1, "check"),
-            f"text\ndownloaded\nran\nb c refs/heads/main {commit}\n",
-        )
-        self.assertEqual(
-            repo.log(1, "build").split(), [str(n) for n in range(1, 30001)]
-        )
+        self.assertEqual(repo.log(1, "check"), f"text\ndownloaded\nran\nb c refs/heads/main {commit}\n")
+        self.assertEqual(repo.log(1, "build").split(), [str(n) for n in range(1, 30001)])
         self.assertEqual(repo.ci("artifact", 1, "build", "out/a"), "text\ndownloaded\n")
         repo.ci("artifact", 1, "build", "tool", repo.path / "fetched")
         self.assertTrue((repo.path / "fetched").stat().st_mode & 0o100)
         until(lambda: self.status(repo, commit)["state"] == "success")
         repo.ci("remove", 1)
         self.assertEqual(
-            self.cluster.ok("kv", "list", "--prefix", f"ci/{repo.name}/").count(
-                repo.name
-            ),
-            1,
+            self.cluster.ok("kv", "list", "--prefix", f"ci/{repo.name}/").count(repo.name), 1
         )  # the counter
-        self.assertNotIn(
-            f"ci/{repo.name}/", self.cluster.ok("blob", "list", "-o", "json")
-        )
+        self.assertNotIn(f"ci/{repo.name}/", self.cluster.ok("blob", "list", "-o", "json"))
 
     def test_failures_retries_and_time_limits(self):
         repo = self.repo()
         commit = repo.push(
             steps(
-                flaky={
-                    "run": "test ! -e left; touch left; test $CI_ATTEMPT = 2",
-                    "retries": 1,
-                },
+                flaky={"run": "test ! -e left; touch left; test $CI_ATTEMPT = 2", "retries": 1},
                 broken="test $CI_ATTEMPT = 2 || exit 7",
                 after={"run": "true", "needs": ["broken"]},
                 slow={"run": "sleep 1000", "timeout": "300ms"},
@@ -107,9 +68,7 @@ class Pipelines(unittest.TestCase):
                 online={"run": "true", "network": True},
             )
         )
-        errors = {
-            step["name"]: step["error"] for step in repo.wait(1, "failed")["steps"]
-        }
+        errors = {step["name"]: step["error"] for step in repo.wait(1, "failed")["steps"]}
         self.assertEqual((errors["flaky"], errors["broken"]), ("", "exit status 7"))
         for name, words in {
             "slow": "timeout",
@@ -121,26 +80,15 @@ class Pipelines(unittest.TestCase):
         self.assertEqual(states(repo.runs()[0])["after"], "skipped")
         until(lambda: self.status(repo, commit)["state"] == "failure")
         repo.ci("retry", 1)
-        again = {
-            step["name"]: (step["state"], step["attempt"])
-            for step in repo.wait(1, "failed")["steps"]
-        }
-        self.assertEqual(
-            [again[name] for name in ("flaky", "broken", "after")],
-            [("passed", 2)] * 2 + [("passed", 1)],
-        )
+        again = {step["name"]: (step["state"], step["attempt"]) for step in repo.wait(1, "failed")["steps"]}
+        self.assertEqual([again[name] for name in ("flaky", "broken", "after")], [("passed", 2)] * 2 + [("passed", 1)])
 
     def test_each_checkout_is_exactly_its_commit(self):
         repo = self.repo()
-        pipeline = steps(
-            a="tail -v -n 9 *; touch left; echo spoilt | tee -a * >/dev/null"
-        )
+        pipeline = steps(a="tail -v -n 9 *; touch left; echo spoilt | tee -a * >/dev/null")
         for run, (change, expected) in enumerate(
             [
-                (
-                    "echo 1 >a; echo 2 >b; echo 3 >c",
-                    "==> a <==\n1\n\n==> b <==\n2\n\n==> c <==\n3\n",
-                ),
+                ("echo 1 >a; echo 2 >b; echo 3 >c", "==> a <==\n1\n\n==> b <==\n2\n\n==> c <==\n3\n"),
                 ("echo 4 >a; rm b", "==> a <==\n4\n\n==> c <==\n3\n"),
                 ("rm a; echo 'c eol=crlf' >.gitattributes", "==> c <==\n3\r\n"),
             ],
@@ -162,9 +110,7 @@ class Pipelines(unittest.TestCase):
         (self.shared / "go").touch()
         self.assertEqual(follower.line(), "second")
         until(lambda: "lacks the executor vm; install the package" in repo.ci("show"))
-        self.assertIn(
-            b"has not ended", self.cluster.run("ci", "remove", repo.name, 1).stderr
-        )
+        self.assertIn(b"has not ended", self.cluster.run("ci", "remove", repo.name, 1).stderr)
         repo.ci("cancel", 1)
         repo.wait(1, "cancelled")
         self.assertEqual(follower.process.wait(60), 0)
@@ -186,47 +132,26 @@ class Pipelines(unittest.TestCase):
 
     def test_secrets_are_masked_and_withheld_until_a_review(self):
         repo, cluster = self.repo(), self.cluster
-        cluster.ok(
-            "secret",
-            "put",
-            f"v/{repo.name}/KEY",
-            stdin=b'{\n  "password": "opensesame"\n}\n',
-        )
+        cluster.ok("secret", "put", f"v/{repo.name}/KEY", stdin=b'{\n  "password": "opensesame"\n}\n')
         script = 'echo "size ${#KEY} {}"; printf %s "$KEY" | dd bs=1 status=none; echo "$KEY" | sed "s/^/>/"'
         repo.push(steps(a={"run": script, "secrets": ["KEY"]}))
         repo.wait(1)
         self.assertEqual(repo.log(1, "a"), "size 31 {}\n***\n>{\n>  ***\n>}\n>\n")
 
         key = cluster.folder / "maintainer"
-        subprocess.run(
-            ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True
-        )
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
         signed = "--repo", repo.name, "--key", key
         cluster.ok("repo", "maintainer", "add", f"{key}.pub", *signed)
         commit = repo.push(ref="refs/heads/idea")
-        patch = cluster.ok(
-            "patch", "open", "idea", "--commit", commit, *signed
-        ).split()[0]
+        patch = cluster.ok("patch", "open", "idea", "--commit", commit, *signed).split()[0]
         for run in 2, 3:
             repo.wait(run)
             self.assertRegex(repo.log(run, "a"), "secrets are withheld.*\nsize 0 ")
         cluster.ok("patch", "review", patch, "--approve", "--commit", commit, *signed)
         self.assertTrue(repo.wait(4)["patch"].startswith(patch))
         self.assertIn("size 31 ", repo.log(4, "a"))
-        until(
-            lambda: (
-                "run 4 passed"
-                in cluster.ok("patch", "show", patch, "--repo", repo.name)
-            )
-        )
-        cluster.ok(
-            "patch",
-            "update",
-            patch,
-            "--commit",
-            repo.push(ref="refs/heads/idea"),
-            *signed,
-        )
+        until(lambda: "run 4 passed" in cluster.ok("patch", "show", patch, "--repo", repo.name))
+        cluster.ok("patch", "update", patch, "--commit", repo.push(ref="refs/heads/idea"), *signed)
         self.assertEqual([repo.wait(run)["trusted"] for run in (5, 6)], [False, False])
 
     def test_nickel_and_mistakes(self):
@@ -245,25 +170,15 @@ class Pipelines(unittest.TestCase):
         repo.push()
         self.assertRegex(repo.wait(2, "failed")["error"], r"^\.aspen/ci\.ncl:3: ")
         for text, words in [
-            (
-                '# needs = 1\n{\n  steps.a = {\n    run = "x",\n    needs = ["z"],\n  },\n}',
-                "ci.ncl:5: steps.a.needs",
-            ),
-            (
-                f'{{ steps.a.run = import "{self.shared}/package" as \'Text }}',
-                "ci.ncl:1: import of",
-            ),
+            ('# needs = 1\n{\n  steps.a = {\n    run = "x",\n    needs = ["z"],\n  },\n}', "ci.ncl:5: steps.a.needs"),
+            (f'{{ steps.a.run = import "{self.shared}/package" as \'Text }}', "ci.ncl:1: import of"),
         ]:
             file.write_text(text)
-            done = self.cluster.run(
-                "ci", "check", "--nickel", NICKEL, cwd=repo.path, ticket=""
-            )
+            done = self.cluster.run("ci", "check", "--nickel", NICKEL, cwd=repo.path, ticket="")
             self.assertEqual(done.returncode, 3, done.stderr)
             self.assertIn(words, done.stdout.decode())
         repo.push(steps(a={"run": "true", "retries": "2"}))
-        self.assertIn(
-            ".aspen/ci.json:5: steps.a.retries", repo.wait(3, "failed")["error"]
-        )
+        self.assertIn(".aspen/ci.json:5: steps.a.retries", repo.wait(3, "failed")["error"])
 
 
 if __name__ == "__main__":
