@@ -87,17 +87,29 @@ class Dns {
   const Rows rows_;
 };
 
+// A request is checked before anything is written, which only BadRequest can tell the caller.
+template <auto Method>
+auto checked(const Dns& dns, aspen::PluginCall& call) {
+  try {
+    return (dns.*Method)(call);
+  } catch (const aspen::Error& error) {
+    if (error.code != aspen::Code::kInvalidArgument) throw;
+    throw aspen::BadRequest(error.what(), aspen::Applied::kNo);
+  }
+}
+
 }  // namespace
 }  // namespace dns
 
 ASPEN_PLUGIN(aspen::Plugin<dns::Dns>("dns", "1.0.0", "serve DNS zones from the store and the registry")
                  .setting("prefix", "dns/", "where the keys are")
-                 .method("set", &dns::Dns::set, "replace the records of one name and type")
-                 .method("delete", &dns::Dns::erase, "delete records")
-                 .stream("list", &dns::Dns::list, "send the records at and below a name")
-                 .method("import", &dns::Dns::import_zone, "store the records of a zone file")
-                 .method("export", &dns::Dns::export_zone, "reply with a zone file")
-                 .stream("serve", &dns::Dns::serve, "answer queries until the call is cancelled")
+                 .method("set", dns::checked<&dns::Dns::set>, "replace the records of one name and type")
+                 .method("delete", dns::checked<&dns::Dns::erase>, "delete records")
+                 .stream("list", dns::checked<&dns::Dns::list>, "send the records at and below a name")
+                 .method("import", dns::checked<&dns::Dns::import_zone>, "store the records of a zone file")
+                 .method("export", dns::checked<&dns::Dns::export_zone>, "reply with a zone file")
+                 .stream("serve", dns::checked<&dns::Dns::serve>,
+                         "answer queries until the call is cancelled")
                  .metric("queries_total", "queries received")
                  .metric("skipped_total", "keys and endpoints that could not be served")
                  .metric("data_age_ns", "time since the served data was known to be current")

@@ -10,6 +10,11 @@ namespace {
 constexpr size_t kBatchChangesMax = 4000;
 constexpr size_t kBatchBytesMax = size_t{4} << 20U;
 
+// Ends before the call does, so that the caller gets the store's reason, such as a full disk.
+aspen::KvOptions in_time(const aspen::PluginCall& call) {
+  return {.timeout = std::min<aspen::Duration>(call.timeout / 4 * 3, std::chrono::seconds(10))};
+}
+
 std::string row_value(const RecordSet& set) {
   aspen::Strings values;
   for (const std::string& value : set.values) values.push_back(value_text(set.type, value));
@@ -51,7 +56,7 @@ class Batches {
   }
   void flush() {
     try {
-      if (changes_ > 0) call_.wait(call_.node.kv_apply(batch_));
+      if (changes_ > 0) call_.wait(call_.node.kv_apply(batch_, in_time(call_)));
     } catch (const aspen::Error& error) {
       if (applied_ == 0) throw;
       throw aspen::Error(error.code, "the import stopped after " + std::to_string(applied_) +
@@ -113,26 +118,28 @@ uint64_t Rows::put(aspen::PluginCall& call, const Row& row) const {
     std::map<Type, RecordSet> sets = {{row.set.type, {}}};
     aspen::RangeOptions others = own_keys(row.name);
     others.keys_only = true;
+    others.timeout = in_time(call).timeout;
     for (const aspen::Entry& entry : call.wait(txn.range(others)).entries) {
       const std::string type = entry.key.substr(prefix_of(row.name).size());
       if (type != type_text(row.set.type)) sets[type == "CNAME" ? Type::kCname : Type::kAny];
     }
     check_alias(row.name, sets);
     txn.put(key_of(row.name, row.set.type), row_value(row.set), row.lease);
-    if (const aspen::Outcome outcome = call.wait(txn.commit()); outcome.succeeded) return outcome.revision;
+    if (const aspen::Outcome outcome = call.wait(txn.commit(in_time(call))); outcome.succeeded)
+      return outcome.revision;
   }
 }
 
 uint64_t Rows::erase(aspen::PluginCall& call, NameView name, std::optional<Type> type, bool recursive) const {
   if (recursive && (type || name == kRoot))
     refuse("a recursive delete takes a name other than the root, and no type");
-  if (type) return call.wait(call.node.kv_delete(key_of(name, *type))).existed ? 1 : 0;
+  if (type) return call.wait(call.node.kv_delete(key_of(name, *type), in_time(call))).existed ? 1 : 0;
   aspen::RangeOptions keys = own_keys(name);
   if (recursive) {
     keys.start = keys.end = prefix_of(name);
     ++keys.end.back();
   }
-  return call.wait(call.node.kv_delete_range(keys.start, keys.end)).deleted;
+  return call.wait(call.node.kv_delete_range(keys.start, keys.end, in_time(call))).deleted;
 }
 
 std::vector<Row> Rows::list(aspen::PluginCall& call, NameView name) const {

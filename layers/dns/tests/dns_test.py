@@ -58,6 +58,7 @@ class Dns(unittest.TestCase):
         done = self.cluster.run("dns", *words, **options)
         self.assertIn(cause, done.stderr.decode())
         self.assertIn(done.returncode, (1, 2, 3))
+        return done.stderr
 
     def becomes(self, query, *values, status="NOERROR", server=None):
         server = server or self.server
@@ -121,7 +122,7 @@ class Dns(unittest.TestCase):
         self.assertEqual(server.program.end(), 0)
 
     def test_bad_arguments_are_refused(self):
-        self.refused("PREFERENCE HOST", "set", "c.test", "MX", "10", "mail.c.test")
+        self.assertNotIn(b"maybe", self.refused("PREFERENCE HOST", "set", "c.test", "MX", "10", "mail.c.test"))
         self.refused("not a time", "set", "c.test", "A", "10.0.0.1", "--ttl", "soon")
         self.refused("at most 64000", "set", "c.test", "TXT", "x" * 65_000)
         self.refused("IP:PORT", "serve", "c.test", "--listen", "127.0.0.1")

@@ -69,7 +69,7 @@ class Events(unittest.TestCase):
         cluster.ok("dns", "set", "www.z.test", "A", "10.0.0.1")
         free = cluster.fill_disk()
         server = Server(cluster, "z.test")
-        self.assertRegex(cluster.run("dns", "set", "b.z.test", "A", "10.0.0.2").stderr, b"disk")
+        until(lambda: b"disk" in cluster.run("dns", "set", "b.z.test", "A", "10.0.0.2", "--timeout=1s").stderr)
         self.assertEqual(server.ask("www.z.test A").values, ["10.0.0.1"])
         cluster.ok("dns", "delete", "www.z.test")
         free()
