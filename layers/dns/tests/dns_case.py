@@ -32,7 +32,7 @@ def parse(text: str) -> Reply:
     def section(name: str) -> list[str]:
         return [" ".join(line.split()) for line in find(rf";; {name} SECTION:\n(.*?)(\n\n|$)").splitlines()]
 
-    header = find(r"SERVER: \S+ \((\w+)"), find(r"status: (\w+)"), find(r";; flags: ([a-z ]*)"), find(r"; EDNS: ([^\n]*)")
+    header = map(find, (r"SERVER: \S+ \((\w+)", r"status: (\w+)", r";; flags: ([a-z ]*)", r"; EDNS: ([^\n]*)"))
     return Reply(*header, "".join(section("QUESTION")), *map(section, ("ANSWER", "AUTHORITY", "ADDITIONAL")))
 
 
