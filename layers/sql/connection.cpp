@@ -12,6 +12,9 @@ constexpr int kStepsPerCheck = 100;
 constexpr const char* kReadOnly =
     "only a SELECT is allowed: SQL cannot write, attach a database or use files";
 
+constexpr size_t kCountedLoopsMax = 16;  // each can have a temporary table, whose first 2 MiB are not charged
+std::atomic<int64_t> heap_allowance;
+
 // SQLite gives its table of functions only to extensions.
 const sqlite3_api_routines& own_routines() {
   static std::atomic<const sqlite3_api_routines*> found;
@@ -126,7 +129,7 @@ Connection::Connection() : Host(own_routines()), plain_(open_database()), db_(op
   const auto progress = [](void* self) {
     Query* query = static_cast<Connection*>(self)->budgeted;
     try {
-      if (query != nullptr) query->check();
+      if (query != nullptr) static_cast<Connection*>(self)->check_budgets();
       return 0;
     } catch (...) {
       query->failure = std::current_exception();
@@ -140,9 +143,20 @@ std::shared_ptr<Query> Connection::query() {
   return {std::shared_ptr<void>(), budgeted};  // run() outlives its cursors
 }
 
+// SQLite counts its heap only for the whole process, so the growth is compared with the budgets of all
+// running queries.
+void Connection::check_budgets() {
+  budgeted->check();
+  if (heap_at_start_ && sqlite3_memory_used() - *heap_at_start_ > heap_allowance)
+    budgeted->charge(budgeted->budget.memory + 1);
+}
+
 int Connection::authorize(int action, std::string_view first, std::string_view second) {
   if (action == SQLITE_FUNCTION && second != "load_extension" && second != "fts3_tokenizer") {
-    if (preparing_ != nullptr) preparing_->reads_clock |= is_volatile(second);
+    if (preparing_ != nullptr) {
+      preparing_->reads_clock |= is_volatile(second);
+      preparing_->hides_memory |= second.find("_group_") != second.npos;
+    }
     return SQLITE_OK;
   }
   if (action == SQLITE_SELECT || action == SQLITE_READ || action == SQLITE_RECURSIVE) return SQLITE_OK;
@@ -265,13 +279,19 @@ std::shared_ptr<const Statement> Connection::prepare(const std::string& text) {
   for (const Token& token : tokenize(text))
     statement->values += token.text == "(" || token.text == "||" ? 1 : 0;
   read_plan(*statement);
+  statement->hides_memory |= statement->loops > kCountedLoopsMax;
   if (statements_.size() == kStatementsMax) statements_.clear();
   return statements_[text] = statement;
 }
 
 void Connection::run(const Statement& statement, const Parameters& parameters, Query& query, Sink& sink) {
   sqlite3_stmt* prepared = statement.prepared.get();
-  const auto finish = [prepared](Connection* self) {
+  const auto allowance =
+      static_cast<int64_t>(std::min(query.budget.memory - 1, uint64_t{1} << 48U));  // 0 is no limit
+  heap_allowance += allowance;
+  heap_at_start_ = statement.hides_memory ? std::optional<int64_t>(sqlite3_memory_used()) : std::nullopt;
+  const auto finish = [prepared, allowance](Connection* self) {
+    heap_allowance -= allowance;
     sqlite3_reset(prepared);
     sqlite3_clear_bindings(prepared);
     self->budgeted = scratch_payer = nullptr;

@@ -24,11 +24,12 @@ struct Statement {
   std::string text;
   Prepared prepared;
   Strings columns;
-  Strings plan;              // for people
-  std::vector<int> scans;    // the idxNum of each scan of a cluster's table
-  size_t loops = 0;          // scans of anything
-  size_t values = 0;         // how many it may hold at once, roughly
-  bool reads_clock = false;  // or random numbers
+  Strings plan;               // for people
+  std::vector<int> scans;     // the idxNum of each scan of a cluster's table
+  size_t loops = 0;           // scans of anything
+  size_t values = 0;          // how many it may hold at once, roughly
+  bool hides_memory = false;  // it can hold much that is neither a value nor a temporary file
+  bool reads_clock = false;   // or random numbers
 };
 
 class Connection : private Host {
@@ -52,6 +53,7 @@ class Connection : private Host {
   Prepared compile(const std::string& text);
   [[noreturn]] void refuse(const std::string& text, int status) const;
   void read_plan(Statement& statement);
+  void check_budgets();
   void call_quadratic(Quadratic& function, sqlite3_context* context, std::span<sqlite3_value*> arguments);
 
   Database plain_;  // has the originals of the quadratic functions
@@ -59,6 +61,7 @@ class Connection : private Host {
   Database db_;
   std::map<std::string, std::shared_ptr<const Statement>> statements_;
   Statement* preparing_ = nullptr;
+  std::optional<int64_t> heap_at_start_;  // of a statement that hides memory
   bool refused_ = false;
 };
 

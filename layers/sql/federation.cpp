@@ -202,7 +202,8 @@ class Caller {
         const bool anywhere = code == Code::kInvalidArgument || code == Code::kCompacted ||
                               code == Code::kNotFound || code == Code::kWrongKind;
         if (anywhere) throw error;
-        if (federation_.required && code == Code::kLimitExceeded) throw error;
+        if (code == Code::kLimitExceeded && (federation_.required || !field<bool>(report, "capped")))
+          throw error;
         throw Failover{error.what()};
       }
       query_.snapshot = snapshot_of(field<Json>(report, "snapshot"));
@@ -398,9 +399,11 @@ uint64_t serve_task(aspen::Call& call, const aspen::Node& node, const Access& ow
     run_served(call, task, own, query, connection, cache);
   } catch (const Error& error) {
     if (call.cancelled()) return query.rows_read;
-    call.send(layers::json_reply({{"error", error.what()},
-                                  {"code", static_cast<int32_t>(error.code)},
-                                  {"oldest_revision", error.oldest_revision}}));
+    call.send(layers::json_reply(
+        {{"error", error.what()},
+         {"code", static_cast<int32_t>(error.code)},
+         {"capped", budget.rows != task.at("rows_max") || budget.memory != task.at("memory_max")},
+         {"oldest_revision", error.oldest_revision}}));
   }
   return query.rows_read;
 }

@@ -159,8 +159,7 @@ class Layer {
     claimed_ = true;
     const auto optional = [](const std::string& hash) { return hash.empty() ? Json() : Json(hash); };
     std::string kept;
-    append_json(kept,
-                data->size() <= kKeptDataBytesMax ? text_or_blob(*data) : Cell());
+    append_json(kept, data->size() <= kKeptDataBytesMax ? text_or_blob(*data) : Cell());
     const Json row = {{"parent", optional(link.parent)},
                       {"previous", optional(link.previous)},
                       {"daemon", link.daemon},

@@ -5,18 +5,28 @@ import aspen
 import pytest
 from aspen import aio
 
-ENDLESS = "with recursive n(i) as (select 1 union all select i + 1 from n) select i from n"
+ENDLESS = (
+    "with recursive n(i) as (select 1 union all select i + 1 from n) select i from n"
+)
 
 
 def test_sql_takes_parameters_and_streams_typed_rows(node):
     node.kv.put("a", '{"n": 1}')
-    rows = node.sql("select key, value ->> 'n' as n from kv where key = :key", {"key": b"a"})
-    assert (rows.columns, list(rows), rows.summary.rows_read) == (["key", "n"], [("a", 1)], 1)
+    rows = node.sql(
+        "select key, value ->> 'n' as n from kv where key = :key", {"key": b"a"}
+    )
+    assert (rows.columns, list(rows), rows.summary.rows_read) == (
+        ["key", "n"],
+        [("a", 1)],
+        1,
+    )
     rows = node.sql("select key from kv where key > 'a'")
     assert (rows.columns, list(rows), rows.summary.rows) == (["key"], [], 0)
 
     values = None, 2.0, 2**62, "é", b"\0\xff", -math.inf
-    assert repr(list(node.sql("select ?, ?, ?, ?, ?, ? from kv", values))) == repr([values])
+    assert repr(list(node.sql("select ?, ?, ?, ?, ?, ? from kv", values))) == repr(
+        [values]
+    )
     with pytest.raises(aspen.InvalidArgument, match="line 1, column 8"):
         node.sql("select from")
     with pytest.raises(TypeError, match="params"):
@@ -38,7 +48,8 @@ def test_a_cancelled_task_ends_its_query(tmp_path):
                     await node.sql(ENDLESS + " where i < 0", timeout=3600)
             async with asyncio.timeout(60):
                 while not any(
-                    line.startswith("aspen_plugins_calls_running") and line.endswith(" 0")
+                    line.startswith("aspen_plugins_calls_running")
+                    and line.endswith(" 0")
                     for line in (await node.metrics()).splitlines()
                 ):
                     await asyncio.sleep(0.1)
@@ -51,7 +62,11 @@ class Relay(aspen.Daemon):
 
     def process(self, event):
         if event.cause:
-            self.node.plugins.call("sql.keep", {"cause": event.cause.hex(), "data": event.data.hex()}, load=True)
+            self.node.plugins.call(
+                "sql.keep",
+                {"cause": event.cause.hex(), "data": event.data.hex()},
+                load=True,
+            )
         target, _, rest = event.data.decode().partition(" ")
         event.send(target, rest) if target else event.publish("out", "done")
 
@@ -69,7 +84,9 @@ def test_a_recursive_query_follows_an_outputs_causes(embedded):
     with node.subscribe("out") as outputs:
         first.send("b c")
         message = outputs.next(timeout=60)
-    last = node.plugins.call("sql.keep", {"cause": message.cause.hex(), "data": message.data.hex()})
+    last = node.plugins.call(
+        "sql.keep", {"cause": message.cause.hex(), "data": message.data.hex()}
+    )
     rows = node.sql(
         """with recursive chain as (
              select * from lineage where hash = ?
@@ -77,9 +94,16 @@ def test_a_recursive_query_follows_an_outputs_causes(embedded):
            select daemon, target, data from chain""",
         [last],
     )
-    assert (list(rows), rows.summary.rows_read) == ([("c", "out", "done"), ("b", "c", ""), ("a", "b", "c")], 3)
-    assert list(node.sql("select name, kind from daemons where name in ('b', 'no such')")) == [("b", "relay")]
-    assert list(node.sql("select count(*) from daemons where phase = 'running'")) == [(3,)]
+    assert (list(rows), rows.summary.rows_read) == (
+        [("c", "out", "done"), ("b", "c", ""), ("a", "b", "c")],
+        3,
+    )
+    assert list(
+        node.sql("select name, kind from daemons where name in ('b', 'no such')")
+    ) == [("b", "relay")]
+    assert list(node.sql("select count(*) from daemons where phase = 'running'")) == [
+        (3,)
+    ]
 
 
 def test_the_cluster_is_in_tables(embedded):
@@ -97,26 +121,42 @@ def test_the_cluster_is_in_tables(embedded):
     with node.jobs.worker("flaky", flaky):
         node.jobs.submit("flaky", 1, attempts_max=2).result(timeout=60)
     node.jobs.submit("idle", 1)
-    assert sql("select id, state, attempts from jobs") == [("flaky/1", "succeeded", 2), ("idle/1", "ready", 0)]
-    assert sql("select id from jobs where state = 'ready' and submitted_ms > 0") == [("idle/1",)]
-    assert sql("select id from jobs where state = 'odd' or id = 'idle/1' or kind = 'no such'") == [("idle/1",)]
-    attempts = sql("select attempt, state, error like '%first try%' from job_attempts where job = 'flaky/1'")
+    assert sql("select id, state, attempts from jobs") == [
+        ("flaky/1", "succeeded", 2),
+        ("idle/1", "ready", 0),
+    ]
+    assert sql("select id from jobs where state = 'ready' and submitted_ms > 0") == [
+        ("idle/1",)
+    ]
+    assert sql(
+        "select id from jobs where state = 'odd' or id = 'idle/1' or kind = 'no such'"
+    ) == [("idle/1",)]
+    attempts = sql(
+        "select attempt, state, error like '%first try%' from job_attempts where job = 'flaky/1'"
+    )
     assert attempts == [(1, "failed", 1), (2, "succeeded", None)]
-    assert sql("select name, succeeded, ready from job_kinds") == [("flaky", 1, 0), ("idle", 0, 1)]
+    assert sql("select name, succeeded, ready from job_kinds") == [
+        ("flaky", 1, 0),
+        ("idle", 0, 1),
+    ]
 
     node.queue("mail").put("hello")
     assert sql("select name, ready from queues") == [("mail", 1)]
     node.blobs.put(b"12345")
     assert sql("select b.size from blobs a cross join blobs b using (digest)") == [(5,)]
     node.kv.put("brief", "x", ttl=3600)
-    assert sql("select key, ttl_ms from kv join leases on id = lease") == [("brief", 3_600_000)]
+    assert sql("select key, ttl_ms from kv join leases on id = lease") == [
+        ("brief", 3_600_000)
+    ]
     node.registry.register("web", "127.0.0.1:80")
     with node.lock("door"), node.serve("math", {"abs": abs}):
         assert sql("select name, kind, waiting from locks") == [("door", "lock", 0)]
-        assert sql("select name, methods, state from services join peers on id = provider") == [
-            ("math", '["abs"]', "alive")
+        assert sql(
+            "select name, methods, state from services join peers on id = provider"
+        ) == [("math", '["abs"]', "alive")]
+        assert sql("select service, address from endpoints") == [
+            ("web", "127.0.0.1:80")
         ]
-        assert sql("select service, address from endpoints") == [("web", "127.0.0.1:80")]
     node.admin.force("freeze", duration=1)
     assert sql("select count(*) from audit where action = 'freeze'") == [(1,)]
 

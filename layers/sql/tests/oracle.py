@@ -5,6 +5,7 @@ import json
 import random
 import sqlite3
 import struct
+import threading
 from typing import Any
 
 from layer_case import Cluster
@@ -13,6 +14,7 @@ ODD_KEYS = [b"5", b"05", b"5.0", b"-1", b"a", b"A", b"a ", b"a\0", b"a\0b", b"a%
 ODD_KEYS += ["é/1".encode(), "É/1".encode(), b"k/\xff", b"k/\xff\xff", b"\xf0", b"USER/1", b"uSeR/2", b"user0"]
 ODD_VALUES = [b"", b"plain", b"\0\xff", b"12", "ü".encode(), b"a\0b"]
 TERMS: list[Any] = [None, True, False, 0, 1, -3, 7, 2**62, 0.5, 1.0, -2.5, 1e300, "", "a", "B", "ab", "7", [1, "a"], {}]
+PLAIN_IN_USE = threading.Lock()
 LOGS = {"app/a": 90, "app/b": 35, "App/c": 3, "web": 20}
 COLUMNS = "key text, value, create_revision integer, mod_revision integer, version integer, lease integer"
 FIELD = "iif(json_valid(cast({0} as text)) and typeof({0}) = 'text', {0} ->> '{1}', null)"
@@ -70,7 +72,7 @@ def fill(cluster: Cluster) -> sqlite3.Connection:
     for index in ("t", "k/", "json:/t"), ("f", "user/", "number:/f"), ("v", "a", "value"), ("p", "t/", "tuple:0"):
         cluster.ok("index", "create", *index)
 
-    plain = sqlite3.connect(":memory:")
+    plain = sqlite3.connect(":memory:", check_same_thread=False)
     plain.text_factory = text_of
     plain.execute(f"create table kv({COLUMNS})")
     plain.execute(f"create table kv_index(term, {COLUMNS}, name text)")
@@ -87,7 +89,8 @@ def fill(cluster: Cluster) -> sqlite3.Connection:
             terms.append(("f", fields["f"]))
         for name, term in terms:
             place = "cast(? as text)" if isinstance(term, bytes) else "?"
-            plain.execute(f"insert into kv_index values ({place}, cast(? as text), ?, ?, ?, ?, ?, ?)", (term, *row, name))
+            insert = f"insert into kv_index values ({place}, cast(? as text), ?, ?, ?, ?, ?, ?)"
+            plain.execute(insert, (term, *row, name))
     for log, count in LOGS.items():
         for part in (count // 3, count - count // 3):
             cluster.ok("log", "append", log, stdin=b"".join(document() + b"\n" for _ in range(part)))
@@ -214,7 +217,7 @@ class Queries:
         if self.chance.random() < 0.25:
             on = f"b.log = '{self.pick(*LOGS)}' and b.offset {self.pick('=', '=', '<')} {n} and {self.on_records('b')}"
             return f"select a.key, b.offset from kv a {self.pick('join', 'left join')} records b on {on} where {left}"
-        on = self.pick(f"b.key = {to}", f"b.key = {to}", f"b.key = {n}", "b.key = a.version + 3", "b.key = upper(a.key)")
+        on = "b.key = " + self.pick(to, to, n, "a.version + 3", "upper(a.key)")
         on = self.pick(on, on, "b.key = a.key collate nocase", f"b.version = {n}", "b.key glob a.key || '?'")
         on += self.pick("", f" and {self.on_keys('b')}")
         return str(
@@ -262,8 +265,9 @@ def results_of(cluster: Cluster, queries: list[str], *options: str) -> list[list
 
 def differences(cluster: Cluster, plain: sqlite3.Connection, seeds: range) -> list[str]:
     """Needs a server. The third run reads an earlier revision, which makes the indexes use their copies."""
-    queries = [Queries(plain, seed).next() for seed in seeds]
-    expected = {query: plain.execute(query).fetchall() for query in queries}
+    with PLAIN_IN_USE:
+        queries = [Queries(plain, seed).next() for seed in seeds]
+        expected = {query: plain.execute(query).fetchall() for query in queries}
     revision = cluster.json("kv", "list", "--limit", "1")["revision"]
     cluster.ok("kv", "txn", '{"then": [{"put": "brief", "value": ""}, {"delete": "brief"}]}')
     runs = [

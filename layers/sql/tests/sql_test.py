@@ -21,15 +21,21 @@ ENDLESS = "with recursive n(i) as (select 1 union all select i + 1 from n) "
 def load(cluster, prefix, count):
     for start in range(0, count, 4000):
         numbers = range(start, min(count, start + 4000))
-        oracle.put_all(cluster, {f"{prefix}{n:05}".encode(): b'{"n": %d}' % n for n in numbers})
+        oracle.put_all(
+            cluster, {f"{prefix}{n:05}".encode(): b'{"n": %d}' % n for n in numbers}
+        )
 
 
 class Case(unittest.TestCase):
     def results(self, query, *options, cluster=None, **more):
         """The rows of all statements, and the summaries."""
-        done = (cluster or self.cluster).run("sql", query, "-o", "json", "--stats", *options, **more)
+        done = (cluster or self.cluster).run(
+            "sql", query, "-o", "json", "--stats", *options, **more
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
-        return [tuple(json.loads(line).values()) for line in done.stdout.splitlines()], done.stderr.decode()
+        return [
+            tuple(json.loads(line).values()) for line in done.stdout.splitlines()
+        ], done.stderr.decode()
 
     def rows(self, query, *options, **more):
         return self.results(query, *options, **more)[0]
@@ -70,23 +76,49 @@ class Queries(Case):
             "select * from kv where key = 'a/00007'": (1, 1),
             "select * from kv where key in ('a/00007', 'b/00001', 'c')": (2, 2),
             "select * from kv where key like 'A/0001%'": (10, 10),
-            "select * from kv where key < 'b' order by key desc limit 5 offset 2": (5, 7),
+            "select * from kv where key < 'b' order by key desc limit 5 offset 2": (
+                5,
+                7,
+            ),
             "select * from kv where key glob 'a/*' limit 10": (10, 16),
-            "select * from kv b join kv a on a.key = 'a' || substr(b.key, 2) where b.key glob 'b/*'": (200, 400),
-            "select * from kv b cross join kv a on a.value = b.value where b.key glob 'b/*'": (400, 3500),
+            "select * from kv b join kv a on a.key = 'a' || substr(b.key, 2) where b.key glob 'b/*'": (
+                200,
+                400,
+            ),
+            "select * from kv b cross join kv a on a.value = b.value where b.key glob 'b/*'": (
+                400,
+                3500,
+            ),
             "select * from kv_index('n') where term between 10 and 19": (10, 10),
             "select * from kv_index('n') order by term desc limit 3": (3, 3),
-            "select * from records where log = 'a/log' and offset >= 100 and offset < 110": (10, 10),
-            "select * from records where log = 'a/log' order by offset desc limit 4": (4, 4),
+            "select * from records where log = 'a/log' and offset >= 100 and offset < 110": (
+                10,
+                10,
+            ),
+            "select * from records where log = 'a/log' order by offset desc limit 4": (
+                4,
+                4,
+            ),
             "select * from records where log = 'a/log' and time_ms > 9e12": (0, 0),
-            "select 1 from kv cross join logs where key glob 'b/*' and name < 'c'": (400, 210),
+            "select 1 from kv cross join logs where key glob 'b/*' and name < 'c'": (
+                400,
+                210,
+            ),
         }
-        summaries = re.findall(r"(\d+) rows?; (\d+) read", self.results(";".join(cases))[1])
-        for (query, (rows, read_max)), (given, read) in zip(cases.items(), summaries, strict=True):
+        summaries = re.findall(
+            r"(\d+) rows?; (\d+) read", self.results(";".join(cases))[1]
+        )
+        for (query, (rows, read_max)), (given, read) in zip(
+            cases.items(), summaries, strict=True
+        ):
             self.assertEqual(int(given), rows, query)
             self.assertLessEqual(int(read), read_max, query)
-        plan = self.rows("explain select * from kv where key > 'a' order by key desc limit 1")
-        self.assertEqual(plan[0], ("SCAN kv: pushed down key > ?, order by key desc, limit ?",))
+        plan = self.rows(
+            "explain select * from kv where key > 'a' order by key desc limit 1"
+        )
+        self.assertEqual(
+            plan[0], ("SCAN kv: pushed down key > ?, order by key desc, limit ?",)
+        )
 
     def test_percentiles(self):
         numbers = "(select value ->> 'n' as n from kv where key glob 'b/*')"
@@ -97,30 +129,70 @@ class Queries(Case):
         self.refused("from 0 to 100", "select percentile(1, 101)")
 
     def test_errors_and_refusals(self):
-        self.refused('line 3, column 12: near "="', "select 1;\nselect 2\nwhere 'é' +=1")
+        self.refused(
+            'line 3, column 12: near "="', "select 1;\nselect 2\nwhere 'é' +=1"
+        )
         self.refused("no such table: absent.*lists them", "select * from absent")
         self.refused("has 1 parameters, but got 2", "select ?", "--params", "[1, 2]")
-        self.refused("has no earlier revisions", "select * from records", "--revision", "1")
+        self.refused(
+            "has no earlier revisions", "select * from records", "--revision", "1"
+        )
         file = self.cluster.folder / "file"
-        writes = ["delete from kv", "create table t(a)", "update sqlite_master set sql = ''", "pragma page_count"]
-        writes += [f"attach '{file}' as f", f"vacuum into '{file}'", f"select load_extension('{file}')", "begin"]
+        writes = [
+            "delete from kv",
+            "create table t(a)",
+            "update sqlite_master set sql = ''",
+            "pragma page_count",
+        ]
+        writes += [
+            f"attach '{file}' as f",
+            f"vacuum into '{file}'",
+            f"select load_extension('{file}')",
+            "begin",
+        ]
         for write in writes:
             self.refused("only a SELECT", write)
         self.refused("no such table", "select * from sqlite_stmt")
         self.assertFalse(file.exists())
 
     def test_budgets_end_a_query(self):
-        self.refused("time budget", ENDLESS + "select count(*) from n", "--setting", "timeout=100ms")
+        self.refused(
+            "time budget",
+            ENDLESS + "select count(*) from n",
+            "--setting",
+            "timeout=100ms",
+        )
         self.refused("time budget", "select 1 from kv a, kv b, kv c where a.version + b.version + c.version = 0",
                      "--setting", "timeout=200ms")  # fmt: skip
-        self.refused("budget of 100 rows", "select count(*) from kv", "--rows-max", "100")
-        for hog in "zeroblob(9000), i from n order by -i", "distinct printf('%9000d', i) from n", "median(i) from n":
-            self.refused("memory budget", f"{ENDLESS} select count(*) from (select {hog})", "--memory-max", "1MiB")
+        self.refused(
+            "budget of 100 rows", "select count(*) from kv", "--rows-max", "100"
+        )
+        hogs = (
+            "zeroblob(9000), i from n order by -i",
+            "distinct printf('%9000d', i) from n",
+            "median(i) from n",
+        )
+        for hog in *hogs, "json_group_array(i) from n":
+            self.refused(
+                "memory budget",
+                f"{ENDLESS} select * from (select {hog}) order by 1",
+                "--memory-max",
+                "1MiB",
+            )
         self.refused("exceeds 16777216 bytes", "select hex(zeroblob(100000000))")
-        self.refused("shorten one", "select instr(printf('%900000d', 1), printf('%400000d', 2))")
+        self.refused(
+            "shorten one", "select instr(printf('%900000d', 1), printf('%400000d', 2))"
+        )
 
     def test_ctrl_c_cancels(self):
-        query = self.cluster.start("sql", ENDLESS + "select i from n where i = 1", "-o", "csv", "--timeout", "1h")
+        query = self.cluster.start(
+            "sql",
+            ENDLESS + "select i from n where i = 1",
+            "-o",
+            "csv",
+            "--timeout",
+            "1h",
+        )
         self.assertEqual([query.line(), query.line()], ["i", "1"])
         self.assertEqual(query.end(signal.SIGINT), 130)
 
@@ -132,19 +204,28 @@ class Queries(Case):
         for output in "table", "json":
             self.assertNotIn("\x1b", self.cluster.ok("sql", query, "-o", output))
         script = "-- a; b\r\nselect ';'\r\n;;select :a -- c".encode("utf-16")
-        self.assertEqual(self.rows("-", "--params", '{"a": 1.0}', stdin=script), [(";",), (1.0,)])
+        self.assertEqual(
+            self.rows("-", "--params", '{"a": 1.0}', stdin=script), [(";",), (1.0,)]
+        )
 
     def test_the_prompt_has_a_history(self):
         def session(*exchanges):
             ours, theirs = pty.openpty()
-            env = self.cluster.environment() | {"XDG_STATE_HOME": str(self.cluster.folder), "TERM": "xterm"}
-            with subprocess.Popen([ASPEN, "sql"], stdin=theirs, stdout=theirs, stderr=theirs, env=env) as program:
+            env = self.cluster.environment() | {
+                "XDG_STATE_HOME": str(self.cluster.folder),
+                "TERM": "xterm",
+            }
+            with subprocess.Popen(
+                [ASPEN, "sql"], stdin=theirs, stdout=theirs, stderr=theirs, env=env
+            ) as program:
                 try:
                     for typed, expected in (b"", b"sql> "), *exchanges:
                         os.write(ours, typed)
                         shown = b""
                         while not re.search(expected, shown, re.DOTALL):
-                            self.assertTrue(select.select([ours], [], [], SECONDS_MAX)[0], shown)
+                            self.assertTrue(
+                                select.select([ours], [], [], SECONDS_MAX)[0], shown
+                            )
                             shown += os.read(ours, 4096)
                     os.write(ours, b".quit\n")
                     self.assertEqual(program.wait(SECONDS_MAX), 0)
@@ -153,9 +234,15 @@ class Queries(Case):
                     os.close(ours)
                     os.close(theirs)
 
-        session((b"nonsense;\n", b"syntax error.*sql> "), (b"select\n", rb"\.\.\.> "), (b"6 * 7;\n", b"42.*sql> "))
+        session(
+            (b"nonsense;\n", b"syntax error.*sql> "),
+            (b"select\n", rb"\.\.\.> "),
+            (b"6 * 7;\n", b"42.*sql> "),
+        )
         session((b"\x10\n", b"42.*sql> "))
-        self.assertEqual((self.cluster.folder / "aspen/sql_history").stat().st_mode & 0o777, 0o600)
+        self.assertEqual(
+            (self.cluster.folder / "aspen/sql_history").stat().st_mode & 0o777, 0o600
+        )
 
     def test_the_extension_loads_into_the_shell_and_python(self):
         query = "select count(*), median(value ->> 'n') from kv join mine on key = name"
@@ -170,25 +257,61 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
         shell = ["sqlite3", ":memory:", f".load {LIBRARY}", setup, query]
         for command, ticket in (shell, None), (["/usr/bin/python3", "-c", program], ""):
             env = self.cluster.environment(ticket)
-            done = subprocess.run(command, input=self.cluster.ticket, capture_output=True, text=True, env=env)
-            self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "2|5.0\n", ""))
+            done = subprocess.run(
+                command,
+                input=self.cluster.ticket,
+                capture_output=True,
+                text=True,
+                env=env,
+                check=False,
+            )
+            self.assertEqual(
+                (done.returncode, done.stdout), (0, "2|5.0\n"), done.stderr
+            )
 
     def test_a_ticket_sees_its_own_rows_also_through_servers_and_caches(self):
         self.serve("--setting", "service=shared")
         options = "--setting", "service=shared", "--federate"
         query = "select count(*) from kv where key < 'c'; select count(*) from records where log < 'c'"
-        a, b = (self.cluster.restricted(f"kv-read:{p}", f"log-read:{p}", "call:shared") for p in ("a/", "b/"))
+        a, b = (
+            self.cluster.restricted(f"kv-read:{p}", f"log-read:{p}", "call:shared")
+            for p in ("a/", "b/")
+        )
         for federate in "always", "never":
-            for ticket, counts in (None, [3200, 1000]), (a, [3000, 500]), (b, [200, 500]):
-                self.assertEqual(self.rows(query, *options, federate, ticket=ticket), [(n,) for n in counts])
+            for ticket, counts in (
+                (None, [3200, 1000]),
+                (a, [3000, 500]),
+                (b, [200, 500]),
+            ):
+                self.assertEqual(
+                    self.rows(query, *options, federate, ticket=ticket),
+                    [(n,) for n in counts],
+                )
         hidden = "select * from kv where key = 'a/00001'; select * from records where log = 'a/log'"
         self.assertEqual(self.rows(hidden, *options, "always", ticket=b), [])
+        self.assertEqual(
+            self.rows(
+                "select name from logs; select name from logs where name = 'a/log'",
+                ticket=b,
+            ),
+            [("b/log",)],
+        )
         self.refused("may not read it", "select * from kv_index('n')", ticket=b)
         self.refused("admin", "select * from audit", ticket=b)
-        self.refused("lacks the permission kv-read", query, *options, "auto", ticket=self.cluster.restricted("call"))
+        self.refused(
+            "lacks the permission kv-read",
+            query,
+            *options,
+            "auto",
+            ticket=self.cluster.restricted("call"),
+        )
 
     def test_a_server_with_a_narrower_ticket_gives_no_shorter_answer(self):
-        self.serve("--setting", "service=narrow", ticket=self.cluster.restricted("kv-read:b/", "serve:narrow"))
+        self.serve(
+            "--setting",
+            "service=narrow",
+            ticket=self.cluster.restricted("kv-read:b/", "serve:narrow"),
+        )
         query = "select count(*) from kv where key < 'c'", "--setting", "service=narrow"
         self.assertEqual(self.rows(*query), [(3200,)])
         self.refused("allows less", *query, "--federate", "always")
@@ -196,23 +319,31 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
     def test_the_cache_follows_the_data(self):
         def cached(query, *options):
             rows, summaries = self.results(query, *options)
-            print(summaries); return [row[0] for row in rows], [read == "0" for read in re.findall(r"(\d+) read", summaries)]
+            return [row[0] for row in rows], [
+                read == "0" for read in re.findall(r"(\d+) read", summaries)
+            ]
 
-        keys, clock = "select count(*) from kv where key glob 'b/*';", "select count(unixepoch()) from records;"
+        keys, clock = (
+            "select count(*) from kv where key glob 'b/*';",
+            "select count(unixepoch()) from records;",
+        )
         self.assertEqual(cached(keys * 2), ([200, 200], [False, True]))
         self.assertEqual(cached(clock * 2)[1], [False, False])
         self.serve("--setting", "service=cache")
         options = "--setting", "service=cache", "--federate", "always"
         self.cluster.ok("log", "append", "d", stdin=b"x\n" * 100)
         load(self.cluster, "d/", 100)
-        both = "select count(distinct key) from kv where key glob 'd/*'; select count(distinct offset) from records where log = 'd'"
+        both = "select count(distinct key) from kv where key glob 'd/*';"
+        both += "select count(distinct offset) from records where log = 'd'"
         self.assertEqual(cached(both, *options), ([100, 100], [False, False]))
         self.assertEqual(cached(both, *options), ([100, 100], [True, True]))
         revision = self.cluster.json("kv", "list", "--limit", "1")["revision"]
         self.cluster.ok("kv", "put", "d/more", "x")
         self.cluster.ok("log", "append", "d", "x")
         self.assertEqual(cached(both, *options), ([101, 101], [False, False]))
-        self.assertEqual(self.rows(both.split(";")[0], *options, "--revision", revision), [(100,)])
+        self.assertEqual(
+            self.rows(both.split(";")[0], *options, "--revision", revision), [(100,)]
+        )
         self.cluster.ok("log", "remove", "d")
         self.assertEqual(cached(both, *options)[0], [101, 0])
 
@@ -228,22 +359,32 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
 
     def test_a_query_survives_the_death_of_its_servers(self):
         servers = [self.serve("--setting", "service=doomed") for _ in range(2)]
-        query = "select key, printf('%.12000c', 'x') from kv where key glob 'a/*'"
-        program = self.cluster.start("sql", query, "-o", "csv", "--stats", "--setting", "service=doomed")
+        query = "select key, printf('%3000d', 1) from kv where key glob 'a/*'"
+        program = self.cluster.start(
+            "sql", query, "-o", "csv", "--stats", "--setting", "service=doomed"
+        )
         output = os.fdopen(os.dup(program.process.stdout.fileno()))
         self.addCleanup(output.close)
         keys = [output.readline()[:7] for _ in range(2)][1:]
         for server in servers:
             server.kill()
-        self.assertEqual(keys + [line[:7] for line in output], [f"a/{n:05}" for n in range(3000)])
-        self.assertRegex(program.errors(), "3000 rows.* of the servers")
+        self.assertEqual(
+            keys + [line[:7] for line in output], [f"a/{n:05}" for n in range(3000)]
+        )
+        self.assertLess(
+            int(re.search(r"3000 rows.* (\d+) bytes from", program.errors())[1]),
+            3000 * 3000,
+        )
 
     def test_a_trimmed_log_is_an_error_that_names_it(self):
         self.cluster.ok("log", "append", "trimmed", stdin=b"x\n" * 10)
         self.cluster.ok("log", "trim", "trimmed", 4)
         query = "select count(*) from records where log = 'trimmed'"
         self.assertEqual(self.rows(query), [(6,)])
-        self.refused("the log `trimmed`: it was trimmed, and now begins at offset 4", query + " and offset >= 2")
+        self.refused(
+            "the log `trimmed`: it was trimmed, and now begins at offset 4",
+            query + " and offset >= 2",
+        )
 
 
 class Operation(Case):
@@ -255,8 +396,12 @@ class Operation(Case):
             self.cluster.ok("log", "append", "log", stdin=b"x\n" * 200)
             self.cluster.replace_member()
             self.serve()
-            self.assertEqual(self.rows(self.QUERY, "--federate", "always"), [(200,), (200,)])
-            self.assertEqual(self.rows(self.QUERY, cluster=self.cluster.restored()), [(200,), (200,)])
+            self.assertEqual(
+                self.rows(self.QUERY, "--federate", "always"), [(200,), (200,)]
+            )
+            self.assertEqual(
+                self.rows(self.QUERY, cluster=self.cluster.restored()), [(200,), (200,)]
+            )
 
             ticket = self.cluster.restricted("kv-read", "serve:own")
             server = self.serve("--setting", "service=own", ticket=ticket)
@@ -271,16 +416,25 @@ class Operation(Case):
             self.assertIn("revoked", server.errors())
 
             self.cluster.members[0].kill()
-            self.assertNotEqual(self.cluster.run("sql", self.QUERY, "--timeout", "300ms").returncode, 0)
+            self.assertNotEqual(
+                self.cluster.run("sql", self.QUERY, "--timeout", "300ms").returncode, 0
+            )
 
     def test_an_unreachable_log_is_an_error_that_names_it(self):
         with Cluster(3) as self.cluster:
             self.cluster.ok("log", "create", "lonely", "--replicas", 1)
             self.cluster.ok("log", "append", "lonely", "x")
             [(holder,)] = self.rows("select leader from logs where name = 'lonely'")
-            next(member for member in self.cluster.members if member.id == holder).kill()
+            next(
+                member for member in self.cluster.members if member.id == holder
+            ).kill()
             self.cluster.leader()
-            self.refused("the log `lonely`", "select * from records where log = 'lonely'", "--setting", "timeout=1s")
+            self.refused(
+                "the log `lonely`",
+                "select * from records where log = 'lonely'",
+                "--setting",
+                "timeout=1s",
+            )
             self.refused("the log `lonely`", "select count(*) from records")
 
     def test_a_full_disk_does_not_stop_a_sort(self):

@@ -30,6 +30,26 @@ class SqlRows(AsyncReader[Row]):
         return SqlSummary(**self._header["summary"]) if "summary" in self._header else None
 
 
+class _Answered(SqlRows):
+    """The rows of a single reply. A lookup would spend much of its time making a reader."""
+
+    def __init__(self, reply: Part) -> None:
+        self._header, self._rows = (reply, _sql_calls.take_rows(reply))
+
+    def _close(self) -> None:
+        self._rows = iter(())
+
+    async def next(self, timeout: float | None = None) -> Row:
+        for row in self._rows:
+            return row
+        raise EOFError("the query has ended")
+
+    async def __anext__(self) -> Row:
+        for row in self._rows:
+            return row
+        raise StopAsyncIteration
+
+
 class Sql(NodeBase):
     @opening
     async def sql(
@@ -45,12 +65,10 @@ class Sql(NodeBase):
         timeout: float | None = None,
     ) -> SqlRows:
         """As `aspen.Node.sql`."""
-        request = _sql_calls.request(
-            query, params, revision=revision, rows_max=rows_max, memory_max=memory_max, federate=federate, cache=cache
-        )
-        header: Part = {}
+        request = _sql_calls.request(query, params, revision, rows_max, memory_max, federate, cache)
         if reply := (await run(_plugin_calls.call(self, "sql.quick", request, True, timeout))):
-            return SqlRows(_sql_calls.answered(self, reply, header), header)
+            return _Answered(reply)
+        header: Part = {}
         source = _sql_calls.streamed(
             await run(_plugin_calls.call_stream(self, "sql.stream", request, True, timeout)), header
         )

@@ -29,7 +29,32 @@ class SqlRows(Reader[Row]):
     @property
     def summary(self) -> SqlSummary | None:
         """What the query did. It may be None until the iteration has ended."""
-        return SqlSummary(**self._header["summary"]) if "summary" in self._header else None
+        return (
+            SqlSummary(**self._header["summary"]) if "summary" in self._header else None
+        )
+
+
+class _Answered(SqlRows):
+    """The rows of a single reply. A lookup would spend much of its time making a reader."""
+
+    def __init__(self, reply: Part) -> None:
+        self._header, self._rows = reply, _sql_calls.take_rows(reply)
+
+    def _close(self) -> None:
+        self._rows = iter(())
+
+    # asyncio: async def next(self, timeout: float | None = None) -> Row:
+    def next(self, timeout: float | None = None) -> Row:
+        for row in self._rows:
+            return row
+        raise EOFError("the query has ended")
+
+    # asyncio: async def __anext__(self) -> Row:
+    def __next__(self) -> Row:
+        for row in self._rows:
+            return row
+        # asyncio: raise StopAsyncIteration
+        raise StopIteration
 
 
 class Sql(NodeBase):
@@ -51,12 +76,15 @@ class Sql(NodeBase):
         work for 60 s. Errors: InvalidArgument (with the position), LimitExceeded, DeadlineExceeded, Compacted.
         """
         request = _sql_calls.request(
-            query, params, revision=revision, rows_max=rows_max, memory_max=memory_max, federate=federate, cache=cache
+            query, params, revision, rows_max, memory_max, federate, cache
         )
-        header: Part = {}
         if reply := run(_plugin_calls.call(self, "sql.quick", request, True, timeout)):
-            return SqlRows(_sql_calls.answered(self, reply, header), header)
-        source = _sql_calls.streamed(run(_plugin_calls.call_stream(self, "sql.stream", request, True, timeout)), header)
+            return _Answered(reply)
+        header: Part = {}
+        source = _sql_calls.streamed(
+            run(_plugin_calls.call_stream(self, "sql.stream", request, True, timeout)),
+            header,
+        )
         try:
             while not _sql_calls.has_begun(source):
                 run(source.fetch(None))

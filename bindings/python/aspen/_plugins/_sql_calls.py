@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import base64
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from .. import _native
-from .._base._lifetime import NodeBase
 from .._base._reader import Source
 
 Row = tuple[Any, ...]
@@ -36,6 +35,8 @@ class SqlSummary:
 
 
 def _tag(value: object) -> object:
+    if type(value) is str:
+        return value
     if isinstance(value, (bytes, bytearray, memoryview)):
         return {"blob": base64.b64encode(value).decode()}
     if isinstance(value, int) and abs(value) >= 2**53:
@@ -49,48 +50,58 @@ def _untag(cell: Any) -> Any:
     if type(cell) is not dict:
         return cell
     [(tag, text)] = cell.items()
-    return base64.b64decode(text) if tag == "blob" else int(text) if tag == "integer" else float(text)
+    return (
+        base64.b64decode(text)
+        if tag == "blob"
+        else int(text)
+        if tag == "integer"
+        else float(text)
+    )
 
 
-def request(query: str, params: Parameters, **options: object) -> Part:
-    given = {name: value for name, value in options.items() if value is not None}
-    given["query"] = query
+def request(
+    query: str,
+    params: Parameters,
+    revision: int | None,
+    rows_max: int | None,
+    memory_max: int | None,
+    federate: str | None,
+    cache: bool | None,
+) -> Part:
+    given: Part = {"query": query}
     if type(params) not in (list, tuple) and isinstance(params, Mapping):
         given["params"] = {name: _tag(value) for name, value in params.items()}
     elif isinstance(params, (str, bytes)):
         raise TypeError("params must be a list, a tuple or a dict, such as [value]")
     else:
         given["params"] = list(map(_tag, params))
+    if (revision, rows_max, memory_max, federate, cache) != (None,) * 5:
+        given.update(
+            revision=revision,
+            rows_max=rows_max,
+            memory_max=memory_max,
+            federate=federate,
+            cache=cache,
+        )
     return given
 
 
-def _rows(parts: list[Part], header: Part) -> list[Row]:
-    """Leaves everything but the rows in `header`."""
-    rows: list[Row] = []
-    for part in parts:
-        lists = part.pop("rows")
-        rows += [tuple(map(_untag, row)) for row in lists] if "tagged" in part else map(tuple, lists)
-        header.update(part)
-    return rows
-
-
-class _Answered:
-    def close(self) -> None:
-        pass
-
-
-def _no_fetch(*_: object) -> Any:
-    raise AssertionError("an answered query has nothing to fetch")
-
-
-def answered(node: NodeBase, reply: Part, header: Part) -> Source[Row]:
-    source: Source[Row] = Source(node, "the query", _Answered(), _no_fetch, _no_fetch, finite=True, _finished=True)
-    source.items.extend(_rows([reply], header))
-    return source
+def take_rows(part: Part) -> Iterator[Row]:
+    lists = part.pop("rows")
+    return (
+        (tuple(map(_untag, row)) for row in lists)
+        if "tagged" in part
+        else map(tuple, lists)
+    )
 
 
 def _read(read_parts: Any, header: Part, op: _native.Op) -> list[Row]:
-    return _rows(read_parts(op), header)
+    """Leaves everything but the rows in `header`."""
+    rows: list[Row] = []
+    for part in read_parts(op):
+        rows += take_rows(part)
+        header.update(part)
+    return rows
 
 
 def streamed(source: Source[Any], header: Part) -> Source[Row]:
