@@ -17,7 +17,7 @@ module.exports = [
   },
   { files: ['**/*.js'], languageOptions: { sourceType: 'commonjs' } },
   ...typescript.config({
-    files: ['**/*.{ts,mts,cts}'],
+    files: ['**/*.{ts,tsx,mts,cts}'],
     extends: typescript.configs.recommended,
     // A message has the shape that its sender chose, like the result of JSON.parse.
     rules: { '@typescript-eslint/no-explicit-any': 'off' },
