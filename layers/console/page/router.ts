@@ -11,7 +11,7 @@ export const href = (path: string, parameters: Parameters = {}): string => path 
 
 // The current URL with some parameters changed.
 export const hrefWith = (changes: Parameters): string =>
-  href(place.value.pathname, { ...Object.fromEntries(place.value.searchParams), ...changes });
+  href(place.value.pathname.replace(/^\/+/, '/'), { ...Object.fromEntries(place.value.searchParams), ...changes });
 
 export function navigate(url: string, replace = false): void {
   history[replace ? 'replaceState' : 'pushState'](null, '', url);

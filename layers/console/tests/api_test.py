@@ -173,10 +173,38 @@ class Api(unittest.TestCase):
         ]:
             self.assertEqual(console.refusal(route, token=ticket, **parameters), "403 PERMISSION_DENIED", route)
         self.assertEqual(console.post("sql/query", query="select key from kv", token=ticket)["rows"], [["t/a"]])
+        own = Console(self.cluster, ticket=ticket)
         with console.events("channels/subscribe", token=ticket, pattern="t/>") as events:
             self.cluster.revoke(ticket)
             self.assertEqual([event["event"] for event in events], ["failure"])
         self.assertIn(console.ask("GET", "keys/get", key="t/a", token=ticket)[0], (401, 403))
+        until(lambda: not own.program.running())
+
+    def test_an_idle_ticket_makes_way_and_a_busy_one_does_not(self):
+        console, ticket = Console(self.cluster), self.cluster.restricted("kv-read:t/")
+        places = [i for i, letter in enumerate(ticket) if letter.isalpha()]
+        first, *others, last = (ticket[:i] + ticket[i].upper() + ticket[i + 1 :] for i in places[:33])
+        for each in others:
+            self.enterContext(console.events("keys/watch", token=each, prefix="t/"))
+        with console.events("keys/watch", token=first, prefix="t/"):
+            self.assertEqual(console.refusal("session", token=last), "429 OVERLOADED")
+        until(lambda: console.ask("GET", "session", token=last)[0] == 200)
+
+    def test_queues_hosts_and_blobs(self):
+        console = self.console
+        self.assertEqual(console.post("queues/put", name="mail", text="x")["id"], 4)
+        self.assertEqual(console.post("queues/discard", name="mail", id=1), {"items": 1})
+        self.assertEqual(console.post("queues/redrive", name="mail", all=True), {"items": 1})
+        self.assertEqual([item["id"] for item in console.all("queues/items", name="mail")], [2, 3, 4])
+        host = console.get("daemons/get", name="visits")["host"]
+        (other,) = (one["id"] for one in console.get("hosts/list")["items"] if one["id"] != host)
+        self.assertEqual([len(console.all("daemons/list", host=each)) for each in (host, other)], [1, 0])
+        console.post("hosts/drain", id=other)
+        console.post("hosts/uncordon", id=other)
+        self.assertEqual([one["action"] for one in console.all("audit/list", limit=1)][:2], ["uncordon", "drain"])
+        digest = self.cluster.ok("blob", "put", "-", stdin="añb".encode()).split()[0]
+        parts = [console.get("blobs/read", digest=digest, offset=at, length=n)["value"] for at, n in ((0, 2), (1, 3))]
+        self.assertEqual([part["text"] for part in parts], ["a", "ñb"])
 
     def test_a_ticket_cannot_sign_with_the_consoles_key(self):
         (self.cluster.folder / "key").write_text("unused")
@@ -249,7 +277,8 @@ class Events(unittest.TestCase):
                 cluster.replace_member()
                 console.post("keys/put", key="a/2", text="new")
                 self.assertEqual(next(events)["data"]["key"], "a/2")
-            self.assertEqual([one["node_id"] for one in console.get("cluster/status")["members"]], [cluster.members[0].id])
+            (member,) = console.get("cluster/status")["members"]
+            self.assertEqual(member["node_id"], cluster.members[0].id)
 
             cluster.ok("log", "append", "orders", "first")
             page = console.get("logs/read", name="orders")

@@ -28,6 +28,7 @@ function Pause({ kind: { name, paused } }: { kind: JobKind }) {
 
 function Kinds({ search }: { search: Search }) {
   const query = useQuery('jobs/kinds', { prefix: search.kind || search.prefix, after: search.kinds, limit: search.kind ? 1 : KINDS_SHOWN });
+  const one = query.data && { items: query.data.items.filter(({ name }) => name === search.kind), next: null };
   const counts = JOB_STATES.map(
     (state): Column<JobKind> => [
       capital(state),
@@ -44,7 +45,7 @@ function Kinds({ search }: { search: Search }) {
   return (
     <Card title={search.kind ? undefined : 'Kinds'} tools={!search.kind && <Filter />}>
       <List
-        query={query}
+        query={search.kind ? { ...query, data: one } : query}
         cursor="kinds"
         id={(kind) => kind.name}
         empty={<Empty title="No jobs yet" hint="A kind appears with its first job or worker." command="aspen job submit KIND" />}

@@ -1,0 +1,43 @@
+// For bench/console: loads each view from each cluster in turn, and prints the milliseconds to its first screen.
+import { launch } from '../layers/console/tests/browser.mjs';
+
+/** @type {{ url: string, host: string }[]} */
+const clusters = JSON.parse(process.argv[2]);
+const rounds = Number(process.argv[3]);
+const jobs = (/** @type {number} */ rows) => [`[aria-label="Newest jobs"] tr:nth-child(${rows})`, 'td a[href^="/jobs?kind"]'];
+const daemons = ['tr:nth-child(50) a[href^="/daemon?"]', '.host'];
+// A path, and what its first screen holds.
+const VIEWS = Object.entries({
+  overview: ['/', '.topology', '.view-head .badge'],
+  jobs: ['/jobs', ...jobs(50)],
+  'ready jobs': ['/jobs?state=ready', ...jobs(50)],
+  'failed jobs': ['/jobs?state=failed', ...jobs(20)],
+  'a job': ['/job?id=resize/1', 'details', '.facts'],
+  daemons: ['/daemons', ...daemons],
+  'daemons of a host': ['/daemons?host=HOST', ...daemons],
+});
+
+// Runs in the page, from its start.
+const WATCH = `globalThis.firstScreen = new Promise((resolve) => {
+  const selectors = JSON.parse(decodeURIComponent(location.hash.slice(1)) || '[]');
+  const look = () => (selectors.every((one) => document.querySelector(one)) ? resolve(performance.now()) : requestAnimationFrame(look));
+  requestAnimationFrame(look);
+})`;
+
+const browser = await launch();
+const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+await page.addInitScript(WATCH);
+for (const { url } of clusters) await page.goto(url);
+/** @type {Record<string, number[][]>} */
+const times = Object.fromEntries(VIEWS.map(([name]) => [name, clusters.map(() => [])]));
+for (let round = 0; round < rounds; round++) {
+  for (const [name, [path, ...selectors]] of VIEWS) {
+    for (const [i, { url, host }] of clusters.entries()) {
+      await page.goto(`${new URL(path.replace('HOST', host), url)}#${encodeURIComponent(JSON.stringify(selectors))}`);
+      times[name][i].push(await page.evaluate('firstScreen'));
+    }
+    console.error(`${name}: ${times[name].map((each) => each[round].toFixed(0)).join(' and ')} ms`);
+  }
+}
+await browser.close();
+console.log(JSON.stringify(times));
