@@ -6,7 +6,8 @@
 namespace secrets {
 namespace {
 
-// With the keeper's limit of requests, and records below 1 KiB, an append stays within 4 MiB.
+// Records are below 1 KiB, so an append stays within 4 MiB.
+constexpr size_t kAppendedMax = 2048;
 constexpr size_t kDeferredMax = 2048;
 constexpr aspen::Duration kAppendTimeout = 8s;
 
@@ -47,8 +48,9 @@ void AccessLog::run() {
     {
       std::unique_lock lock(mutex_);
       changed_.wait_for(lock, 1s, [this] { return closing_ || !queued_.empty(); });
-      entries.swap(queued_);
-      last = closing_;
+      for (; !queued_.empty() && entries.size() < kAppendedMax; queued_.pop_front())
+        entries.push_back(std::move(queued_.front()));
+      last = closing_ && queued_.empty();
     }
     if (!entries.empty() || !deferred_.empty()) write(entries);
   }

@@ -37,7 +37,7 @@ class AccessLog {
   aspen::Strings deferred_;  // of the log's thread
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::vector<Entry> queued_;
+  std::deque<Entry> queued_;
   bool closing_ = false;
   std::thread thread_;
 };

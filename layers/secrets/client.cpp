@@ -23,6 +23,29 @@ bool ends_the_call(const aspen::Error& error) {
 string Client::call(const aspen::PluginCall& caller, const Operation& operation, string_view request,
                     const string& pin) {
   const Deadline deadline(caller.timeout);
+  // An operation with traits changes something or is slow, and would hold up the others.
+  if (operation.traits != 0 || request.size() > kBundledBytesMax)
+    return send(caller, operation, request, deadline, pin).value();
+  if (!pin.empty()) link(caller, deadline, pin);  // the caller that sends it checks only its own
+  const auto send_all = [&](const std::vector<string_view>& requests) {
+    if (requests.size() == 1) return std::vector{send(caller, operation, request, deadline, pin)};
+    string frames;
+    for (const string_view each : requests) append_frame(frames, each);
+    frames = send(caller, {kBundle, nullptr, {}, 0, "", ""}, frames, deadline, pin).value();
+    std::vector<aspen::Result<string>> replies;
+    for (const string_view each : split_frames(frames)) replies.push_back(decode_reply(each));
+    if (replies.size() != requests.size()) fail(Code::kProtocol, "the keeper's reply is incomplete");
+    return replies;
+  };
+  auto reply = bundler_.call(string(operation.name).append("\n").append(request), caller.stop_token(),
+                             deadline, send_all);
+  if (!reply || (!*reply && reply->error().code == Code::kBackpressure))
+    reply = send(caller, operation, request, deadline, pin);
+  return std::move(*reply).value();
+}
+
+aspen::Result<string> Client::send(const aspen::PluginCall& caller, const Operation& operation,
+                                   string_view request, const Deadline& deadline, const string& pin) {
   for (;;) {
     const Link to = link(caller, deadline, pin);
     const string sealed = to.session->seal_request(operation.name, request);
@@ -43,7 +66,7 @@ string Client::call(const aspen::PluginCall& caller, const Operation& operation,
       caller.wait_cancelled(20ms);
       continue;
     }
-    return std::move(*reply).value();
+    return *std::move(reply);
   }
 }
 

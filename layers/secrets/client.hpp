@@ -6,6 +6,7 @@
 // Thread safety: full.
 #pragma once
 
+#include "layers/secrets/bundle.hpp"
 #include "layers/secrets/operation.hpp"
 #include "layers/secrets/session.hpp"
 
@@ -35,6 +36,8 @@ class Client {
     aspen::Strings forged;
   };
 
+  aspen::Result<string> send(const aspen::PluginCall& caller, const Operation& operation, string_view request,
+                             const Deadline& deadline, const string& pin);
   Link link(const aspen::PluginCall& caller, const Deadline& deadline, const string& pin);
   void read_vault(const aspen::PluginCall& caller, const Deadline& deadline);
   string find_keeper(const aspen::PluginCall& caller, const Deadline& deadline) const;
@@ -47,6 +50,7 @@ class Client {
 
   const aspen::Node node_;
   const Place place_;
+  Bundler bundler_;
   std::timed_mutex mutex_;
   Link link_;
   Clock::time_point read_at_;

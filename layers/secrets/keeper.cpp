@@ -1,5 +1,7 @@
 #include "layers/secrets/keeper.hpp"
 
+#include "layers/secrets/bundle.hpp"
+
 namespace secrets {
 namespace {
 
@@ -45,22 +47,43 @@ aspen::Error current_error() {
 
 }  // namespace
 
-struct Keeper::Call {
-  // Its texts have been checked, and need no escaping.
-  string record(const string& keeper, const aspen::Result<string>& outcome, const string& notes) const {
-    return string(R"({"operation":")") + (operation != nullptr ? operation->name : "unknown") +
-           R"(","name":")" + name + R"(","result":")" + (outcome ? "OK" : outcome.error().name()) + '"' +
-           notes + R"(,"caller":")" + caller + R"(","keeper":")" + keeper + "\"}";
-  }
-  bool is(Traits trait) const { return operation != nullptr && operation->is(trait); }
-
+struct Keeper::Rpc {
   uint64_t id;
   bool streams;
   string caller;
   Deadline deadline;
   std::shared_ptr<const Session> session;
   string head;  // of the request, up to its nonce
-  bool is_hello = false;
+  // Of a bundle: a slot for each call's reply, and how many are still empty.
+  aspen::Strings replies{};
+  std::atomic<size_t> unanswered{};
+};
+
+// One operation: all of an RPC, or a part of a bundle.
+struct Keeper::Call {
+  Call(std::shared_ptr<Rpc> of, size_t at, string_view operation_name, string_view json)
+      : rpc(std::move(of)), index(at) {
+    try {
+      operation = &find_operation(operation_name);
+      body = parse_request(json);
+      if (!is(kListing)) name = checked_name(field<string>(body, "name"));
+      check_members(*operation, body);
+    } catch (...) {
+      refusal = current_error();
+    }
+  }
+
+  bool is_bundled() const { return !rpc->replies.empty(); }
+  // Its texts have been checked, and need no escaping.
+  string record(const string& keeper, const aspen::Result<string>& outcome, const string& notes) const {
+    return string(R"({"operation":")") + (operation != nullptr ? operation->name : "unknown") +
+           R"(","name":")" + name + R"(","result":")" + (outcome ? "OK" : outcome.error().name()) + '"' +
+           notes + R"(,"caller":")" + rpc->caller + R"(","keeper":")" + keeper + "\"}";
+  }
+  bool is(Traits trait) const { return operation != nullptr && operation->is(trait); }
+
+  const std::shared_ptr<Rpc> rpc;
+  const size_t index;
   const Operation* operation = nullptr;
   Json body{};
   string name{};
@@ -137,24 +160,13 @@ void Keeper::take(std::vector<aspen::RpcRequest> requests) {
   const aspen::Result<Snapshot> snapshot = refresh();
   const std::shared_ptr<const Keyring> keyring = vault_.keyring();
   Calls calls;
-  for (aspen::RpcRequest& request : requests) {
-    std::shared_ptr<Call> call = open(request, *keyring);
-    if (call && call->is_hello) {
-      answer(*call, snapshot ? aspen::Result<string>(id_) : snapshot.error());
-    } else if (call && snapshot) {
-      calls.push_back(std::move(call));
-    } else {  // "not applied", so that the client may try another keeper
-      service_.reject(request.call,
-                      call ? snapshot.error().what() : "the request is not sealed to this keeper's vault",
-                      false);
-    }
-  }
+  for (const aspen::RpcRequest& request : requests) open(request, *keyring, snapshot, calls);
   find_rights(calls);
 
   std::vector<AccessLog::Entry> entries;
   for (const std::shared_ptr<Call>& call : calls) {
     try {
-      if (call->streams || (call->is(kChanges) && !call->refusal)) throw MustWait();
+      if (call->rpc->streams || (call->is(kChanges) && !call->refusal)) throw MustWait();
       View view(node_, place_, *snapshot, nullptr);
       string record;
       aspen::Result<string> reply = attempt(*call, view, record);
@@ -169,8 +181,9 @@ void Keeper::take(std::vector<aspen::RpcRequest> requests) {
   log_.submit(std::move(entries));
 }
 
-// Null if it does not open.
-std::shared_ptr<Keeper::Call> Keeper::open(aspen::RpcRequest& request, const Keyring& keyring) {
+// Adds the request's calls, or answers it.
+void Keeper::open(const aspen::RpcRequest& request, const Keyring& keyring,
+                  const aspen::Result<Snapshot>& snapshot, Calls& calls) {
   const string header = request.data.substr(0, Session::kHeaderBytes);
   std::shared_ptr<const Session> session;
   if (const auto known = sessions_.find(request.caller + header); known != sessions_.end()) {
@@ -181,21 +194,25 @@ std::shared_ptr<Keeper::Call> Keeper::open(aspen::RpcRequest& request, const Key
   }
   const bool streams = request.kind == aspen::RequestKind::kStream;
   const auto opened = session ? session->open_request(request.data) : std::nullopt;
-  if (!opened || (opened->first == kHello && streams)) return nullptr;
-  auto call =
-      std::make_shared<Call>(Call{request.call, streams, request.caller, Deadline(request.timeout), session,
-                                  request.data.substr(0, Session::kHeaderBytes + kNonceBytes)});
-  call->is_hello = opened->first == kHello;
-  if (call->is_hello) return call;
-  try {
-    call->operation = &find_operation(opened->first);
-    call->body = parse_request(opened->second);
-    if (!call->is(kListing)) call->name = checked_name(field<string>(call->body, "name"));
-    check_members(*call->operation, call->body);
-  } catch (...) {
-    call->refusal = current_error();
+  if (!opened || (streams && (opened->first == kHello || opened->first == kBundle)))
+    return service_.reject(request.call, "the request is not sealed to this keeper's vault", false);
+  const auto& [operation, body] = *opened;
+  const std::shared_ptr<Rpc> rpc(new Rpc{request.call, streams, request.caller, Deadline(request.timeout),
+                                         session,
+                                         request.data.substr(0, Session::kHeaderBytes + kNonceBytes)});
+  if (operation == kHello) return answer(*rpc, snapshot ? aspen::Result<string>(id_) : snapshot.error());
+  // This says "not applied", so the client may try another keeper.
+  if (!snapshot) return service_.reject(request.call, snapshot.error().what(), false);
+  if (operation != kBundle) return calls.push_back(std::make_shared<Call>(rpc, 0, operation, body));
+
+  const std::vector<string_view> frames = split_frames(body);
+  if (frames.empty()) return service_.reject(request.call, "the bundle is malformed", false);
+  rpc->replies.resize(frames.size());
+  rpc->unanswered = frames.size();
+  for (size_t i = 0; i < frames.size(); ++i) {
+    const size_t end = frames[i].find('\n');
+    calls.push_back(std::make_shared<Call>(rpc, i, frames[i].substr(0, end), frames[i].substr(end + 1)));
   }
-  return call;
 }
 
 // Asks once for each caller of a batch, but keeps nothing: a node may come back with another ticket.
@@ -206,15 +223,15 @@ void Keeper::find_rights(Calls& calls) {
     std::shared_ptr<const Rights> rights{};
   };
   const auto ask = [this](const Call& call) {
-    return Caller{service_.caller_prefixes(call.id, "kv-read"),
-                  service_.caller_prefixes(call.id, "kv-write")};
+    return Caller{service_.caller_prefixes(call.rpc->id, "kv-read"),
+                  service_.caller_prefixes(call.rpc->id, "kv-write")};
   };
   std::map<string_view, Caller> callers;
   for (const auto& call : calls) {
-    if (!callers.contains(call->caller)) callers.emplace(call->caller, ask(*call));
+    if (!callers.contains(call->rpc->caller)) callers.emplace(call->rpc->caller, ask(*call));
   }
   for (const auto& call : calls) {
-    Caller& caller = callers.at(call->caller);
+    Caller& caller = callers.at(call->rpc->caller);
     // The call that was asked about may have ended, unlike this one.
     if (!caller.rights && (!caller.read.result() || !caller.write.result())) caller = ask(*call);
     try {
@@ -236,6 +253,8 @@ aspen::Result<string> Keeper::attempt(Call& call, View& view, string& record) co
     try {
       if (!call.is(kListing)) request.require(call.operation->right, call.name);
       reply = call.operation->run(request).dump();
+      if (call.is_bundled() && reply->size() > kBundledBytesMax)
+        fail(Code::kBackpressure, "ask for it alone");
     } catch (const std::exception&) {
       reply = current_error();
     }
@@ -250,11 +269,12 @@ aspen::Result<string> Keeper::complete(Call& call, Snapshot snapshot) {
     std::unique_lock turn(names_.at(std::hash<string>()(call.name) % names_.size()), std::defer_lock);
     if (call.is(kOneAtATime) && !call.refusal && !turn.try_lock()) {
       turn.lock();
-      snapshot = vault_.snapshot(call.deadline);
+      snapshot = vault_.snapshot(call.rpc->deadline);
     }
-    for (;; snapshot = vault_.snapshot(call.deadline)) {
-      if (call.deadline.passed()) fail(Code::kDeadlineExceeded, "the keeper is busy; nothing was changed");
-      View view(node_, place_, snapshot, &call.deadline);
+    for (;; snapshot = vault_.snapshot(call.rpc->deadline)) {
+      if (call.rpc->deadline.passed())
+        fail(Code::kDeadlineExceeded, "the keeper is busy; nothing was changed");
+      View view(node_, place_, snapshot, &call.rpc->deadline);
       string record;
       aspen::Result<string> reply = attempt(call, view, record);
       if (!reply && reply.error().code == Code::kCompacted) continue;
@@ -279,14 +299,24 @@ aspen::Result<string> Keeper::complete(Call& call, Snapshot snapshot) {
 }
 
 void Keeper::answer(const Call& call, const aspen::Result<string>& reply) const {
+  Rpc& rpc = *call.rpc;
+  if (!call.is_bundled()) return answer(rpc, reply);
+  rpc.replies[call.index] = encode_reply(reply);
+  if (--rpc.unanswered > 0) return;
+  string frames;
+  for (const string& each : rpc.replies) append_frame(frames, each);
+  answer(rpc, frames);
+}
+
+void Keeper::answer(const Rpc& rpc, const aspen::Result<string>& reply) const {
   try {
-    const string sealed = call.session->seal_reply(call.head, reply);
-    if (!call.streams) return service_.reply(call.id, sealed);
+    const string sealed = rpc.session->seal_reply(rpc.head, reply);
+    if (!rpc.streams) return service_.reply(rpc.id, sealed);
     for (size_t at = 0; at < sealed.size(); at += kPartBytes)
-      service_.send(call.id, string_view(sealed).substr(at, kPartBytes), {}, {call.deadline.left()}).get();
-    service_.finish(call.id);
+      service_.send(rpc.id, string_view(sealed).substr(at, kPartBytes), {}, {rpc.deadline.left()}).get();
+    service_.finish(rpc.id);
   } catch (const aspen::Error& error) {
-    static_cast<void>(aspen_service_fail(service_.handle(), call.id, error.what()));
+    static_cast<void>(aspen_service_fail(service_.handle(), rpc.id, error.what()));
   }
 }
 

@@ -33,17 +33,20 @@ class Keeper {
   bool has_ended();
 
  private:
+  struct Rpc;
   struct Call;
   using Calls = std::vector<std::shared_ptr<Call>>;
 
   void run();
   void take(std::vector<aspen::RpcRequest> requests);
-  std::shared_ptr<Call> open(aspen::RpcRequest& request, const Keyring& keyring);
+  void open(const aspen::RpcRequest& request, const Keyring& keyring, const aspen::Result<Snapshot>& snapshot,
+            Calls& calls);
   void find_rights(Calls& calls);
   aspen::Result<Snapshot> refresh();
   aspen::Result<string> attempt(Call& call, View& view, string& record) const;
   aspen::Result<string> complete(Call& call, Snapshot snapshot);
   void answer(const Call& call, const aspen::Result<string>& reply) const;
+  void answer(const Rpc& rpc, const aspen::Result<string>& reply) const;
 
   const aspen::Node node_;
   const Place place_;

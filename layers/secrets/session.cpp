@@ -51,18 +51,25 @@ std::optional<std::pair<string, string>> Session::open_request(string_view reque
 }
 
 string Session::seal_reply(string_view request, const aspen::Result<string>& reply) const {
-  string text = number_bytes(reply ? 0 : static_cast<uint64_t>(reply.error().code), kCodeBytes);
-  text += reply ? string_view(*reply) : string_view(reply.error().what());
-  return seal(reply_key_, text, nonce_of(request));
+  return seal(reply_key_, encode_reply(reply), nonce_of(request));
 }
 
 std::optional<aspen::Result<string>> Session::open_reply(string_view request, string_view reply) const {
-  std::optional<string> text = unseal(reply_key_, reply, nonce_of(request));
-  if (!text || text->size() < kCodeBytes) return std::nullopt;
-  const uint64_t code = number_of(text->substr(0, kCodeBytes));
-  text->erase(0, kCodeBytes);
-  if (code != 0) return aspen::Result<string>(aspen::Error(static_cast<Code>(code), *text));
-  return aspen::Result<string>(*std::move(text));
+  const std::optional<string> text = unseal(reply_key_, reply, nonce_of(request));
+  return text ? std::optional(decode_reply(*text)) : std::nullopt;
+}
+
+string encode_reply(const aspen::Result<string>& reply) {
+  string text = number_bytes(reply ? 0 : static_cast<uint64_t>(reply.error().code), kCodeBytes);
+  text += reply ? string_view(*reply) : string_view(reply.error().what());
+  return text;
+}
+
+aspen::Result<string> decode_reply(string_view text) {
+  if (text.size() < kCodeBytes) fail(Code::kProtocol, "the keeper's reply is too short");
+  const uint64_t code = number_of(text.substr(0, kCodeBytes));
+  if (code != 0) return aspen::Error(static_cast<Code>(code), string(text.substr(kCodeBytes)));
+  return string(text.substr(kCodeBytes));
 }
 
 }  // namespace secrets

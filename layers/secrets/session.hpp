@@ -15,6 +15,10 @@
 
 namespace secrets {
 
+// A reply before it is sealed. Decoding throws kProtocol.
+string encode_reply(const aspen::Result<string>& reply);
+aspen::Result<string> decode_reply(string_view text);
+
 class Session {
  public:
   static constexpr size_t kHeaderBytes = 1 + 4 + kKeyBytes;

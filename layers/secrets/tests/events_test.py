@@ -97,7 +97,7 @@ class Events(unittest.TestCase):
         fingerprint = v.json("info", "v")["fingerprint"]
         v.ok("drop", "v", "--yes")
         self.assertEqual(second.process.wait(60), 3)
-        self.assertEqual(cluster.ok("kv", "list", "secrets/v/").strip(), "")
+        self.assertEqual(cluster.ok("kv", "list", "--prefix", "secrets/v/").strip(), "")
         again = Vault(cluster, "v")
         again.fails("does not belong", "serve", "v", "--key-file", v.recovery)
         again.fails("expected fingerprint", "get", "v/marked", "--fingerprint", fingerprint)

@@ -39,7 +39,7 @@ class Judges(VaultCase):
         v.ok("role", "put", "v/web", "--ca", "root", "--domain", "a.test")
         for batch in range(120):
             serials = (f"01{expiry:010x}{batch:012x}{number:012x}" for number in range(1000))
-            v.ok("revoke", "v/root", "--force", *serials)
+            v.ok("revoke", "v/root", "--force", "--timeout", "2m", *serials)
         good, bad = (v.json("issue", "v/web", "a.test") for _ in range(2))
         v.ok("revoke", "v/root", bad["serial"])
         crl = v.json("crl", "v/root", "--timeout", "2m")
@@ -50,7 +50,7 @@ class Judges(VaultCase):
         v.tool_ok(*verify, stdin=good["certificate"].encode())
         self.assertIn(b"certificate revoked", v.tool(*verify, stdin=bad["certificate"].encode()).stderr)
         v.ok("ca", "remove", "v/root", "--yes", "--timeout", "2m")
-        self.assertEqual(self.cluster.ok("kv", "list", "secrets/v/rows/revoked/").strip(), "")
+        self.assertEqual(self.cluster.ok("kv", "list", "--prefix", "secrets/v/rows/revoked/").strip(), "")
 
     def test_a_key_history_outgrows_the_largest_value(self):
         program = Path(ASPEN).with_name("layer_secrets_test")

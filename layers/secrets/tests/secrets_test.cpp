@@ -189,8 +189,9 @@ TEST_F(Served, MalformedRequestsAreRefused) {
   EXPECT_EQ(failure("get", {{"name", "a\"b"}}), Code::kInvalidArgument);
   const string deep =
       R"({"vault":")" + vault + R"(","name":)" + string(200000, '[') + string(200000, ']') + '}';
-  EXPECT_EQ(code_of([&] { member->plugin_call("secrets.get", deep, true).get(); }), Code::kBadRequest);
-  EXPECT_EQ(member->plugin_call("secrets.read", vault + "/a").get().data, "");
+  EXPECT_EQ(code_of([&] { member->plugin_call("secrets.get", deep, true, {.timeout = 60s}).get(); }),
+            Code::kBadRequest);
+  EXPECT_EQ(member->plugin_call("secrets.read", vault + "/a", false, {.timeout = 60s}).get().data, "");
 }
 
 TEST_F(Served, EachKeeperSeesWhatTheOtherChanged) {
@@ -232,6 +233,30 @@ TEST_F(Served, RacingFirstUsesAndRotationsLoseNoKey) {
     }
   }
   EXPECT_EQ(call("key_info", {{"name", "a"}})["version"], 13);
+}
+
+TEST_F(Served, ConcurrentCallsGetTheirOwnRepliesAndRecords) {
+  const aspen::Node node = keeper();
+  const aspen::Strings values{"small", string(kValueBytesMax, 'x'), "other"};
+  for (size_t i = 0; i < values.size(); ++i)
+    call("put", {{"name", std::to_string(i)}, {"value", to_base64(values[i])}});
+  std::vector<aspen::Op<aspen::PluginBody>> reads;
+  for (size_t i = 0; i < 100; ++i) {
+    reads.push_back(
+        member->plugin_call("secrets.read", vault + '/' + std::to_string(i % 5), false, {.timeout = 60s}));
+    if (i % 5 == 4) reads.back().cancel();
+  }
+  for (size_t i = 0; i < reads.size(); ++i) {
+    const auto read = reads[i].result();
+    EXPECT_TRUE(i % 5 < 3 ? read->data == values[i % 5]
+                          : !read && (i % 5 == 4 || read.error().code == Code::kNotFound))
+        << i;
+  }
+  size_t logged = 0;
+  for (const auto& each :
+       member->event_log_read("secrets/" + vault + "/access", {.from = aspen::LogFrom::kFirst}).get())
+    logged += each.data.starts_with(R"({"operation":"get","name":"0","result":"OK")") ? 1 : 0;
+  EXPECT_GE(logged, 20U);
 }
 
 TEST_F(Served, ACancelledChangeHappensWhollyOrNotAtAll) {

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from .._base._aio_run import run
-from .._base._keys import Bytes
 from .._base._lifetime import NodeBase
+from .._base._types import Bytes
 from . import _plugin_calls
 from ._secret_values import Certificate, to_base64
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from base64 import b64encode
 from dataclasses import dataclass, field
 
-from .._base._keys import Bytes, to_bytes
+from .._base._keys import to_bytes
+from .._base._types import Bytes
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,9 +9,9 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import Any
 
-from .._base._keys import Bytes
 from .._base._lifetime import NodeBase
 from .._base._run import run
+from .._base._types import Bytes
 from . import _plugin_calls
 from ._secret_values import Certificate, to_base64
 
