@@ -79,14 +79,14 @@ class Receiver {
     const string& ref = update.ref;
     if (!is_ref_name(ref) || ref == "refs/heads/HEAD") return "the name is not valid, or too long";
     if (!is_id(update.old_id) || !is_id(update.new_id)) return "an object id is not valid";
-    if (is_deletion(update) && ref == "refs/heads/" + base_.meta.default_branch)
-      return "the default branch cannot be deleted";
     if (update.old_id == update.new_id) return "";
     if (!covers(writable_, repository_.key("write/" + ref + "/"))) return "the ticket may not write this ref";
     const bool ordinary = is_thread_ref(ref) || covers({"refs/heads/", "refs/tags/", "refs/notes/"}, ref);
     if (!maintains_ && (!ordinary || base_.meta.protects(ref) || (is_thread_ref(ref) && is_deletion(update))))
       return "the ref is protected; this needs a ticket with the role maintain";
     if (is_deletion(update) && base_.meta.protects(ref)) return "a protected branch cannot be deleted";
+    if (is_deletion(update) && ref == "refs/heads/" + base_.meta.default_branch)
+      return "the default branch cannot be deleted";
     return "";
   }
 
