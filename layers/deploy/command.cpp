@@ -23,7 +23,7 @@ Examples:
 
 constexpr const char* kTargetHelp = "the name of a program's hosts, or `members`";
 constexpr size_t kKeyFileBytesMax = 64 << 10;
-constexpr Milliseconds kFollowPause(200), kSilenceMax(120'000), kConfirmTime(15'000);
+constexpr Milliseconds kFollowPause(100), kSilenceMax(120'000), kConfirmTime(15'000);
 
 // Calls `take` with each part of the file, and returns its size and digest.
 Release read_archive(const std::string& path, const std::function<void(std::string_view)>& take = {}) {

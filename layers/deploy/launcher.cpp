@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Milliseconds kIdlePause = 500ms, kActivePause = 200ms, kOperationTime = 5s, kLeaseTime = 10s;
+constexpr Milliseconds kIdlePause = 500ms, kActivePause = 100ms, kOperationTime = 5s, kLeaseTime = 10s;
 constexpr Milliseconds kCheckPeriod = 2s, kCheckTime = 10s;
 
 std::string default_name(const std::string& instance) {

@@ -19,7 +19,8 @@ read -r line <"$folder/ready"
 sleep 1
 kill $! && wait $!
 rm "$folder/ready"
-find "$folder/$DEPLOY_HOST-data" -type f ! -path '*/blobs/*' ! -path '*/reverted-*' -exec sh -c 'echo newer >"$1"' _ {} \\;
+cd "$folder/$DEPLOY_HOST-data" || exit
+find . -type f ! -path '*/blobs/*' ! -path '*/reverted-*' -exec sh -c 'echo newer >"$1"' _ {} \\;
 echo "the migration failed" >&2
 exit 7
 """

@@ -1,4 +1,4 @@
-"""Rollouts over the hosts of a user's program, bad input, and the eight events."""
+"""Rollouts over the hosts of a user's program, bad input, and tickets."""
 
 import hashlib
 import io
@@ -83,7 +83,7 @@ def sha256(path):
     return hashlib.sha256(path.read_bytes()).hexdigest()
 
 
-class Programs(unittest.TestCase):
+class ProgramsCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(1))
@@ -98,6 +98,8 @@ class Programs(unittest.TestCase):
         self.assertIn(text, done.stderr.decode())
         self.assertEqual(done.returncode, status)
 
+
+class Programs(ProgramsCase):
     def test_hosts_switch_one_at_a_time_and_go_back_in_reverse(self):
         shop = self.shop("a", "b")
         first, second = shop.release(), shop.release()
@@ -224,25 +226,6 @@ class Programs(unittest.TestCase):
 
         self.cluster.revoke(ticket)
         until(lambda: not shop.launchers["a"].running() and not (shop.folder / "a.up").exists())
-
-    def test_a_replaced_member_and_a_restored_backup_keep_the_release(self):
-        cluster = self.enterContext(Cluster(1))
-        shop = self.shop("a", cluster=cluster)
-        archive = shop.release()
-        shop.deploy(archive)
-        cluster.replace_member()
-        shop.cluster = cluster.restored()
-        shop.launch("new")
-        until(lambda: shop.hosts()["new"]["digest"] == sha256(archive))
-
-    def test_full_disk_refuses_a_release_and_allows_removal(self):
-        cluster = self.enterContext(Cluster(1, small_disk=True))
-        shop = self.shop("a", cluster=cluster)
-        shop.deploy(shop.release())
-        cluster.fill_disk()
-        self.assertEqual(shop.start(shop.release(), "--key", shop.key, "--timeout", "5s").returncode, 1)
-        cluster.ok("deploy", "remove", shop.name)
-        self.assertEqual(shop.take_events(), ["start a"])
 
 
 if __name__ == "__main__":
