@@ -27,7 +27,7 @@ def write_deb(tree: Path, root: Path) -> None:
         "Installed-Size": run("du", "-sk", root).split()[0],
         "Depends": ", ".join([*runtime, "libgcc-s1", "zlib1g"]),
         "Suggests": "libtorrent-rasterbar2.0, libnatpmp1, libminiupnpc17 | libminiupnpc18, "
-        "libhiredis0.14, libnats3.4, bubblewrap, tzdata",
+        "libhiredis0.14, libnats3.4, bubblewrap, tzdata, fuse3, git, openssh-client",
         "Section": "database",
         "Priority": "optional",
         "Description": f"{PROJECT['description']}\n Contains the aspen command, the shared library and the C header.",
