@@ -12,6 +12,11 @@ from layer_case import SECONDS_MAX, Background, Cluster
 MARKER = b"marker-7f3a9c-correct-horse-battery"
 
 
+def patient(words: tuple[object, ...]) -> tuple[object, ...]:
+    """The arguments of `aspen`, with a timeout that a loaded machine meets."""
+    return ("secret", *(() if "--timeout" in words else ("--timeout", "1m")), *words)
+
+
 class Vault:
     def __init__(self, cluster: Cluster, name: str, key: Path | None = None) -> None:
         """Creates the vault, unless a `key` is given, and starts a keeper."""
@@ -29,13 +34,13 @@ class Vault:
         return keeper
 
     def ok(self, *words: object, **options: Any) -> str:
-        return self.cluster.ok("secret", *words, **options)
+        return self.cluster.ok(*patient(words), **options)
 
     def json(self, *words: object, **options: Any) -> Any:
-        return self.cluster.json("secret", *words, **options)
+        return self.cluster.json(*patient(words), **options)
 
     def fails(self, expected: str, *words: object, **options: Any) -> subprocess.CompletedProcess[bytes]:
-        done = self.cluster.run("secret", *words, **options)
+        done = self.cluster.run(*patient(words), **options)
         assert done.returncode != 0 and expected in done.stderr.decode(), (words, done.stdout, done.stderr)
         assert MARKER not in done.stderr
         return done
