@@ -56,6 +56,7 @@ def operation_of(node: aspen.Node, work: str, keys: int) -> Callable[[], int]:
                 [end],
                 federate="never",
                 cache=False,
+                timeout=3600,
             )
         )
 

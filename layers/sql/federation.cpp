@@ -217,10 +217,11 @@ class Caller {
   }
 
   void ask(const std::string& server, const Statement& statement, Slice* slice, Sink& sink) {
-    const aspen::RpcStream stream = receive(
-        query_.node.rpc_call_stream(federation_.service + "." + kTaskMethod, task_text(statement, slice),
-                                    aspen::Encoding::kJson, {.timeout = 2s, .provider = server}),
-        server);
+    const aspen::RpcStream stream =
+        receive(query_.node.rpc_call_stream(federation_.service + "." + kTaskMethod,
+                                            task_text(statement, slice), aspen::Encoding::kJson,
+                                            {.timeout = federation_.required ? 10s : 2s, .provider = server}),
+                server);
     if (std::ranges::count(tally_.servers, server) == 0) tally_.servers.push_back(server);
     std::string run;
     std::vector<Cell> row(statement.columns.size());
@@ -342,8 +343,13 @@ std::optional<SplitStatement> prepare_split(Connection& connection, const Statem
 std::vector<Servers::Server> Servers::find(Query& query, bool fresh) {
   if (const std::lock_guard lock(mutex_); !fresh && Clock::now() < expires_) return known_;
   Strings ids;
-  const auto services = query.node.rpc_services({.timeout = 1s}).result();
-  for (const aspen::ServiceInfo& info : services ? *services : std::vector<aspen::ServiceInfo>()) {
+  std::vector<aspen::ServiceInfo> services;
+  try {
+    services = query.wait(query.node.rpc_services(), "the list of services");
+  } catch (const Error&) {
+    query.check();  // otherwise the ticket may not call, and the query runs here
+  }
+  for (const aspen::ServiceInfo& info : services) {
     if (info.name == service && std::ranges::count(info.methods, kTaskMethod) != 0) ids = info.providers;
   }
   std::vector<aspen::Op<aspen::Ping>> pings;
