@@ -26,6 +26,7 @@ const WATCH = `globalThis.firstScreen = new Promise((resolve) => {
 
 const browser = await launch();
 const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+page.setDefaultTimeout(180_000);
 await page.addInitScript(WATCH);
 for (const { url } of clusters) await page.goto(url);
 /** @type {Record<string, number[][]>} */

@@ -66,7 +66,7 @@ export type Point = { time: number } & Record<Figure, number | null>;
 export const metrics = new Store<{ latest?: Reading; history: Point[]; error?: ApiError }>({ history: [] });
 
 export function sampleMetrics(): () => void {
-  return poll(2000, async (signal) => {
+  const step = async (signal: AbortSignal): Promise<boolean> => {
     const { latest: before, history } = metrics.value;
     if (before && Date.now() / 1000 - before.time < 1) return true; // too soon for a steady rate
     try {
@@ -80,5 +80,6 @@ export function sampleMetrics(): () => void {
       metrics.set({ history, error: error as ApiError });
     }
     return true;
-  });
+  };
+  return poll(2000, step, true);
 }

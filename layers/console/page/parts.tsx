@@ -156,7 +156,7 @@ export function Failure({ error, stale, retry }: { error: ApiError; stale?: bool
 
 export function Loaded<Data>({ query, children }: { query: Query<Data>; children: (data: Data) => Children }) {
   const { data, error } = query;
-  if (data === undefined && !error) return <div class="loading" role="status" aria-label="Loading" />;
+  if (data === undefined && !error) return <div class="loading" role="status">Loading…</div>;
   return (
     <>
       {error && <Failure error={error} stale={data !== undefined} retry />}

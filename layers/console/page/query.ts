@@ -15,7 +15,8 @@ export const refresh = (): void => wakeUps.set(wakeUps.value + 1);
 document.addEventListener('visibilitychange', () => document.hidden || refresh());
 
 // Runs `step` until the returned function is called. It says whether it should run again after the period.
-export function poll(periodMs: number, step: (signal: AbortSignal) => Promise<boolean>): () => void {
+// A step that `probes` is slow while it waits for a dead node, which costs the cluster nothing.
+export function poll(periodMs: number, step: (signal: AbortSignal) => Promise<boolean>, probes = false): () => void {
   const stop = new AbortController();
   let timer = 0;
   let running = false;
@@ -30,9 +31,8 @@ export function poll(periodMs: number, step: (signal: AbortSignal) => Promise<bo
     running = false;
     if (stop.signal.aborted) return;
     if (outdated) return run();
-    // A read that failed or took seconds has waited for a node, and not worked.
     const took = performance.now() - began;
-    const pause = Math.max(periodMs || 3000, took > 2000 ? took : Math.min(PAUSE_FACTOR * took, PAUSE_MS_MAX));
+    const pause = Math.max(periodMs || 3000, Math.min(PAUSE_FACTOR * took, probes ? took : PAUSE_MS_MAX));
     if (again) timer = setTimeout(() => document.hidden || run(), pause);
   };
   const unsubscribe = wakeUps.subscribe(run);
@@ -57,7 +57,7 @@ export function useQuery<Route extends keyof Replies>(
   const [state, setState] = useState<Query<Replies[Route]> & { key?: string }>({});
   useLayoutEffect(() => {
     if (!parameters) return;
-    return poll(periodMs, async (signal) => {
+    const step = async (signal: AbortSignal): Promise<boolean> => {
       try {
         const data = await read(route, parameters, signal);
         if (!signal.aborted) setState({ key, data });
@@ -68,7 +68,8 @@ export function useQuery<Route extends keyof Replies>(
         if (!signal.aborted) setState((old) => ({ key, error, data: passing && old.key === key ? old.data : undefined }));
         return passing || periodMs !== ONCE;
       }
-    });
+    };
+    return poll(periodMs, step, route.startsWith('cluster/'));
   }, [key, periodMs]);
   return state.key === key ? state : {};
 }

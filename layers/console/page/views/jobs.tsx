@@ -8,6 +8,7 @@ import { type Job, JOB_STATES, type JobKind } from '../replies';
 import { href, hrefWith, type Search } from '../router';
 
 const KINDS_SHOWN = 8;
+const SEARCH_MS_MAX = 120_000;
 const capital = (word: string): string => word[0].toUpperCase() + word.slice(1);
 
 export function runTime(job: Job) {
@@ -61,10 +62,12 @@ function Kinds({ search }: { search: Search }) {
 }
 
 export function Jobs({ search }: { search: Search }) {
-  const query = useQuery('jobs/list', { kind: search.kind, state: search.state, after: search.after });
-  const tabs = ['all', ...JOB_STATES].map((state): [string, string] => [
-    capital(state),
-    hrefWith({ state: state === 'all' ? '' : state, after: '' }),
+  // The cluster has no index by state, so it may have to read every job of a kind.
+  const { kind, state, after } = search;
+  const query = useQuery('jobs/list', { kind, state, after, timeout_ms: state ? SEARCH_MS_MAX : null });
+  const tabs = ['all', ...JOB_STATES].map((one): [string, string] => [
+    capital(one),
+    hrefWith({ state: one === 'all' ? '' : one, after: '' }),
   ]);
   return (
     <View title={search.kind || 'Jobs'} above={search.kind ? [['Jobs', '/jobs']] : []}>
