@@ -199,14 +199,17 @@ class Caller {
         const auto code = static_cast<Code>(field<int32_t>(report, "code"));
         Error error(code, field<std::string>(report, "error"));
         error.oldest_revision = field<uint64_t>(report, "oldest_revision", 0);
-        const bool anywhere = code == Code::kInvalidArgument || code == Code::kCompacted ||
-                              code == Code::kNotFound || code == Code::kWrongKind;
+        // The caller may have kept a revision that the store has compacted.
+        const bool anywhere = code == Code::kInvalidArgument ||
+                              (code == Code::kCompacted && federation_.required) || code == Code::kNotFound ||
+                              code == Code::kWrongKind;
         if (anywhere) throw error;
         if (code == Code::kLimitExceeded && (federation_.required || !field<bool>(report, "capped")))
           throw error;
         throw Failover{error.what()};
       }
       query_.snapshot = snapshot_of(field<Json>(report, "snapshot"));
+      query_.keep_revision();
       if (slice != nullptr && report.contains("next")) slice->next = position_of(report["next"]);
       now_read = std::max(rows_read, field<uint64_t>(report, "rows_read"));
     } catch (const aspen::BadRequest& error) {

@@ -97,6 +97,7 @@ bool precedes(const IndexEntry& a, const IndexEntry& b) {
 
 // The terms that a scan needs; both ends are inclusive.
 struct TermBounds {
+  TermBounds(const Cell& from, const Cell& to) : low(from), high(Value(to)) {}
   explicit TermBounds(const Pushdown& pushdown) {
     for (const Condition& condition : pushdown.conditions) {
       if (condition.column != 0) continue;
@@ -115,6 +116,15 @@ struct TermBounds {
   Value low;
   std::optional<Value> high;
 };
+
+// Sorted and disjoint. SQLite converts a text such as '5' to compare it with an integer column or a cast, and
+// does not say where a number came from. So a numeric bound cannot exclude the texts that begin like a
+// number.
+std::vector<TermBounds> bounds_of(const Pushdown& pushdown) {
+  std::vector<TermBounds> all{TermBounds(pushdown)};
+  if (all[0].high && all[0].high->cell().is_number()) all.emplace_back(Cell("\t"), Cell(":"));
+  return all;
+}
 
 // `code` is 1 for bytes and 2 for text.
 Range text_stretch(const TermBounds& bounds, char code) {
@@ -168,19 +178,21 @@ Ranges stretches_of(const TermBounds& bounds, const std::string& extractor) {
 class IndexCursor : public Cursor {
  public:
   IndexCursor(Query& query, const Pushdown& pushdown)
-      : query_(query), bounds_(pushdown), reverse_(pushdown.reverse) {
+      : query_(query), bounds_(bounds_of(pushdown)), reverse_(pushdown.reverse) {
     find_index(pushdown);
     if (query.index_copies[name_].entries) {
       continue_in_copy();
       return;
     }
     const uint64_t limit = pushdown.expected_rows != 0 ? first_page_size(pushdown) : 0;
-    for (const Range& range : stretches_of(bounds_, extractor_)) {
-      stretches_.push_back({{.start = range.start,
-                             .end = range.end,
-                             .limit = limit,
-                             .reverse = reverse_,
-                             .keys_only = !pushdown.needs_value}});
+    for (const TermBounds& bounds : bounds_) {
+      for (const Range& range : stretches_of(bounds, extractor_)) {
+        stretches_.push_back({{.start = range.start,
+                               .end = range.end,
+                               .limit = limit,
+                               .reverse = reverse_,
+                               .keys_only = !pushdown.needs_value}});
+      }
     }
     const bool pinned = query.snapshot.revision.has_value();
     for (int attempt = 1; !fill(); ++attempt) {
@@ -196,9 +208,11 @@ class IndexCursor : public Cursor {
   bool next() override {
     if (!copy_ && !fill()) continue_in_copy();
     if (copy_) {
+      while (!rest_.empty() && rest_.back().empty()) rest_.pop_back();
       if (rest_.empty()) return false;
-      current_ = reverse_ ? rest_.back() : rest_.front();
-      rest_ = rest_.subspan(reverse_ ? 0 : 1, rest_.size() - 1);
+      std::span<const IndexEntry>& part = rest_.back();
+      current_ = reverse_ ? part.back() : part.front();
+      part = part.subspan(reverse_ ? 0 : 1, part.size() - 1);
       return true;
     }
     Stretch* first = nullptr;
@@ -265,6 +279,7 @@ class IndexCursor : public Cursor {
         aspen::Page page = query_.wait(op, source_);
         query_.count_read(page.entries.size());
         if (!query_.snapshot.revision) query_.snapshot.revision = page.revision;
+        query_.keep_revision();
         if (page.revision != query_.snapshot.revision) return false;
         for (aspen::Entry& entry : page.entries)
           stretch->entries.push_back({term_of(aspen::unpack(entry.index_value).at(0)), std::move(entry)});
@@ -274,13 +289,17 @@ class IndexCursor : public Cursor {
     }
   }
 
+  bool is_wanted(const Cell& term) const {
+    return std::ranges::any_of(bounds_, [&](const TermBounds& bounds) { return bounds.contain(term); });
+  }
+
   std::shared_ptr<const std::vector<IndexEntry>> compute(bool whole) {
     auto entries = std::make_shared<std::vector<IndexEntry>>();
     for (const auto keys = open_keys(query_, {Range::of_prefix(prefix_)}, {}); keys->next();) {
       const auto number = [&](int column) { return static_cast<uint64_t>(keys->cell(column).integer); };
       const std::string_view key = keys->cell(0).bytes, value = keys->cell(1).bytes;
       for (auto& [packed, term] : terms_of(extractor_, value)) {
-        if (!whole && !bounds_.contain(term.cell())) continue;
+        if (!whole && !is_wanted(term.cell())) continue;
         query_.charge(sizeof(IndexEntry) + packed.size() + key.size() + value.size());
         entries->push_back(
             {std::move(term),
@@ -296,22 +315,25 @@ class IndexCursor : public Cursor {
     IndexCopy& shared = query_.index_copies[name_];
     if (std::exchange(shared.used, true) && !shared.entries) shared.entries = compute(true);
     copy_ = shared.entries ? shared.entries : compute(false);
-    const auto begin = std::ranges::partition_point(*copy_, [&](const IndexEntry& one) {
-      return bounds_.below(one.term.cell()) || (current_ && !reverse_ && !precedes(*current_, one));
-    });
-    const auto end = std::partition_point(begin, copy_->end(), [&](const IndexEntry& one) {
-      return !bounds_.above(one.term.cell()) && (!current_ || !reverse_ || precedes(one, *current_));
-    });
-    rest_ = {begin, end};
+    for (const TermBounds& bounds : bounds_) {
+      const auto begin = std::ranges::partition_point(*copy_, [&](const IndexEntry& one) {
+        return bounds.below(one.term.cell()) || (current_ && !reverse_ && !precedes(*current_, one));
+      });
+      const auto end = std::partition_point(begin, copy_->end(), [&](const IndexEntry& one) {
+        return !bounds.above(one.term.cell()) && (!current_ || !reverse_ || precedes(one, *current_));
+      });
+      rest_.emplace_back(begin, end);
+    }
+    if (!reverse_) std::ranges::reverse(rest_);
   }
 
   Query& query_;
-  const TermBounds bounds_;
+  const std::vector<TermBounds> bounds_;
   const bool reverse_;
   std::string name_, source_, prefix_, extractor_;
   std::vector<Stretch> stretches_;
   std::shared_ptr<const std::vector<IndexEntry>> copy_;
-  std::span<const IndexEntry> rest_;
+  std::vector<std::span<const IndexEntry>> rest_;  // the current one is last
   std::optional<IndexEntry> current_;
 };
 

@@ -25,7 +25,7 @@ class KeyCursor : public Cursor {
   }
 
   bool next() override {
-    while (!page_ || aspen_op_entry(page_->handle(), position_++, &entry_) != ASPEN_OK) {
+    while (!take_entry()) {
       if (ranges_.empty() || query_.snapshot.revision == 0U) return false;
       fetch();
     }
@@ -40,11 +40,24 @@ class KeyCursor : public Cursor {
     if (column == 2) return entry_.create_revision;
     if (column == 3) return entry_.mod_revision;
     if (column == 4) return entry_.version;
-    const uint64_t lease = aspen_op_entry_lease(page_->handle(), position_ - 1);
+    const uint64_t lease =
+        page_ ? aspen_op_entry_lease(page_->handle(), position_ - 1) : undone_[position_ - 1].lease;
     return lease != 0 ? Cell(lease) : Cell();
   }
 
  private:
+  bool take_entry() {
+    if (page_) return aspen_op_entry(page_->handle(), position_++, &entry_) == ASPEN_OK;
+    if (position_ >= undone_.size()) return false;
+    const aspen::Entry& entry = undone_[position_++];
+    entry_.key = reinterpret_cast<const uint8_t*>(entry.key.data()), entry_.key_size = entry.key.size();
+    entry_.value = reinterpret_cast<const uint8_t*>(entry.value.data()),
+    entry_.value_size = entry.value.size();
+    entry_.create_revision = entry.create_revision, entry_.mod_revision = entry.mod_revision;
+    entry_.version = entry.version;
+    return true;
+  }
+
   aspen::Op<> ask() {
     const Range& range = ranges_.back();
     options_.revision = query_.snapshot.revision.value_or(0);
@@ -58,6 +71,72 @@ class KeyCursor : public Cursor {
   }
 
   void fetch() {
+    if (!compacted_) {
+      try {
+        return fetch_at_revision();
+      } catch (const Error& error) {
+        if (error.code != Code::kCompacted || !query_.undo) throw;
+        if (query_.rows_read == 0 && query_.undo->complete_to() == query_.undo->revision) throw;
+        compacted_ = true;
+      }
+    }
+    fetch_and_undo();
+  }
+
+  // What is left of the current range, after the page that ended with `last_key_`.
+  Range rest() const {
+    Range range = ranges_.back();
+    if (!last_key_.empty()) options_.reverse ? range.end = last_key_ : range.start = last_key_ + '\0';
+    return range;
+  }
+
+  aspen::Page later_page(const Range& range) {
+    constexpr int kAttemptsMax = 100;
+    if (!range.end.empty() && range.start >= range.end) return {};
+    for (int attempt = 1;; ++attempt) {
+      const uint64_t revision = query_.undo->complete_to();
+      try {
+        if (range.is_point() && !range.start.empty()) {  // its end may exceed the longest key
+          const auto entry =
+              query_.wait(query_.node.kv_get(range.start, {.revision = revision}), "the store");
+          return {.entries = entry ? std::vector{*entry} : std::vector<aspen::Entry>()};
+        }
+        return query_.wait(query_.node.kv_range({.start = range.start,
+                                                 .end = range.end,
+                                                 .limit = options_.limit,
+                                                 .reverse = options_.reverse,
+                                                 .keys_only = options_.keys_only,
+                                                 .revision = revision}),
+                           "the store");
+      } catch (const Error& error) {
+        if (error.code != Code::kCompacted || attempt == kAttemptsMax) throw;
+        std::this_thread::sleep_for(std::chrono::milliseconds(100));  // the undo log is catching up
+      }
+    }
+  }
+
+  void fetch_and_undo() {
+    Range covered = rest();
+    aspen::Page page = later_page(covered);
+    query_.count_read(page.entries.size());
+    last_key_ = page.more ? page.entries.back().key : "";
+    if (page.more) {
+      options_.reverse ? covered.start = last_key_ : covered.end = last_key_ + '\0';
+      options_.limit = next_page_size(options_.limit);
+    } else {
+      ranges_.pop_back();
+    }
+    UndoLog::Entries entries;
+    for (aspen::Entry& entry : page.entries) entries.try_emplace(std::string(entry.key), std::move(entry));
+    query_.undo->undo(covered.start, covered.end, entries);
+    page_.reset(), undone_.clear(), position_ = 0;
+    for (auto& [key, entry] : entries) {
+      if (entry) undone_.push_back(std::move(*entry));
+    }
+    if (options_.reverse) std::ranges::reverse(undone_);
+  }
+
+  void fetch_at_revision() {
     page_ = ahead_ ? *std::exchange(ahead_, std::nullopt) : ask();
     try {
       query_.wait(*page_, "the store");
@@ -69,9 +148,12 @@ class KeyCursor : public Cursor {
     const aspen_op_t* op = page_->handle();
     position_ = 0;
     if (!query_.snapshot.revision) query_.snapshot.revision = aspen_op_revision(op);
+    query_.keep_revision();
     query_.count_read(aspen_op_entry_count(op));
-    options_.continuation.clear();
+    options_.continuation.clear(), last_key_.clear();
     if (aspen_op_more(op) == 0) return ranges_.pop_back();
+    if (aspen_entry_t last; aspen_op_entry(op, aspen_op_entry_count(op) - 1, &last) == ASPEN_OK)
+      last_key_ = view_of(last.key, last.key_size);
     size_t size = 0;
     const uint8_t* continuation = aspen_op_continuation(op, &size);
     options_.continuation = view_of(continuation, size);
@@ -84,6 +166,9 @@ class KeyCursor : public Cursor {
   Slice* slice_;
   aspen::RangeOptions options_;
   std::optional<aspen::Op<>> page_, ahead_;
+  bool compacted_ = false;  // then pages come from the undo log, into `undone_`
+  std::vector<aspen::Entry> undone_;
+  std::string last_key_;
   size_t position_ = 0, pages_ = 0;
   uint64_t given_ = 0;
   aspen_entry_t entry_{};

@@ -231,6 +231,7 @@ class Layer {
     query.lineage_prefix = prefix_;
     if (const auto revision = field<uint64_t>(request, "revision", 0)) query.snapshot.revision = revision;
     query.historic = query.snapshot.revision.has_value();
+    query.brief = shape == Reply::Shape::kQuick;
     const auto find_servers = [&] {
       const bool wanted = required || (federate == Federate::kAuto && !is_lookup && is_portable(*statement));
       return wanted ? servers_.find(query, required) : std::vector<Servers::Server>();

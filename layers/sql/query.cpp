@@ -35,7 +35,13 @@ void Query::check(std::string_view waiting_for) {
                     " ms" + (waiting_for.empty() ? "" : ", waiting for " + std::string(waiting_for)) +
                     "; narrow it, or raise the timeout");
   }
+  keep_revision();
   if (on_check) on_check();
+}
+
+void Query::keep_revision() {
+  if (brief || !snapshot.revision || (undo && undo->revision == snapshot.revision)) return;
+  undo.emplace(node, access.keys, *snapshot.revision, budget.memory != 0 ? budget.memory : UINT64_MAX);
 }
 
 void Query::count_read(uint64_t rows) {

@@ -6,7 +6,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
-#include "layers/sql/value.hpp"
+#include "layers/sql/undo_log.hpp"
 
 namespace sql {
 
@@ -114,6 +114,9 @@ class Query {
     }
   }
 
+  // Call it after the revision is pinned, before anything that may block for long.
+  void keep_revision();
+
   // These pin their source, unless it is pinned.
   const Extent& log(const std::string& name);
   const std::map<std::string, Extent>& logs();
@@ -130,6 +133,8 @@ class Query {
   bool serving = false;       // for another node: only kv and records may be read
   bool read_nearest = false;  // once the revision is pinned, any member that has it will do
   bool read_live = false;     // it read a table that has no snapshot
+  bool brief = false;         // it cannot outlast the store's history
+  std::optional<UndoLog> undo;
   Slice* slice = nullptr;
   std::function<void()> on_check;
   uint64_t rows_read = 0;

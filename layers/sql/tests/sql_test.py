@@ -120,6 +120,18 @@ class Queries(Case):
             plan[0], ("SCAN kv: pushed down key > ?, order by key desc, limit ?",)
         )
 
+    def test_text_terms_are_converted_as_in_a_plain_table(self):
+        terms = [b"2", b'"2"', b'" 2.0"', b'"-1"', b'"10"', b'"2x"', b'"x"', b"1", b"7"]
+        oracle.put_all(self.cluster, {b"t/%d" % n: b'{"t": %s}' % t for n, t in enumerate(terms)})
+        self.cluster.ok("index", "create", "t", "t/", "json:/t")
+        revision = self.cluster.json("kv", "list", "--limit", "1")["revision"]
+        self.cluster.ok("kv", "put", "t/later", "x")
+        equal = "select term from kv_index('t') where term = cast(2 as integer) order by term;"
+        less = "select term from kv_index('t') where term < cast(2 as integer) order by term desc;"
+        for options in (), ("--revision", revision):
+            rows = self.rows(equal + less + "select term from kv_index('t') where term = 2", *options)
+            self.assertEqual([term for (term,) in rows], [2, " 2.0", "2", "-1", 1, 2])
+
     def test_percentiles(self):
         numbers = "(select value ->> 'n' as n from kv where key glob 'b/*')"
         calls = "median(n), percentile(n, 25), percentile_cont(n, 1), percentile_disc(n, 0.5), median(null)"
@@ -376,6 +388,29 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
             3000 * 3000,
         )
 
+    def test_a_long_query_keeps_its_revision_after_compaction(self):
+        load(self.cluster, "long/", 6000)
+        query = "select key, value ->> 'n', printf('%3000d', 1) from kv where key glob 'long/*' order by key "
+
+        def watches():
+            return sum(map(int, re.findall(r"^aspen_store_watches\S* (\d+)", self.cluster.ok("metrics"), re.MULTILINE)))
+
+        before, programs, outputs = watches(), [], []
+        for order in "asc", "desc":
+            programs.append(self.cluster.start("sql", query + order, "-o", "csv", "--federate", "never", "--stats"))
+            outputs.append(self.enterContext(os.fdopen(os.dup(programs[-1].process.stdout.fileno()))))
+        until(lambda: watches() >= before + 2)
+        for value in b"{}", b"[]":
+            oracle.put_all(self.cluster, {b"long/%05d%s" % (n, end): value for n in range(0, 6000, 7) for end in (b"", b"x")})
+        for number in 1, 3000, 5999:
+            revision = self.cluster.json("kv", "remove", f"long/{number:05}")["revision"]
+        self.cluster.ok("kv", "compact", revision)
+        wanted = [[f"long/{n:05}", str(n)] for n in range(6000)]
+        self.assertEqual([line.split(",")[:2] for line in outputs[0]][1:], wanted)
+        self.assertEqual([line.split(",")[:2] for line in outputs[1]][1:], wanted[::-1])
+        for program in programs:  # it has read the new keys too, so it did read past the compaction
+            self.assertGreater(int(re.search(r"(\d+) (rows )?read", program.errors())[1]), 6000)
+
     def test_a_trimmed_log_is_an_error_that_names_it(self):
         self.cluster.ok("log", "append", "trimmed", stdin=b"x\n" * 10)
         self.cluster.ok("log", "trim", "trimmed", 4)
@@ -385,6 +420,17 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
             "the log `trimmed`: it was trimmed, and now begins at offset 4",
             query + " and offset >= 2",
         )
+
+    def test_a_search_by_time_notices_a_trim_during_the_query(self):
+        for log in "timed/1", "timed/2":
+            self.cluster.ok("log", "append", log, stdin=b"x\n" * 200)
+        query = "select printf('%60000d', 1) from records where log glob 'timed/*' and time_ms > 1"
+        program = self.cluster.start("sql", query, "-o", "csv")
+        program.line()
+        self.cluster.ok("log", "trim", "timed/2", 190)
+        program.process.stdout.read()
+        self.assertEqual(program.process.wait(SECONDS_MAX), 1)
+        self.assertIn("the log `timed/2`: it was trimmed", program.errors())
 
 
 class Operation(Case):
