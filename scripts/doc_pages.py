@@ -1,5 +1,6 @@
 """Finds the examples and the broken links of a Markdown page."""
 
+import os
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -34,6 +35,12 @@ def snippets(text: str) -> list[Snippet]:
         else:
             found.append(Snippet(text.count("\n", 0, part.start()) + 1, part["language"] or "", part["code"] or ""))
     return found
+
+
+def missing_devices(text: str) -> list[str]:
+    """Those that a page's examples need, and this user cannot open."""
+    needed = re.findall(r"^<!-- needs: (/dev/\S+) -->$", text, re.MULTILINE)
+    return [device for device in needed if not os.access(device, os.R_OK | os.W_OK)]
 
 
 def prose(page: Path) -> str:

@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from doc_pages import broken_links, snippets
+from doc_pages import broken_links, missing_devices, snippets
 
 
 class PagesTest(unittest.TestCase):
@@ -16,6 +16,10 @@ class PagesTest(unittest.TestCase):
     def test_only_make_commands_are_skipped(self):
         found = snippets("    make test\n    aspen status\n```\nx\n```\n")
         self.assertEqual([(each.line, each.language) for each in found], [(2, ""), (3, "")])
+
+    def test_only_a_missing_device_skips_a_page(self):
+        page = "<!-- needs: /dev/null -->\n<!-- needs: /dev/absent -->\n<!-- needs: /absent -->\n"
+        self.assertEqual(missing_devices(page), ["/dev/absent"])
 
     def test_missing_files_and_headings(self):
         with tempfile.TemporaryDirectory() as folder:
