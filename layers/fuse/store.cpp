@@ -102,6 +102,20 @@ bool Store::any(const std::string& prefix) {
   }
 }
 
+aspen::Outcome Store::apply_unless_full(const aspen::Batch& batch, const aspen::Batch& probe) {
+  const aspen::Op<aspen::Outcome> applying = node.kv_apply(batch, options());
+  for (std::optional<aspen::Op<aspen::Outcome>> probing; !applying.wait_for(250ms);) {
+    if (probing && !probing->done()) continue;
+    if (probing && !probing->result() && is_disk_full(probing->result().error())) {
+      applying.cancel();
+      if (!applying.result()) return wait(*probing);
+    } else {
+      probing = node.kv_apply(probe, {.timeout = 1s});
+    }
+  }
+  return wait(applying);
+}
+
 void Store::retry(const std::function<bool()>& attempt) const {
   if (attempt()) return;
   const Clock::time_point deadline = Clock::now() + timeout;

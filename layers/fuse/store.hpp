@@ -53,6 +53,9 @@ class Store {
   void scan(aspen::RangeOptions range, const std::function<void(aspen::Entry&)>& visit);
   bool any(const std::string& prefix);
   aspen::Outcome apply(const aspen::Batch& batch) { return wait(node.kv_apply(batch, options())); }
+  // Likewise, but reports a full disk within about a second. While `batch` waits, it sends `probe`, which
+  // must have a put and a condition that fails.
+  aspen::Outcome apply_unless_full(const aspen::Batch& batch, const aspen::Batch& probe);
   // Repeats `attempt` with random pauses until it returns true, for at most the timeout.
   void retry(const std::function<bool()>& attempt) const;
 

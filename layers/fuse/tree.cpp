@@ -88,6 +88,7 @@ void Tree::remove(const Place& place, bool directory) {
   const auto run = [&](bool frugal) {
     volume_.store.retry([&] {
       Update update(volume_.store, volume_.layout, frugal);
+      update.waits_for_space = frugal;
       const std::optional<Link> link = update.link(place);
       if (!link) throw Errno(ENOENT);
       update.set_entry(place, std::nullopt);

@@ -70,12 +70,16 @@ bool Update::drop_link(InodeId id, Attributes attributes, uint64_t lease) {
 }
 
 uint64_t Update::commit() {
-  const aspen::Outcome outcome = store_.apply(batch);
+  const std::string key = layout_.volume();  // its value is never empty
+  const aspen::Outcome outcome =
+      waits_for_space
+          ? store_.apply(batch)
+          : store_.apply_unless_full(batch, aspen::Batch().check(key, aspen::If::value("")).put(key, ""));
   if (outcome.succeeded && !frugal_) store_.note_free_space();
   if (outcome.succeeded) return outcome.revision;
   if (outcome.failed_condition == 0) throw Errno(ESTALE, "the volume was deleted");
   for (const InodeId directory : directories_) {
-    if (!store_.get(layout_.inode(directory))) throw Errno(ENOENT);
+    if (!store_.get(layout_.inode(directory))) throw Errno(ENOENT, "another mount has removed the directory");
   }
   return 0;
 }

@@ -29,6 +29,7 @@ class Update {
   uint64_t commit();
 
   aspen::Batch batch;
+  bool waits_for_space = true;  // on a full disk, until the timeout
   const int64_t time_ns = now_ns();
 
  private:

@@ -75,7 +75,10 @@ class Events(MountCase):
         mount = self.volume("--timeout", "4s", cluster=cluster)
         (mount / "d").mkdir()
         (mount / "d/f").write_bytes(LARGE)
+        (mount / "first").write_text("text")
+        patient = self.volume("--timeout", "1h", cluster=cluster)
         free = cluster.fill_disk()
+        (patient / "first").unlink()
         for data in LARGE, b"small":
             with self.fails(errno.ENOSPC):
                 (mount / "d/f").write_bytes(data)
@@ -134,7 +137,9 @@ class Events(MountCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         self.assertIn(b"kv-read", self.cluster.run("mount", folder, "--volume", "other", ticket=ticket).stderr)
         self.cluster.revoke(ticket)
-        until(lambda: not works((mount / "f").read_bytes))
+        until(lambda: not mount.program.running())
+        self.assertIn("was revoked", mount.program.errors())
+        self.assertEqual(os.listdir(mount.path), [])
 
 
 if __name__ == "__main__":
