@@ -9,6 +9,15 @@ namespace {
 constexpr size_t kAliasesMax = 5;  // CNAMEs in one answer; a resolver asks again for the rest
 constexpr size_t kHostsMax = 64;   // whose addresses are added to one answer
 
+const Zone* closest_zone(std::span<const Zone> zones, NameView name) {
+  const Zone* closest = nullptr;
+  for (const Zone& zone : zones) {
+    if (is_within(name, zone.apex()) && (!closest || zone.apex().size() > closest->apex().size()))
+      closest = &zone;
+  }
+  return closest;
+}
+
 struct Lookup {
   void run(NameView name, Type type) {
     response.authoritative = true;
@@ -27,8 +36,13 @@ struct Lookup {
       if (!require(Section::kAnswer, name, *alias)) return;
       aliases[followed] = name;
       name = alias->values.front();
-      if (!is_within(name, zone.apex())) return;
+      if (!knows(name)) return;
     }
+  }
+
+  // Of a served zone below it, this zone knows only what it delegates: it lacks that zone's services.
+  bool knows(NameView name) const {
+    return is_within(name, zone.apex()) && (closest_zone(zones, name) == &zone || zone.find(name).delegation);
   }
 
   void give(NameView name, Type type, const Zone::Node& node) {
@@ -78,7 +92,7 @@ struct Lookup {
     bool complete = true;
     for (size_t i = 0; i < std::min(set.values.size(), kHostsMax); ++i) {
       const NameView host = host_of(set.type, set.values[(first + i) % set.values.size()]);
-      if (!is_within(host, zone.apex()) || !wanted(host) || std::ranges::count(hosts, host) != 0) continue;
+      if (!knows(host) || !wanted(host) || std::ranges::count(hosts, host) != 0) continue;
       hosts[i] = host;
       const Zone::Node* node = zone.find(host).node;
       for (const Type type : {Type::kA, Type::kAaaa}) {
@@ -96,20 +110,12 @@ struct Lookup {
     return !response.truncated;
   }
 
+  const std::span<const Zone> zones;
   const Zone& zone;
   Response& response;
   const Transport transport;
   const uint32_t random;
 };
-
-const Zone* closest_zone(std::span<const Zone> zones, NameView name) {
-  const Zone* closest = nullptr;
-  for (const Zone& zone : zones) {
-    if (is_within(name, zone.apex()) && (!closest || zone.apex().size() > closest->apex().size()))
-      closest = &zone;
-  }
-  return closest;
-}
 
 }  // namespace
 
@@ -126,7 +132,7 @@ size_t answer(std::span<const Zone> zones, std::string_view packet, Transport tr
   } else if (!zone->loaded()) {
     response.rcode = Rcode::kServFail;
   } else {
-    Lookup{*zone, response, transport, random}.run(query->name(), query->type);
+    Lookup{zones, *zone, response, transport, random}.run(query->name(), query->type);
   }
   return response.finish();
 }

@@ -90,6 +90,14 @@ class Dns(unittest.TestCase):
         self.becomes("a.example.test A", status="NXDOMAIN")
         self.assertEqual(self.cluster.run("dns", "delete", "www.a.example.test", "A").returncode, 3)
 
+    def test_a_zone_does_not_answer_for_a_served_zone_below_it(self):
+        records = b"* A 192.0.2.9\nwww CNAME web.service.sub\n@ MX 1 web.service.sub"
+        self.dns("import", "outer.test", "-", stdin=records)
+        server = Server(self.cluster, "outer.test", "sub.outer.test")
+        self.addCleanup(server.program.kill)
+        self.assertEqual(server.ask("www.outer.test A").values, ["web.service.sub.outer.test."])
+        self.assertEqual(server.ask("outer.test MX").additional, [])
+
     def test_a_leased_record_ends_with_its_lease(self):
         lease = self.cluster.ok("lease", "grant", "10m").split()[0]
         self.dns("set", "job.example.test", "TXT", 'a; "b"', "--lease", lease)
