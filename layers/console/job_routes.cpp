@@ -40,7 +40,41 @@ std::vector<std::pair<std::string, uint64_t>> kinds_in_state(const Request& r, c
   }
 }
 
-// The engine scans a kind until it has `limit` matches. The counts end each scan at its last match.
+// The newest of a kind's `count` jobs in a state. The engine has no index by state, and scans until it has
+// enough. Behind a backlog, the jobs that have started are the oldest ones, so a few are sought from both
+// ends.
+class StateScan {
+ public:
+  StateScan(const Request& r, const std::string& kind, const std::string& state, uint64_t count,
+            aspen::JobsFindOptions options)
+      : limit_(static_cast<uint32_t>(std::min<uint64_t>(options.limit, count))) {
+    options.limit = limit_;
+    from_newest_ = r.node.jobs_find(kind, state, "", options);
+    if (count > kFewJobs) return;
+    options.limit = static_cast<uint32_t>(count), options.order = "oldest";
+    from_oldest_ = r.node.jobs_find(kind, state, "", options);
+  }
+
+  std::vector<aspen::JobsInfo> finish(const Request& r) const {
+    while (from_oldest_ && !r.stop.stop_requested() && !from_newest_->wait_for(1ms)) {
+      if (!from_oldest_->done()) continue;
+      from_newest_->cancel();
+      std::vector<aspen::JobsInfo> jobs = from_oldest_->get();
+      std::ranges::reverse(jobs);
+      jobs.resize(std::min<size_t>(jobs.size(), limit_));
+      return jobs;
+    }
+    if (from_oldest_) from_oldest_->cancel();
+    return r.wait(*from_newest_);
+  }
+
+ private:
+  static constexpr uint64_t kFewJobs = 2000;
+
+  uint32_t limit_;
+  std::optional<aspen::Op<std::vector<aspen::JobsInfo>>> from_newest_, from_oldest_;
+};
+
 std::vector<aspen::JobsInfo> newest_jobs(const Request& r, aspen::JobsFindOptions options) {
   const std::string state = r.text("state");
   if (state.empty()) return r.wait(r.node.jobs_find(r.text("kind"), "", "", options));
@@ -49,16 +83,16 @@ std::vector<aspen::JobsInfo> newest_jobs(const Request& r, aspen::JobsFindOption
     bad_request("`state` must be blocked, delayed, ready, running, succeeded, failed or cancelled");
   const uint64_t limit = options.limit;
   const auto kinds = kinds_in_state(r, state);
+  if (kinds.empty() && !r.text("kind").empty())  // the counts leave out a kind that the engine would refuse
+    r.wait(r.node.jobs_find(r.text("kind"), "", "", {.timeout = r.timeout, .limit = 1}));
   std::vector<aspen::JobsInfo> jobs;
   for (size_t first = 0; first < kinds.size(); first += kKindsAtOnce) {
-    std::vector<aspen::Op<std::vector<aspen::JobsInfo>>> scans;
-    for (size_t i = first; i < std::min(first + kKindsAtOnce, kinds.size()); ++i) {
-      options.limit = static_cast<uint32_t>(std::min(limit, kinds[i].second));
-      scans.push_back(r.node.jobs_find(kinds[i].first, state, "", options));
-    }
+    std::vector<StateScan> scans;
+    for (size_t i = first; i < std::min(first + kKindsAtOnce, kinds.size()); ++i)
+      scans.emplace_back(r, kinds[i].first, state, kinds[i].second, options);
     for (const auto& scan : scans) {
       std::vector<aspen::JobsInfo> merged;
-      std::ranges::merge(jobs, r.wait(scan), std::back_inserter(merged), std::greater(),
+      std::ranges::merge(jobs, scan.finish(r), std::back_inserter(merged), std::greater(),
                          &aspen::JobsInfo::submitted_ms, &aspen::JobsInfo::submitted_ms);
       if (merged.size() > limit) merged.resize(limit);
       jobs = std::move(merged);
@@ -67,30 +101,53 @@ std::vector<aspen::JobsInfo> newest_jobs(const Request& r, aspen::JobsFindOption
   return jobs;
 }
 
-// Many jobs may share a millisecond, so the cursor is that time and how many of its jobs were listed.
-Json jobs(const Request& r) {
+// The last job of a page. Many jobs may share a millisecond, and they may join or leave the list before the
+// next page is read, so the cursor names the job. Jobs of one time are ordered by kind, then by falling
+// number.
+struct JobCursor {
   int64_t time_ms = 0;
-  uint32_t listed = 0;
-  char rest = 0;
-  if (r.has("after") &&
-      (std::sscanf(r.text("after").c_str(), "%18" SCNd64 "-%5" SCNu32 "%c", &time_ms, &listed, &rest) != 2 ||
-       listed > 99'999)) {
-    bad_request("`after` must be the `next` of the page before");
+  uint32_t passed = 0;  // jobs of that time up to this one, which the engine returns again
+  uint64_t number = 0;
+  std::string kind;
+
+  static JobCursor parse(const std::string& text) {
+    JobCursor made;
+    int end = 0;
+    if (std::sscanf(text.c_str(), "%18" SCNd64 "-%5" SCNu32 "-%19" SCNu64 "-%n", &made.time_ms, &made.passed,
+                    &made.number, &end) != 3 ||
+        end == 0 || made.passed > 99'999) {
+      bad_request("`after` must be the `next` of the page before");
+    }
+    made.kind = text.substr(static_cast<size_t>(end));
+    return made;
   }
-  const size_t limit = r.limit();
+
+  std::string text() const {
+    return std::to_string(time_ms) + "-" + std::to_string(passed) + "-" + std::to_string(number) + "-" + kind;
+  }
+};
+
+Json jobs(const Request& r) {
+  JobCursor last = r.has("after") ? JobCursor::parse(r.text("after")) : JobCursor();
+  const size_t limit = r.limit(), wanted = std::exchange(last.passed, 0) + limit + 1;
   const std::vector<aspen::JobsInfo> found =
       newest_jobs(r, {.timeout = r.timeout,
-                      .limit = static_cast<uint32_t>(listed + limit + 1),
-                      .before_ms = r.has("after") ? time_ms + 1 : 0,
+                      .limit = static_cast<uint32_t>(wanted),
+                      .before_ms = r.has("after") ? last.time_ms + 1 : 0,
                       .order = "newest"});
   Json items = Json::array();
-  uint32_t seen = 0;  // at time_ms
   for (const aspen::JobsInfo& job : found) {
-    if (items.size() == limit) return page_json(items, std::to_string(time_ms) + "-" + std::to_string(seen));
-    if (job.submitted_ms != time_ms) time_ms = job.submitted_ms, seen = listed = 0;
-    if (++seen > listed) items.push_back(job_json(job));
+    const uint64_t number = std::stoull(job.id.substr(job.id.rfind('/') + 1));
+    const bool same_time = job.submitted_ms == last.time_ms;
+    if (same_time && (job.kind == last.kind ? number >= last.number : job.kind < last.kind)) {
+      ++last.passed;
+      continue;
+    }
+    if (items.size() == limit) return page_json(std::move(items), last.text());
+    items.push_back(job_json(job));
+    last = {job.submitted_ms, same_time ? last.passed + 1 : 1, number, job.kind};
   }
-  return page_json(std::move(items));
+  return page_json(std::move(items), found.size() == wanted ? Json(last.text()) : Json());
 }
 
 Json job(const Request& r) {

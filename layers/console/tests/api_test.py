@@ -68,6 +68,7 @@ class Api(unittest.TestCase):
             ("jobs/list", {"stat": "failed"}),
             ("jobs/list", {"state": "name"}),
             ("jobs/list", {"after": "soon"}),
+            ("jobs/list", {"after": "1-1-charge"}),
             ("jobs/list", {"limit": 201}),
             ("jobs/list", {"limit": -1}),
             ("jobs/list", {"timeout_ms": 300_001}),
@@ -155,8 +156,38 @@ class Api(unittest.TestCase):
         self.assertEqual([kind["name"] for kind in self.console.all("jobs/kinds", prefix="p", limit=1)], ["pa", "pb"])
         self.assertEqual([kind["ready"] for kind in self.console.all("jobs/kinds", prefix="pb")], [25])
 
+    def test_pages_keep_their_place_while_jobs_change_state(self):
+        console, query = self.console, {"kind": "redo", "state": "cancelled", "limit": 3}
+        program = "import aspen\nwith aspen.connect() as n:\n for j in n.jobs.submit_many('redo', range(9)): j.cancel()"
+        subprocess.run([PYTHON, "-c", program], env=self.cluster.environment(), check=True)
+        older = [f"redo/{n}" for n in range(6, 0, -1)]
+        first = console.get("jobs/list", **query)
+        for job in first["items"]:
+            console.post("jobs/retry", id=job["id"])
+        self.assertEqual([job["id"] for job in console.all("jobs/list", **query, after=first["next"])], older)
+        query["limit"] = 1
+        after = console.get("jobs/list", **query)["next"]
+        for job in first["items"]:
+            console.post("jobs/cancel", id=job["id"])
+        self.assertEqual([job["id"] for job in console.all("jobs/list", **query, after=after)], older[1:])
+
+    def test_a_rare_state_is_listed_wherever_its_jobs_are(self):
+        numbers = {"old": range(1, 13), "new": range(2990, 3001), "spread": (1, 2, 1500, 3000)}
+        program = f"""import aspen
+with aspen.connect() as n:
+    for kind, numbers in {numbers}.items():
+        jobs = [job for _ in range(3) for job in n.jobs.submit_many(kind, range(1000), timeout=100)]
+        for number in numbers: jobs[number - 1].cancel()"""
+        with Cluster(1) as cluster:
+            subprocess.run([PYTHON, "-c", program], env=cluster.environment(), check=True)
+            console = Console(cluster)
+            newest = {kind: [f"{kind}/{n}" for n in reversed(numbers[kind])] for kind in reversed(numbers)}
+            for kind, jobs in {**newest, "": [job for jobs in newest.values() for job in jobs]}.items():
+                listed = console.all("jobs/list", kind=kind, state="cancelled", limit=5)
+                self.assertEqual([job["id"] for job in listed], jobs)
+
     def test_a_ticket_has_only_its_own_rights_until_it_is_revoked(self):
-        console, ticket = self.console, self.cluster.restricted("kv-read:t/", "kv-write:t/", "subscribe:t/")
+        console, ticket = self.console, self.cluster.restricted("kv-read:t/", "kv-write:t/", "subscribe:t/", "job:t/")
         console.post("keys/put", key="other", text="private")
         console.post("keys/put", key="t/a", text="mine", token=ticket)
         for route, parameters in [
@@ -165,6 +196,7 @@ class Api(unittest.TestCase):
             ("keys/watch", {}),
             ("jobs/failures", {"id": "charge/1"}),
             ("jobs/retry", {"id": "charge/1"}),
+            ("jobs/list", {"kind": "charge", "state": "failed"}),
             ("services/call", {"target": "prices.quote"}),
             ("channels/publish", {"channel": "t/a"}),
             ("daemons/migrate", {"name": "visits"}),
