@@ -180,6 +180,8 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
                        "the election timeout is {} ms; at least 4 heartbeats of {} ms", ms(options.election),
                        ms(options.heartbeat));
   }
+  options.data_only = in.data_only != 0;
+  options.move_bytes_per_second = in.move_bytes_per_second;
   ASPEN_CHECK(convert_store_options(in, options));
   ASPEN_CHECK(convert_mesh_options(in, options));
   return options;

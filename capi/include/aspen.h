@@ -295,6 +295,14 @@ typedef struct aspen_node_options {
   /* What all queues, collections, jobs and coordination objects may store while this member leads; 0: half of
    * its disk; at least 1 MiB. */
   uint64_t object_capacity_bytes;
+  /* The rest is explained in docs/scaling.md and docs/deployment.md. */
+  uint8_t data_only; /* JOIN only. 1: holds logs, blobs and named stores, but not the default store */
+  /* JOIN and CLIENT, instead of a ticket: a file with the secret that all nodes of the network share. */
+  const char* secret_file;
+  uint32_t expect;          /* with a secret and JOIN: how many members must meet to form the cluster */
+  const char* const* peers; /* with a secret: "host:port" of other nodes; the node's own may be among them */
+  size_t peers_count;
+  uint64_t move_bytes_per_second; /* limits the copies that this member sends; 0: the default */
 } aspen_node_options_t;
 
 ASPEN_API void aspen_node_options_init(aspen_node_options_t* options, size_t struct_size);
@@ -316,6 +324,18 @@ ASPEN_API void aspen_node_free(aspen_node_t* node);
 /* Borrowed from the node. The id is 52 characters; the address is "" without a network. */
 ASPEN_API const char* aspen_node_id(const aspen_node_t* node);
 ASPEN_API const char* aspen_node_address(const aspen_node_t* node);
+
+/* A handle to the same node whose keys, transactions, watches, leases, coordination objects, queues,
+ * collections, jobs, daemons, actors and plug-ins are those of the named store (docs/stores.md); "" is the
+ * default store. It does not wait: operations fail with NOT_FOUND while there is no such store, and for good
+ * once the store that they have used is deleted. Free it with aspen_node_free; it is not closed by itself,
+ * and keeps the node open as a transaction does. Errors: INVALID_ARGUMENT. */
+ASPEN_API int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** store);
+/* Borrowed from the handle; "" for the default store. */
+ASPEN_API const char* aspen_node_store_name(const aspen_node_t* node);
+/* Equal for two handles of a node exactly if they share their locks, workers and hosts. 0: the default store.
+ */
+ASPEN_API uint64_t aspen_node_store_serial(const aspen_node_t* node);
 
 enum {
   ASPEN_ROLE_CLIENT = 1, /* use the store */

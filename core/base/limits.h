@@ -53,7 +53,7 @@ inline constexpr size_t kHandshakesMax = 256;  // connections without an accepte
 inline constexpr DurationNs kHandshakeTimeout = 5 * kSecond;
 inline constexpr size_t kHelloBytesMax = 16u << 10;
 inline constexpr size_t kSubprotocolsMax = 64;
-inline constexpr size_t kStreamsPerPeerMax = 256;
+inline constexpr size_t kStreamsPerPeerMax = 1024;  // a named store in use takes up to four
 inline constexpr size_t kStreamSendBufferBytesMax = 32u << 20;
 inline constexpr size_t kDatagramsQueuedMax = 1024;
 inline constexpr DurationNs kIdleTimeout = 10 * kSecond;
@@ -171,7 +171,7 @@ inline constexpr size_t kJournalUsersMax = 65'536;
 inline constexpr size_t kJournalZeroBytes = 1u << 20;  // of a new segment, zeroed at a time
 inline constexpr size_t kJournalReadBytes = 1u << 20;  // read at a time
 
-inline constexpr size_t kGroupsMax = 4'096;  // of a node, beside the store's
+inline constexpr size_t kGroupsMax = 8'192;  // of a node, beside the store's
 
 // The logs of a node's groups in its journal.
 inline constexpr size_t kLogsBytesMax = 4ull << 30;  // on disk, of all groups

@@ -37,6 +37,11 @@ class Home {
   virtual Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) = 0;
   // `cache_bytes`: of memory, for what is read from its files; 0: RocksOptions' default.
   virtual Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) = 0;
+  // The same for the named store with that id; erasing it when it is closed; and the ids of all that are
+  // here. On one thread at a time.
+  virtual Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t cache_bytes) = 0;
+  virtual Result<> erase_store(uint64_t id) = 0;
+  virtual Result<std::vector<uint64_t>> stores() = 0;
   // Of the disk that it is on, with what others have there; 0: nobody knows.
   virtual uint64_t disk_bytes() const { return 0; }
   virtual uint64_t free_bytes() const { return 0; }

@@ -50,6 +50,8 @@ struct Descriptor {
   // Hides a node's metrics from a ticket that has neither `admin` nor this permission wherever the node has
   // it.
   std::optional<crypto::Permission> metrics_need = {};
+  // Its state is in one store, so a node has another instance for each named store that it uses or holds.
+  bool per_store = false;
 };
 
 }  // namespace aspen::module

@@ -45,14 +45,21 @@ struct Caller {
   crypto::Membership ticket;
 };
 
+// The store of a module that is made for each (Descriptor::per_store).
+struct StoreName {
+  std::string name;  // empty: the default store
+  uint64_t id = 0;   // of a named store, once it was found; never used again
+};
+
 // What a node provides to its modules. All of it outlives them. `peers` and `store` work from start() on.
 struct Context {
   rt::Executor& executor;
   rt::Region& background;  // cancelled and closed after the last module has stopped
   const Identity& identity;
   PeerTable& peers;
-  SystemStore* store;    // null in tests of modules that need none
-  Disk* disk = nullptr;  // likewise
+  SystemStore* store;                // null in tests of modules that need none
+  Disk* disk = nullptr;              // likewise
+  const StoreName* named = nullptr;  // null: `store` is the default one
 };
 
 // An operation whose order matters. Tasks start in no fixed order, so the function that returns this takes

@@ -17,6 +17,7 @@ ModuleSet::~ModuleSet() {
 
 Result<> ModuleSet::make(const Context& context, Host& node) {
   for (const Descriptor* descriptor : schema_.modules()) {
+    if (parent_ != nullptr && !descriptor->per_store) continue;
     ASPEN_TRY(std::unique_ptr<Module> made, descriptor->make({*descriptor, context, node}));
     if (made != nullptr) modules_.emplace_back(std::move(made))->name_ = descriptor->name;
   }

@@ -14,7 +14,8 @@ class Schema;
 
 class ModuleSet {
  public:
-  explicit ModuleSet(const Schema& schema) : schema_(schema) {}
+  // With a `parent`, which outlives it, it has only the modules that are made for each store.
+  explicit ModuleSet(const Schema& schema, ModuleSet* parent = nullptr) : schema_(schema), parent_(parent) {}
   // Destroys the modules, last first.
   ~ModuleSet();
   ModuleSet(const ModuleSet&) = delete;
@@ -31,7 +32,10 @@ class ModuleSet {
       if (type == &typeid(M)) return *static_cast<M*>(known);
     }
     M* found = nullptr;
-    for (size_t i = 0; found == nullptr; ++i) found = dynamic_cast<M*>(modules_.at(i).get());
+    for (size_t i = 0; found == nullptr; ++i) {
+      const bool inherits = i == modules_.size() && parent_ != nullptr;
+      found = inherits ? &parent_->get<M>() : dynamic_cast<M*>(modules_.at(i).get());
+    }
     found_.emplace_back(&typeid(M), found);
     return *found;
   }
@@ -50,6 +54,7 @@ class ModuleSet {
 
  private:
   const Schema& schema_;
+  ModuleSet* const parent_;
   std::vector<std::unique_ptr<Module>> modules_;
   std::vector<std::pair<const std::type_info*, void*>> found_;  // by get(), which every operation calls
   size_t running_ = 0;                                          // the first so many

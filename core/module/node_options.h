@@ -48,6 +48,12 @@ struct NodeOptions {
   // of its disk.
   uint64_t object_capacity_bytes = 0;
   module::Process process = {};  // empty in simulations
+  bool data_only = false;  // joins as a member that holds logs, blobs and named stores, not the default store
+  // Forming by a shared secret, which is the content of the user's file: `expect` members meet at `peers`.
+  Bytes secret = {};
+  uint32_t expect = 0;
+  std::vector<std::string> peers = {};
+  uint64_t move_bytes_per_second = 0;  // of the snapshots that this member sends; 0: the default
 };
 
 }  // namespace aspen::node

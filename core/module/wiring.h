@@ -18,6 +18,10 @@ class Router;
 class WatchClient;
 }  // namespace aspen::node
 
+namespace aspen::raft {
+struct Config;
+}
+
 namespace aspen::module {
 
 // The node below its modules (core/group, core/kv_service). It outlives them.
@@ -46,6 +50,9 @@ class Host {
   virtual node::LogHost* logs() = 0;
   virtual node::Replica* replica() = 0;
   virtual node::Groups* groups() = 0;
+  // Of a member: all members, as far as it knows, and the number of its incarnation among them.
+  virtual const raft::Config& roster() const = 0;
+  virtual uint64_t incarnation() const = 0;
   // Requires: a replica.
   virtual Counters store_counters() const = 0;
 

@@ -186,6 +186,41 @@ Result<std::unique_ptr<store::Store>> DataDir::open_state(size_t cache_bytes) {
   return store::open_rocksdb(options);
 }
 
+Result<std::unique_ptr<store::Store>> DataDir::open_store(uint64_t id, size_t cache_bytes) {
+  const std::string folder = path_ + "/stores";
+  ASPEN_CHECK(claim(folder));
+  ASPEN_TRY(auto state,
+            store::open_rocksdb({fmt::format("{}/{}", folder, id), cache_bytes / 2, cache_bytes}));
+  ASPEN_CHECK(sync_directory(folder));
+  return state;
+}
+
+// Renamed first, so that a crash leaves no part of a state under its id.
+Result<> DataDir::erase_store(uint64_t id) {
+  const std::string folder = path_ + "/stores", erased = folder + "/erased";
+  std::error_code error;
+  fs::remove_all(erased, error);
+  if (::rename(fmt::format("{}/{}", folder, id).c_str(), erased.c_str()) != 0)
+    return errno == ENOENT ? Result<>() : io_error("cannot erase a store in", folder);
+  ASPEN_CHECK(sync_directory(folder));
+  fs::remove_all(erased, error);
+  if (error) return fail(Code::IO, "cannot remove {}: {}", erased, error.message());
+  return {};
+}
+
+Result<std::vector<uint64_t>> DataDir::stores() {
+  const std::string folder = path_ + "/stores";
+  std::vector<uint64_t> ids;
+  std::error_code error;
+  fs::remove_all(folder + "/erased", error);
+  for (const fs::directory_entry& entry : fs::directory_iterator(folder, error)) {
+    if (const uint64_t id = std::strtoull(entry.path().filename().c_str(), nullptr, 10)) ids.push_back(id);
+  }
+  if (error && error != std::errc::no_such_file_or_directory)
+    return fail(Code::IO, "cannot list {}: {}", folder, error.message());
+  return ids;
+}
+
 uint64_t DataDir::disk_bytes() const {
   return store::volume_bytes(path_);
 }

@@ -4,6 +4,7 @@
 //   DIR/node    format version, the node's key, its network and membership (one checksummed file, mode 0600)
 //   DIR/journal the Raft logs         DIR/state    applied state, each with a file OWNER that names the node
 //   DIR/groups  states of programs' own state machines, if there are any; likewise
+//   DIR/stores  a folder for each named store that it holds, by id; likewise
 //
 // `node` is replaced by write, sync, rename, sync of the directory: after a crash it is the old or the new
 // one. A directory with other things in it is refused, nothing is created in it; one in which no node was
@@ -35,6 +36,9 @@ class DataDir final : public Home {
   Result<std::unique_ptr<journal::Directory>> open_groups() override;
   Result<std::unique_ptr<journal::Directory>> open_files(const std::string& name) override;
   Result<std::unique_ptr<store::Store>> open_state(size_t cache_bytes) override;
+  Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t cache_bytes) override;
+  Result<> erase_store(uint64_t id) override;
+  Result<std::vector<uint64_t>> stores() override;
   uint64_t disk_bytes() const override;
   uint64_t free_bytes() const override;
   const std::string& path() const { return path_; }

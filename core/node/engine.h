@@ -85,6 +85,8 @@ class Engine final : public module::Host {
   const std::string& address() const override { return address_; }
   Home* home() override { return home_.get(); }
   LogHost* logs() override { return logs_.get(); }
+  const raft::Config& roster() const override { return replica_->driver().core().config(); }
+  uint64_t incarnation() const override { return replica_->group().peer(); }
   module::Counters store_counters() const override;
   void cancel_operations() override;
   rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, raft::GroupId group, NodeId node) override;

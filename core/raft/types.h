@@ -28,7 +28,8 @@ using GroupId = uint64_t;
 using PeerId = uint64_t;
 inline constexpr PeerId kNobody = 0;
 
-enum class MemberRole : uint8_t { learner = 0, voter = 1 };
+// `data`: only listed; it has no part in the group.
+enum class MemberRole : uint8_t { learner = 0, voter = 1, data = 2 };
 
 struct Member {
   PeerId peer = kNobody;

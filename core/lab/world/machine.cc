@@ -12,6 +12,7 @@ namespace {
 constexpr const char* kDir = "node";
 constexpr const char* kJournal = "/journal";
 constexpr const char* kState = "/state";
+constexpr const char* kStores = "/stores/";
 constexpr const char* kEventLogs = "/logs";
 
 class DiskHome final : public node::Home {
@@ -43,6 +44,18 @@ class DiskHome final : public node::Home {
   }
   Result<std::unique_ptr<store::Store>> open_state(size_t) override {
     return mount_->open_store(path_ + kState, false);
+  }
+  Result<std::unique_ptr<store::Store>> open_store(uint64_t id, size_t) override {
+    return mount_->open_store(path_ + kStores + std::to_string(id), false);
+  }
+  Result<> erase_store(uint64_t id) override { return mount_->remove(path_ + kStores + std::to_string(id)); }
+  Result<std::vector<uint64_t>> stores() override {
+    const std::string folder = path_ + kStores;
+    std::set<uint64_t> ids;
+    for (const auto& [path, file] : disk_.files()) {
+      if (path.starts_with(folder)) ids.insert(std::stoull(path.substr(folder.size())));
+    }
+    return std::vector(ids.begin(), ids.end());
   }
   uint64_t disk_bytes() const override { return disk_.capacity * kDiskScale; }
   uint64_t free_bytes() const override { return disk_.capacity > 0 ? disk_.bytes_free() * kDiskScale : 0; }

@@ -133,8 +133,11 @@ class MeshDriver final : public Mesh {
   std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const override {
     return catalog_.providers(kind, name);
   }
-  void listen(std::function<void(const Change&)> listener) override {
-    listeners_.push_back(std::move(listener));
+  void listen(std::function<void(const Change&)> listener, const void* owner) override {
+    listeners_.emplace_back(owner, std::move(listener));
+  }
+  void forget_listeners(const void* owner) override {
+    std::erase_if(listeners_, [owner](const auto& one) { return one.first == owner; });
   }
 
  private:
@@ -175,7 +178,7 @@ class MeshDriver final : public Mesh {
   uint64_t capabilities_applied_ = 0;
   rt::Timer capability_timer_{context_.executor, [this] { apply_capabilities(); }};
   uint64_t messages_refused_ = 0;
-  std::vector<std::function<void(const Change&)>> listeners_;
+  std::vector<std::pair<const void*, std::function<void(const Change&)>>> listeners_;
   rt::Timer tick_;
   rt::Timer spread_;
   rt::Notify progress_;  // after every input of gossip_
@@ -252,7 +255,7 @@ void MeshDriver::changed(const Change& change, bool visible) {
     context_.peers.set_addresses(change.peer.id(), change.peer.record.addresses);
     watches_.changed(change.peer);
   }
-  for (const auto& listener : listeners_) listener(change);
+  for (const auto& [owner, listener] : listeners_) listener(change);
 }
 
 std::vector<NodeId> MeshDriver::refresh_members() {
