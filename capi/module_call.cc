@@ -18,7 +18,7 @@ void ModuleHandle::close() const {
 OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
   const std::string_view kind = handle_.kind->name;
   if (kind != "daemon host" && kind != "wasm host") return;
-  if (const auto owner = handle_.node.lock()) owner->hosts_daemons = true;
+  if (const auto owner = handle_.node.lock()) owner->root.hosts_daemons = true;
 }
 
 void OpenHandle::close() {

@@ -143,14 +143,14 @@ class MethodOperation final : public ResultOperation<T, As> {
   MethodOperation(ModuleCompletion&& completion, As as, Call call, Inputs&& inputs)
       : ResultOperation<T, As>(std::move(completion), as), call_(call), inputs_(std::move(inputs)) {}
 
-  void prepare(node::Engine& engine, uint64_t /*id*/) override {
-    if constexpr (kOrdered) this->ordered_ = call_(node::Node::modules_of(engine), inputs_);
+  void prepare(const node::Target& target, uint64_t /*id*/) override {
+    if constexpr (kOrdered) this->ordered_ = call_(*target.store.modules, inputs_);
   }
-  rt::Task<Result<>> run(node::Engine& engine, rt::Cx& cx) override {
+  rt::Task<Result<>> run(const node::Target& target, rt::Cx& cx) override {
     if constexpr (kOrdered) {
       return node::store_value<T>(this->ordered_(cx), this->value_);
     } else {
-      return node::store_value<T>(call_(node::Node::modules_of(engine), inputs_, cx), this->value_);
+      return node::store_value<T>(call_(*target.store.modules, inputs_, cx), this->value_);
     }
   }
 

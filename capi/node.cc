@@ -15,6 +15,7 @@
 #include "capi/plugin_library.h"
 #include "core/base/limits.h"
 #include "core/modules/fleet/fleet.h"
+#include "core/modules/stores/stores.h"
 
 using aspen::Code;
 using aspen::Error;
@@ -34,6 +35,7 @@ constexpr int64_t kHeartbeatMin = aspen::kMillisecond;
 constexpr int64_t kElectionMax = 60 * aspen::kSecond;
 constexpr int64_t kDeadVoterElections = 10;
 constexpr uint32_t kDriftPpmMax = 100'000;
+constexpr size_t kStoreHandlesMax = 65'536;
 constexpr uint64_t kCacheBytesMin = 1u << 20;
 constexpr uint64_t kCacheBytesMax = uint64_t{1} << 40;
 
@@ -285,7 +287,8 @@ aspen_node_t* aspen_op_take_node(aspen_op_t* op) {
 int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   if (op == nullptr) return ASPEN_INVALID_ARGUMENT;
   *op = nullptr;
-  if (node == nullptr || node->handle->forked() || node->of_plugin) return ASPEN_INVALID_ARGUMENT;
+  if (node == nullptr || node->handle->forked() || node->of_plugin || !node->handle->store.empty())
+    return ASPEN_INVALID_ARGUMENT;
   auto state = aspen::capi::make_op(queue, tag, op);
   // The node outlives its callbacks. They may run on the engine thread, which must not own the handle.
   aspen::node::Node* engine = node->handle->node.get();
@@ -304,7 +307,10 @@ int32_t aspen_node_close(aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, as
     };
     if (!hosts_daemons) return close({});
     const auto hand_over = [](aspen::module::ModuleSet& modules) -> aspen::module::Ordered<> {
-      return [&modules](aspen::rt::Cx& cx) { return modules.get<aspen::daemon::Fleet>().hand_over(cx); };
+      return [&modules](aspen::rt::Cx& cx) -> aspen::rt::Task<Result<>> {
+        ASPEN_CO_CHECK(co_await modules.get<aspen::stores::Stores>().hand_over(cx));
+        co_return co_await modules.get<aspen::daemon::Fleet>().hand_over(cx);
+      };
     };
     *moving = engine->call<void>("hand over", 0, true, hand_over, close);
     if (state->cancel_requested()) engine->cancel(*moving);
@@ -323,6 +329,37 @@ const char* aspen_node_id(const aspen_node_t* node) {
 
 const char* aspen_node_address(const aspen_node_t* node) {
   return node != nullptr ? node->handle->facts.address.c_str() : "";
+}
+
+int32_t aspen_node_store(aspen_node_t* node, const char* name, aspen_node_t** store) {
+  if (store == nullptr) return ASPEN_INVALID_ARGUMENT;
+  *store = nullptr;
+  if (node == nullptr || name == nullptr || node->handle->forked()) return ASPEN_INVALID_ARGUMENT;
+  NodeHandle& root = node->handle->root;
+  NodeHandle* found = &root;
+  if (*name != '\0') {
+    const std::lock_guard lock(root.stores_mutex);
+    const auto newest = root.newest_stores.find(name);
+    if (newest != root.newest_stores.end() && !newest->second->node->has_ended()) {
+      found = newest->second;
+    } else {
+      if (root.stores.size() >= kStoreHandlesMax) return ASPEN_LIMIT_EXCEEDED;
+      found =
+          root.stores.emplace_back(std::make_unique<NodeHandle>(root, name, root.stores.size() + 1)).get();
+      root.newest_stores[name] = found;
+      aspen::capi::enable_plugins(*found);
+    }
+  }
+  *store = new aspen_node{std::shared_ptr<NodeHandle>(node->handle, found), node->of_plugin};
+  return ASPEN_OK;
+}
+
+const char* aspen_node_store_name(const aspen_node_t* node) {
+  return node != nullptr ? node->handle->store.c_str() : "";
+}
+
+uint64_t aspen_node_store_serial(const aspen_node_t* node) {
+  return node != nullptr ? node->handle->store_serial : 0;
 }
 
 int32_t aspen_node_ticket(aspen_node_t* node, int64_t valid_ns, aspen_cq_t* queue, uint64_t tag,

@@ -18,12 +18,22 @@ uint32_t this_process() {
   return fork_generation();
 }
 
-NodeHandle::NodeHandle() : publishes(std::make_unique<PublishBuffer>()), process_(this_process()) {}
+NodeHandle::NodeHandle() : publishes(std::make_shared<PublishBuffer>()), process_(this_process()) {}
+
+NodeHandle::NodeHandle(NodeHandle& of, std::string name, uint64_t serial)
+    : root(of),
+      store(std::move(name)),
+      store_serial(serial),
+      facts(of.facts),
+      publishes(of.publishes),
+      node(of.node->store(store)),
+      process_(this_process()) {}
 
 NodeHandle::~NodeHandle() {
+  if (&root != this) return;
   if (forked()) {
     (void)node.release();
-    (void)publishes.release();
+    (void)std::make_unique<std::shared_ptr<PublishBuffer>>(publishes).release();
     return;
   }
   const auto stopped = std::make_shared<std::promise<void>>();

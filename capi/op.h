@@ -38,10 +38,18 @@ class PublishBuffer;
 struct NodeHandle {
   NodeHandle();
   ~NodeHandle();
+  // Of a named store. `of` owns it.
+  NodeHandle(NodeHandle& of, std::string name, uint64_t serial);
   bool forked() const;
 
+  NodeHandle& root = *this;  // of the default store
+  const std::string store;
+  const uint64_t store_serial = 0;
   node::NodeFacts facts;
-  std::unique_ptr<PublishBuffer> publishes;  // destroyed after the node
+  std::shared_ptr<PublishBuffer> publishes;  // destroyed after the node, as the next
+  std::mutex stores_mutex;
+  std::vector<std::unique_ptr<NodeHandle>> stores;  // also those of deleted stores, which may still be used
+  std::map<std::string, NodeHandle*> newest_stores;
   std::unique_ptr<node::Node> node;
   std::atomic<bool> hosts_daemons = false;                 // then it has to keep serving while they move away
   enum class PluginUse : uint8_t { none, some, refused };  // refused: it began to close with none

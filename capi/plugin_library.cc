@@ -147,19 +147,26 @@ void enable_plugins(NodeHandle& handle) {
 }
 
 void stop_plugins(NodeHandle& handle, std::function<void(Result<>)> then) {
-  auto use = NodeHandle::PluginUse::none;
-  if (handle.plugins.compare_exchange_strong(use, NodeHandle::PluginUse::refused) ||
-      use == NodeHandle::PluginUse::refused) {
-    return then({});
-  }
   // Not an operation, which a node with a revoked ticket would refuse. A closed node drops what is posted, so
   // `then` runs when the last reference goes.
   const std::shared_ptr<Result<>> outcome(new Result<>(), [then = std::move(then)](Result<>* stopped) {
     then(*std::unique_ptr<Result<>>(stopped));
   });
-  handle.node->post([outcome](module::ModuleSet& modules) {
-    modules.get<plugin::Plugins>().stop_all([outcome](Result<> stopped) { *outcome = std::move(stopped); });
-  });
+  const auto stop = [&outcome](NodeHandle& one) {
+    auto use = NodeHandle::PluginUse::none;
+    if (one.plugins.compare_exchange_strong(use, NodeHandle::PluginUse::refused) ||
+        use == NodeHandle::PluginUse::refused) {
+      return;
+    }
+    one.node->post([outcome](module::ModuleSet& modules) {
+      modules.get<plugin::Plugins>().stop_all([outcome](Result<> stopped) {
+        if (*outcome) *outcome = std::move(stopped);
+      });
+    });
+  };
+  stop(handle);
+  const std::lock_guard lock(handle.stores_mutex);
+  for (const auto& store : handle.stores) stop(*store);
 }
 
 }  // namespace aspen::capi

@@ -80,7 +80,8 @@ bool publish_at_once(aspen_node_t* node, const char* channel, const aspen_bytes_
     return false;
   NodeHandle& handle = *node->handle;
   const std::string_view name(channel, strnlen(channel, module::kNameBytesMax + 1));
-  if (handle.forked() || !handle.publishes->try_append(*handle.node, name, {messages, count})) return false;
+  if (handle.forked() || !handle.publishes->try_append(*handle.root.node, name, {messages, count}))
+    return false;
   make_succeeded_op(queue, tag, op);
   return true;
 }

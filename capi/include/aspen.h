@@ -5558,6 +5558,50 @@ ASPEN_API void aspen_scope_finish_options_init(aspen_scope_finish_options_t* opt
 ASPEN_API int32_t aspen_scope_finish(aspen_scope_t* scope, const aspen_scope_finish_options_t* options,
                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Named stores ----------------------------------------------------------------------------------- */
+
+/* Stores beside the default one, each in a Raft group of its own. aspen_node_store gives a handle to one. */
+
+/* A named store. */
+typedef struct aspen_store_info {
+  const char* name;
+  uint64_t id;              /* differs for a later store of the same name */
+  uint32_t replicas;        /* that it has when there are enough members */
+  const char* const* nodes; /* the ids of the members that are to hold it */
+  size_t nodes_count;
+} aspen_store_info_t;
+ASPEN_API const aspen_store_info_t* const* aspen_op_store_info_list(const aspen_op_t* op, size_t* count);
+
+typedef struct aspen_store_create_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t replicas;  /* 0: 3; at most 7 */
+} aspen_store_create_options_t;
+ASPEN_API void aspen_store_create_options_init(aspen_store_create_options_t* options, size_t struct_size);
+
+/* Creates an empty store. It needs the admin permission. Errors: ALREADY_EXISTS, INVALID_ARGUMENT,
+ * LIMIT_EXCEEDED, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_store_create(aspen_node_t* node, const char* name,
+                                     const aspen_store_create_options_t* options, aspen_cq_t* queue,
+                                     uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_store_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_store_options_t;
+ASPEN_API void aspen_store_options_init(aspen_store_options_t* options, size_t struct_size);
+
+/* Deletes a store with all that is in it. It needs the admin permission. Errors: NOT_FOUND,
+ * PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_store_delete(aspen_node_t* node, const char* name,
+                                     const aspen_store_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                     aspen_op_t** op);
+
+/* The stores that the node's ticket may use, by name. Result: aspen_op_store_info_list. Errors:
+ * UNAVAILABLE. */
+ASPEN_API int32_t aspen_store_list(aspen_node_t* node, const aspen_store_options_t* options,
+                                   aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
 /* ---- WebAssembly ------------------------------------------------------------------------------------ */
 
 /* Sandboxed guests, run by the nodes that host a pool. `code` is a binary module, or the digest of a blob

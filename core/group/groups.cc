@@ -185,6 +185,7 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   auto part = std::make_unique<Part>(platform_.executor());
   part->machine = std::move(opened.machine);
   part->in_memory = spec.in_memory;
+  part->on_closed = spec.on_closed;
   GroupOptions options = defaults_;
   options.id = spec.id;
   if (options.election == 0) options.election = is_program_group(spec.id) ? kElection : kEngineElection;
@@ -313,6 +314,7 @@ rt::Task<Result<>> Groups::end(rt::Cx& cx, raft::GroupId id) {
   rt::Oneshot<bool> closed;
   part.group->close([&closed] { closed.set(true); });
   Result<bool> done = co_await closed.recv(cx);
+  if (part.on_closed) (void)co_await part.on_closed(cx);
   if (!part.in_memory) closed_[id] = end_of(*part.group);
   parts_.erase(id);
   if (!done) co_return std::unexpected(done.error());
@@ -362,6 +364,11 @@ rt::Task<Result<>> Groups::erase_log(rt::Cx& cx, raft::GroupId id, Erase erase) 
     return erase ? erase() : Result<>();
   };
   co_return co_await background_->run(cx, run);
+}
+
+rt::Task<Result<>> Groups::on_disk(rt::Cx& cx, Erase work) {
+  ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
+  co_return co_await background_->run(cx, std::move(work));
 }
 
 rt::Task<Result<>> Groups::close_all(rt::Cx& cx) {

@@ -43,6 +43,15 @@ class MemberAccess;
 inline constexpr raft::GroupId kEngineGroupsAfter = uint64_t{1} << 61;
 inline constexpr raft::GroupId kEngineGroups = uint64_t{1} << 53;
 
+// The last of them are those of named stores.
+inline constexpr raft::GroupId kNamedStoreGroups = uint64_t{1} << 20;
+inline constexpr raft::GroupId kNamedStoreGroupsAfter =
+    kEngineGroupsAfter + kEngineGroups - kNamedStoreGroups;
+
+inline bool is_named_store_group(raft::GroupId id) {
+  return id > kNamedStoreGroupsAfter && id < kNamedStoreGroupsAfter + kNamedStoreGroups;
+}
+
 inline bool is_program_group(raft::GroupId id) {
   return id > kStoreGroup && (id <= kEngineGroupsAfter || id >= kEngineGroupsAfter + kEngineGroups);
 }
@@ -72,6 +81,8 @@ struct GroupSpec {
   bool in_memory = false;  // the log ends with the process; the node then joins as a new incarnation
   // Not 0: makes this node the only voter, in that term. Safe only if no majority of the voters can return.
   raft::Term seize_in = 0;
+  // Runs once the group has closed, before it and the machine are destroyed.
+  std::function<rt::Task<Result<>>(rt::Cx&)> on_closed = {};
 };
 
 class Groups {
@@ -115,6 +126,9 @@ class Groups {
   // Notified when any group changes its role, term or leader, stops or closes.
   rt::Notify& changed() { return changed_; }
 
+  GroupLinks& links() { return links_; }
+  // Runs `work` on the thread of GroupSpec::make, in turn with it.
+  rt::Task<Result<>> on_disk(rt::Cx& cx, Erase work);
   // Null when it is not open here.
   Group* find(raft::GroupId id);
   // Those that are, by number.
@@ -150,6 +164,7 @@ class Groups {
     rt::Region region;
     std::unique_ptr<raft::StateMachine> machine;
     std::unique_ptr<Group> group;
+    std::function<rt::Task<Result<>>(rt::Cx&)> on_closed;
     bool opening = true;
     bool closing = false;
     bool in_memory = false;

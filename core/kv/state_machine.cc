@@ -93,6 +93,7 @@ class StateMachine::Sink final : public raft::SnapshotSink {
   Result<> write(BytesView chunk) override {
     // The store would keep all of it in memory.
     if (!ASPEN_MUTANT("kv-restore-fills-the-memory")) ASPEN_CHECK(machine_.store_->check_room());
+    machine_.received_bytes_ += chunk.size();
     store::Batch batch;
     ASPEN_CHECK(parser_.parse(chunk, [&](BytesView key, BytesView value) -> Result<> {
       if (ASPEN_MUTANT("kv-snapshot-misses-sessions") && is_session(key)) return {};

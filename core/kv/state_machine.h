@@ -60,6 +60,8 @@ class StateMachine final : public raft::StateMachine {
   // The oldest revision that can be read.
   uint64_t compacted() const { return compacted_; }
   uint32_t cluster_version() const { return cluster_version_; }
+  // In snapshots, since it was opened.
+  uint64_t received_bytes() const { return received_bytes_; }
 
   // Reads that take `rows` go through that view of store() (Store::cached, Store::prefetch), if it is not
   // null.
@@ -192,6 +194,7 @@ class StateMachine final : public raft::StateMachine {
   // that needs it.
   const std::shared_ptr<std::atomic<uint64_t>> obsolete_below_ = std::make_shared<std::atomic<uint64_t>>(0);
   std::atomic<uint32_t> cluster_version_ = kClusterVersionFirst;  // a restore sets it on another thread
+  std::atomic<uint64_t> received_bytes_ = 0;
   PerKeyspace<ShareCounts> leases_ = {};
   Quotas quotas_;
   Indexes indexes_;

@@ -9,30 +9,52 @@
 
 namespace aspen::node {
 
+Replica::Lanes Replica::Lanes::open(Platform& platform) {
+  return {platform.open_lane(LaneUse::background), platform.open_lane(LaneUse::background),
+          platform.open_lane(LaneUse::background)};
+}
+
+Replica::Replica(Lanes lanes, const Home& home, ReplicaOptions options)
+    : options_(std::move(options)), lanes_(std::move(lanes)) {
+  if (options_.object_capacity_bytes == 0)
+    options_.object_capacity_bytes =
+        home.disk_bytes() != 0 ? home.disk_bytes() / 2 : coord::kAllObjectsBytesMax;
+}
+
 Result<std::unique_ptr<Replica>> Replica::open(Platform& platform, rt::Region& region, Home& home,
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options) {
-  if (options.object_capacity_bytes == 0)
-    options.object_capacity_bytes =
-        home.disk_bytes() != 0 ? home.disk_bytes() / 2 : coord::kAllObjectsBytesMax;
-  std::unique_ptr<Replica> replica(new Replica(platform, std::move(options)));
+  std::unique_ptr<Replica> replica(new Replica(Lanes::open(platform), home, std::move(options)));
   ASPEN_TRY(auto state_db, home.open_state(replica->options_.cache_bytes));
-  ASPEN_TRY(replica->machine_, kv::StateMachine::open(std::move(state_db), &replica->schema().extension()));
+  ASPEN_TRY(replica->own_machine_,
+            kv::StateMachine::open(std::move(state_db), &replica->schema().extension()));
+  kv::StateMachine& machine = *replica->own_machine_;
   // The format version must be on disk before the log has commands that an older build would skip.
-  if (replica->machine_->applied() == 0) ASPEN_CHECK(replica->machine_->flush());
+  if (machine.applied() == 0) ASPEN_CHECK(machine.flush());
   replica->options_.group.id = kStoreGroup;
   const raft::PeerId fresh = fresh_peer(platform.executor().env());
-  ASPEN_TRY(Group::Log log, Group::open_log(logs.writer(), kStoreGroup, fresh, *replica->machine_));
-  const Group::Ground ground{platform.executor(), region, *replica->background_, links};
-  replica->group_ =
-      std::make_unique<Group>(ground, *replica->machine_, replica->options_.group, std::move(log));
-  replica->driver().prefetch_on(*replica->prefetch_lane_);
-  for (kv::Keyspace keyspace : kv::kKeyspaces) {
-    replica->leases_[keyspace].emplace(
-        platform.executor(), replica->driver(), *replica->machine_, keyspace,
-        [&of = *replica](const kv::Command& command) { return of.forgets(command); });
-  }
-  replica->version_.emplace(*replica->group_, links, *replica->machine_);
+  ASPEN_TRY(Group::Log log, Group::open_log(logs.writer(), kStoreGroup, fresh, machine));
+  const Group::Ground ground{platform.executor(), region, replica->background(), links};
+  replica->own_group_ = std::make_unique<Group>(ground, machine, replica->options_.group, std::move(log));
+  replica->attach(platform.executor(), *replica->own_group_, links);
   return replica;
+}
+
+std::unique_ptr<Replica> Replica::over(rt::Executor& executor, Group& group, GroupLinks& links, Lanes lanes,
+                                       const Home& home, ReplicaOptions options) {
+  std::unique_ptr<Replica> replica(new Replica(std::move(lanes), home, std::move(options)));
+  replica->attach(executor, group, links);
+  return replica;
+}
+
+void Replica::attach(rt::Executor& executor, Group& group, GroupLinks& links) {
+  group_ = &group;
+  machine_ = &static_cast<kv::StateMachine&>(group.machine());
+  driver().prefetch_on(*lanes_.prefetch);
+  for (kv::Keyspace keyspace : kv::kKeyspaces) {
+    leases_[keyspace].emplace(executor, driver(), *machine_, keyspace,
+                              [this](const kv::Command& command) { return forgets(command); });
+  }
+  version_.emplace(group, links, *machine_);
 }
 
 void Replica::read(ReadOptions options, raft::Driver::ReadReady ready) {
@@ -117,21 +139,23 @@ rt::Task<Result<>> Replica::save_compaction(rt::Cx& cx) {
   const uint64_t compacted = machine_->compacted();
   const bool due = compacted != saved_compaction_ && machine_->little_room(0);
   if (!due || driver().replacing()) co_return Result<>();
-  auto saved = co_await background().run(cx, [machine = machine_.get()] { return machine->flush(); });
+  auto saved = co_await background().run(cx, [machine = machine_] { return machine->flush(); });
   if (saved) saved_compaction_ = compacted;
   co_return cx.checkpoint();
 }
 
 rt::Task<Result<>> Replica::keep(rt::Cx& cx) {
-  for (int round = 0;; ++round) {
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kHousekeepingPeriod)));
-    group_->keep(cx.now());
+  const bool is_default = own_group_ != nullptr;  // Groups keeps the others' groups
+  const int step = is_default ? 1 : 4;
+  for (int round = 0;; round += step) {
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), step * kHousekeepingPeriod)));
+    if (is_default) group_->keep(cx.now());
     version_->keep();
     take_steps();
     if (round % 8 != 0) continue;
     keep_history(cx.now());
     ASPEN_CO_CHECK(co_await save_compaction(cx));
-    group_->transport().connect_members();
+    if (is_default) group_->transport().connect_members();
     if (group_->leads() && ASPEN_BUGGIFY("node-leader-hands-over")) {
       (void)driver().transfer_leadership(raft::kNobody);
     }

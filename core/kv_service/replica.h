@@ -32,6 +32,16 @@ class Replica {
   // before it goes. Blocks on the disk.
   static Result<std::unique_ptr<Replica>> open(Platform& platform, rt::Region& region, Home& home,
                                                GroupLinks& links, LogHost& logs, ReplicaOptions options);
+  // Of a named store, whose group and machine are in Groups. They and the lanes outlive it, and the lanes
+  // finish their work before the machine goes.
+  struct Lanes {
+    std::shared_ptr<rt::Lane> background;
+    std::shared_ptr<rt::Lane> reads;
+    std::shared_ptr<rt::Lane> prefetch;
+    static Lanes open(Platform& platform);
+  };
+  static std::unique_ptr<Replica> over(rt::Executor& executor, Group& group, GroupLinks& links, Lanes lanes,
+                                       const Home& home, ReplicaOptions options);
 
   // The leader's housekeeping; runs until cancelled.
   rt::Task<Result<>> keep(rt::Cx& cx);
@@ -59,26 +69,22 @@ class Replica {
   kv::StateMachine& machine() { return *machine_; }
   ReplicaLeases& leases(kv::Keyspace keyspace) { return *leases_[keyspace]; }
   ClusterVersion& version() { return *version_; }
-  rt::Lane& background() { return *background_; }
+  rt::Lane& background() { return *lanes_.background; }
   // For reads that miss the cache. Applying has another lane, so that it never waits for them.
-  rt::Lane& read_lane() { return *read_lane_; }
+  rt::Lane& read_lane() { return *lanes_.reads; }
 
  private:
-  Replica(Platform& platform, ReplicaOptions options)
-      : options_(std::move(options)),
-        background_(platform.open_lane(LaneUse::background)),
-        read_lane_(platform.open_lane(LaneUse::background)),
-        prefetch_lane_(platform.open_lane(LaneUse::background)) {}
+  Replica(Lanes lanes, const Home& home, ReplicaOptions options);
+  void attach(rt::Executor& executor, Group& group, GroupLinks& links);
   void keep_history(TimeNs now);
   rt::Task<Result<>> save_compaction(rt::Cx& cx);
   void take_steps();
 
   ReplicaOptions options_;
   // Destroyed in reverse: the lane finishes what it runs while everything it uses is still there.
-  std::unique_ptr<kv::StateMachine> machine_;
-  std::unique_ptr<rt::Lane> background_;
-  std::unique_ptr<rt::Lane> read_lane_;
-  std::unique_ptr<rt::Lane> prefetch_lane_;
+  std::unique_ptr<kv::StateMachine> own_machine_;  // of the default store, as own_group_
+  kv::StateMachine* machine_ = nullptr;
+  Lanes lanes_;
   // While this member leads.
   struct History {
     kv::CompactionPolicy usual;
@@ -90,7 +96,8 @@ class Replica {
   bool stepping_ = false;          // likewise a step of an index or a quota
   uint64_t objects_bytes_ = 0;
   raft::Index objects_bytes_at_ = 0;
-  std::unique_ptr<Group> group_;
+  std::unique_ptr<Group> own_group_;
+  Group* group_ = nullptr;
   kv::PerKeyspace<std::optional<ReplicaLeases>> leases_;
   std::optional<ClusterVersion> version_;
 };

@@ -80,6 +80,21 @@ void Router::attach(net::Endpoint* endpoint, Service* local) {
   local_ = local;
 }
 
+void Router::attach(net::Endpoint* endpoint, module::PeerTable& in_store) {
+  endpoint_ = endpoint;
+  in_store_ = &in_store;
+}
+
+void Router::set_members(const MemberList& list) {
+  learn_members(list);
+  forget_others(list);
+}
+
+Result<net::Stream*> Router::open_stream(net::Connection& connection, uint64_t subprotocol) const {
+  return in_store_ != nullptr ? in_store_->open_stream(connection, subprotocol)
+                              : connection.open_stream(subprotocol);
+}
+
 void Router::learn(const NodeId& node, const std::string& address) {
   if (node == self_ || address.empty()) return;
   auto known = peers_.find(node);
@@ -154,7 +169,7 @@ void Router::answer_pending(Peer& peer, const Error& error) {
 // A peer with a stream is not forgotten.
 Result<> Router::open_stream(Peer& peer, net::Connection& connection) {
   if (peer.stream != nullptr) return {};
-  ASPEN_TRY(net::Stream * stream, connection.open_stream(kStore));
+  ASPEN_TRY(net::Stream * stream, open_stream(connection, kStore));
   stream->on_frame([this, &peer, stream](Bytes frame) {
     auto response = decode_response(frame);
     if (!response) return stream->reset(Code::PROTOCOL, response.error().message);
@@ -194,11 +209,12 @@ void Router::on_disconnected(net::Connection& connection, const Error& why) {
 }
 
 rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) {
-  if (endpoint_ == nullptr) co_return fail(Code::UNAVAILABLE, "this node has no network");
+  if (endpoint_ == nullptr && !is_connected(node))
+    co_return fail(Code::UNAVAILABLE, "this node has no network");
   auto known = peers_.find(node);
   if (known == peers_.end()) co_return fail(Code::UNAVAILABLE, "{} was forgotten", node.short_string());
   Peer& peer = known->second;
-  if (net::Connection* connection = endpoint_->find(node)) co_return open_stream(peer, *connection);
+  if (net::Connection* connection = find(node)) co_return open_stream(peer, *connection);
   if (auto dialed = endpoint_->connect(node, peer.address); !dialed) {
     avoid(node);
     co_return std::unexpected(dialed.error());
@@ -221,8 +237,9 @@ rt::Task<Result<>> Router::connect(rt::Cx& cx, const NodeId& node, bool or_any) 
   co_return std::move(*result);
 }
 
-bool Router::is_connected(const NodeId& node) const {
-  return endpoint_ != nullptr && endpoint_->find(node) != nullptr;
+net::Connection* Router::find(const NodeId& node) const {
+  if (in_store_ != nullptr) return in_store_->find(node);
+  return endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
 }
 
 rt::Task<Result<NodeId>> Router::race(rt::Cx& cx, NodeId preferred) {
@@ -248,7 +265,7 @@ std::vector<NodeId> Router::reachable() const {
 
 rt::Task<Result<net::Connection*>> Router::connection(rt::Cx& cx, NodeId node) {
   ASPEN_CO_CHECK(co_await connect(cx, node));
-  if (net::Connection* connection = endpoint_->find(node)) co_return connection;
+  if (net::Connection* connection = find(node)) co_return connection;
   co_return fail(Code::CONNECTION_LOST, "the connection ended");
 }
 
@@ -313,7 +330,7 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
   }
   if (!answer) co_return refused(answer.error());
   if (ASPEN_BUGGIFY("node-router-drops-connection")) {
-    net::Connection* connection = endpoint_->find(node);
+    net::Connection* connection = endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
     if (connection != nullptr) connection->close(Code::CONNECTION_LOST, "dropped after an answer");
   }
   if (ASPEN_BUGGIFY("node-router-answer-lost")) {

@@ -30,6 +30,7 @@
 #include "core/kv/read.h"
 #include "core/kv_service/member_releases.h"
 #include "core/kv_service/service.h"
+#include "core/module/peer_table.h"
 #include "core/module/schema.h"
 #include "core/net/endpoint.h"
 #include "core/rt/event.h"
@@ -45,6 +46,13 @@ class Router final : public MemberAccess {
   ~Router() override;
 
   void attach(net::Endpoint* endpoint, Service* local);
+  // Instead, for a named store, whose replica on this node is reached like any other. Requires: `self` is
+  // none.
+  void attach(net::Endpoint* endpoint, module::PeerTable& in_store);
+  // Learns these members and forgets the idle others.
+  void set_members(const MemberList& list);
+  // A stream of the store's subprotocols.
+  Result<net::Stream*> open_stream(net::Connection& connection, uint64_t subprotocol) const;
   // Asked before a retry. An error, such as that this node's ticket was revoked, ends the call.
   std::function<Result<>()> may_retry = [] { return Result<>(); };
   // Discovery looks for members, so a call goes on even if other nodes have all their known addresses.
@@ -131,7 +139,8 @@ class Router final : public MemberAccess {
                          bool& reached);
   // With `or_any`, also succeeds as soon as another member connects.
   rt::Task<Result<>> connect(rt::Cx& cx, const NodeId& node, bool or_any = false);
-  bool is_connected(const NodeId& node) const;
+  net::Connection* find(const NodeId& node) const;
+  bool is_connected(const NodeId& node) const { return find(node) != nullptr; }
   rt::Task<Result<>> ensure_session(rt::Cx& cx);
   rt::Task<Result<>> look_for_leader(rt::Cx& cx, NodeId silent);
   Result<> open_stream(Peer& peer, net::Connection& connection);
@@ -152,6 +161,7 @@ class Router final : public MemberAccess {
   const module::Schema& schema_;
   net::Endpoint* endpoint_ = nullptr;
   Service* local_ = nullptr;
+  module::PeerTable* in_store_ = nullptr;
   bool reads_here_ = false;
   std::unordered_map<NodeId, Peer> peers_;
   std::vector<NodeId> order_;  // for rotation, in the order they were learnt

@@ -80,6 +80,11 @@ void send_read(RequestStream& to, uint64_t id, const Response& response) {
   send_response(to.stream, id, too_many_replies());
 }
 
+bool is_of_groups(RequestKind kind) {
+  return kind == RequestKind::join || kind == RequestKind::remove_member ||
+         kind == RequestKind::transfer_leadership || kind == RequestKind::group_command;
+}
+
 bool may_observe(const Caller& caller, BytesView prefix) {
   return caller.ticket->allows(crypto::Permission::kv_read, prefix) ||
          caller.ticket->allows(crypto::Permission::admin, prefix);
@@ -125,10 +130,7 @@ Service::~Service() {
 // One that has stopped has its part in other groups still.
 Result<> Service::check_store(RequestKind kind) const {
   const auto& stopped = replica_.driver().failure();
-  if (!stopped) return {};
-  const bool of_groups = kind == RequestKind::join || kind == RequestKind::remove_member ||
-                         kind == RequestKind::transfer_leadership || kind == RequestKind::group_command;
-  if (of_groups) return {};
+  if (!stopped || is_of_groups(kind)) return {};
   return std::unexpected(Error(stopped->code, Applied::NO, stopped->message));
 }
 
@@ -143,6 +145,8 @@ Response Service::elsewhere(const Error& stopped) {
 }
 
 void Service::handle(const Caller& caller, Request request, Respond respond, ShareHold hold) {
+  if (replica_.group().id() != kStoreGroup && is_of_groups(request.kind))
+    return respond(failure(Error(Code::UNSUPPORTED, Applied::NO, "a named store has no say about groups")));
   if (Result<> serves = check_store(request.kind); !serves) return respond(elsewhere(serves.error()));
   if (auto allowed = authorize(replica_.schema(), caller, request); !allowed) {
     if (!admin_may_list(replica_.schema(), caller, request)) return respond(failure(allowed.error()));

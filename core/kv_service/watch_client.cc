@@ -238,7 +238,7 @@ Result<WatchClient::Link*> WatchClient::link(net::Connection& connection) {
   const NodeId member = connection.peer();
   if (auto found = links_.find(member); found != links_.end()) return &found->second;
   ASPEN_TRY(net::Stream * stream,
-            connection.open_stream(keyspace_ == kv::Keyspace::user ? kWatch : kSystemWatch));
+            router_.open_stream(connection, keyspace_ == kv::Keyspace::user ? kWatch : kSystemWatch));
   Link& link = links_[member];
   link.stream = stream;
   stream->on_frame([this, member](Bytes frame) { received(member, frame); });

@@ -4,6 +4,7 @@
 
 #include "core/base/buggify.h"
 #include "core/base/mutant.h"
+#include "core/kv_service/named_store.h"
 
 namespace aspen::node {
 namespace {
@@ -95,11 +96,20 @@ Result<> WatchService::usable() const {
   return {};
 }
 
+// A watch would otherwise wait for a revision that never comes.
+Result<> WatchService::check(const kv::WatchRequest& request) const {
+  ASPEN_CHECK(usable());
+  ASPEN_CHECK(kv::validate(request));
+  const uint64_t applied = replica_.machine().applied();
+  if (applied == 0 || !is_of_later_store(request.first_revision, applied)) return {};
+  return fail(Code::INVALID_ARGUMENT, "revision {} is of another store; this one is at {}",
+              request.first_revision, applied);
+}
+
 // --- this node's own ---
 
 Result<WatchService::Opened> WatchService::open(kv::WatchRequest request, size_t credit, Sink sink) {
-  ASPEN_CHECK(usable());
-  ASPEN_CHECK(kv::validate(request));
+  ASPEN_CHECK(check(request));
   ASPEN_CHECK(authorize_read(replica_.schema(), Caller::member({}), request.start, request.end, keyspace_));
   listen();
   const uint64_t watcher = last_watcher_ + 1;
@@ -182,8 +192,7 @@ void WatchService::handle(const std::shared_ptr<Peer>& peer, WatchCall call) {
 }
 
 Result<uint64_t> WatchService::open(const std::shared_ptr<Peer>& peer, WatchOpen open) {
-  ASPEN_CHECK(usable());
-  ASPEN_CHECK(kv::validate(open.request));
+  ASPEN_CHECK(check(open.request));
   const Caller& caller = peer->caller;
   if (!ASPEN_MUTANT("node-watch-out-of-scope")) {
     ASPEN_CHECK(authorize_read(replica_.schema(), caller, open.request.start, open.request.end, keyspace_));

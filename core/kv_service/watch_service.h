@@ -74,6 +74,7 @@ class WatchService {
   };
 
   Result<> usable() const;
+  Result<> check(const kv::WatchRequest& request) const;
   void listen();
   void stop_listening();
   void catch_up_with_state();

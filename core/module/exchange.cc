@@ -7,9 +7,13 @@ namespace aspen::module {
 rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Connection& connection, SubprotocolId subprotocol,
                                  Bytes request, DurationNs time) {
   ASPEN_CO_TRY(net::Stream * stream, connection.open_stream(subprotocol));
-  const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, {});
+  co_return co_await exchange(cx, *stream, std::move(request), time);
+}
+
+rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Stream& stream, Bytes request, DurationNs time) {
+  const std::shared_ptr<Pipe> pipe = Pipe::of(stream, {});
   const OpenPipe open(pipe.get(), EndPipe{pipe});
-  ASPEN_CO_CHECK(stream->send(std::move(request)));
+  ASPEN_CO_CHECK(stream.send(std::move(request)));
   const TimeNs until = cx.after(time);
   Result<Bytes> reply = co_await pipe->next(cx, time);
   // An outcome that comes together with the cancel counts.

@@ -10,6 +10,8 @@ namespace aspen::module {
 // Waits for at most `time`. Errors: CONNECTION_LOST, and those of Connection::open_stream.
 rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Connection& connection, SubprotocolId subprotocol,
                                  Bytes request, DurationNs time);
+// The same on a stream that was just opened.
+rt::Task<Result<Bytes>> exchange(rt::Cx& cx, net::Stream& stream, Bytes request, DurationNs time);
 
 // Runs `handler` as a background task for each request. Its error resets the stream.
 class Responder {

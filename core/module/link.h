@@ -66,7 +66,7 @@ class Calls {
     if (Link* link = find(node)) return link;
     net::Connection* connection = peers_.find(node);
     if (connection == nullptr) return fail(Code::UNAVAILABLE, "node {} is unreachable", node.short_string());
-    ASPEN_TRY(net::Stream * stream, connection->open_stream(protocol_.id));
+    ASPEN_TRY(net::Stream * stream, peers_.open_stream(*connection, protocol_.id));
     return links_[node] =
                &Link::of(*stream, protocol_.queue_bytes_max, std::bind_front(&Calls::receive, this),
                          std::bind_front(&Calls::closed, this, node));

@@ -9,6 +9,15 @@ namespace aspen::module {
 PeerTable::PeerTable(rt::Executor& executor, const Identity& identity, Members members)
     : executor_(executor), identity_(identity), members_(std::move(members)) {}
 
+PeerTable::PeerTable(PeerTable& shared, Open open)
+    : executor_(shared.executor_),
+      identity_(shared.identity_),
+      members_(shared.members_),
+      shared_(&shared),
+      open_(std::move(open)),
+      endpoint_(shared.endpoint_),
+      own_address_(shared.own_address_) {}
+
 PeerTable::~PeerTable() = default;
 
 void PeerTable::attach(net::Endpoint* endpoint, std::string own_address,
@@ -26,7 +35,7 @@ void PeerTable::close() {
 }
 
 net::Connection* PeerTable::find(const NodeId& node) {
-  if (node == identity_.id()) return loopback_.get();
+  if (node == identity_.id()) return (shared_ != nullptr ? shared_ : this)->loopback_.get();
   return endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
 }
 
@@ -46,6 +55,7 @@ void PeerTable::set_addresses(const NodeId& node, std::vector<std::string> addre
 }
 
 Result<> PeerTable::dial(const NodeId& node) {
+  if (shared_ != nullptr) return shared_->dial(node);
   if (endpoint_ == nullptr) return fail(Code::UNAVAILABLE, "this node has no network");
   Result<> dialed = fail(Code::UNAVAILABLE, "no address of node {} is known", node.short_string());
   // The endpoint races all addresses that it is given.
@@ -64,6 +74,7 @@ Result<> PeerTable::dial(const NodeId& node) {
 
 rt::Task<Result<net::Connection*>> PeerTable::connect(rt::Cx& cx, NodeId node) {
   if (net::Connection* connection = find(node)) co_return connection;
+  if (shared_ != nullptr) co_return co_await shared_->connect(cx, node);
   ASPEN_CO_CHECK(dial(node));
   rt::Oneshot<Result<>> dialed;
   auto place = waiting_.emplace(node, &dialed);

@@ -22,7 +22,15 @@ class PeerTable {
   using Members = std::function<std::vector<crypto::TicketPeer>()>;
 
   PeerTable(rt::Executor& executor, const Identity& identity, Members members);
+  // For the modules of a named store: the same connections, whose streams `open` directs to that store.
+  using Open = std::function<Result<net::Stream*>(net::Connection&, uint64_t subprotocol)>;
+  PeerTable(PeerTable& shared, Open open);
   ~PeerTable();
+
+  // Connection::open_stream, for a module that is made for each store.
+  Result<net::Stream*> open_stream(net::Connection& connection, uint64_t subprotocol) const {
+    return open_ ? open_(connection, subprotocol) : connection.open_stream(subprotocol);
+  }
 
   // Null unless connected. Do not keep the pointer across a suspension.
   net::Connection* find(const NodeId& node);
@@ -55,6 +63,8 @@ class PeerTable {
   rt::Executor& executor_;
   const Identity& identity_;
   Members members_;
+  PeerTable* shared_ = nullptr;
+  Open open_;
   net::Endpoint* endpoint_ = nullptr;
   std::string own_address_;
   std::unique_ptr<Loopback> loopback_;

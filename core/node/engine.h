@@ -63,6 +63,9 @@ class Engine final : public module::Host {
   rt::Task<Result<>> open_program_group(rt::Cx& cx, ProgramGroup program, ProgramMachine::Ways ways);
   rt::Task<Result<>> leave_group(rt::Cx& cx, raft::GroupId id);
   rt::Region& operations() { return operations_; }
+  StoreClient default_store() {
+    return {router_.get(), open_watches_.get(), renewer_.get(), modules_.get(), &operations_};
+  }
   // Null on a client. For who looks inside: the lab.
   Replica* replica() override { return replica_.get(); }
   rt::Task<Result<std::string>> status(rt::Cx& cx);

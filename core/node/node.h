@@ -30,7 +30,7 @@
 #include "core/kv_service/shared_draft.h"
 #include "core/module/module_set.h"
 #include "core/module/node_options.h"
-#include "core/node/operation.h"
+#include "core/node/store_door.h"
 #include "core/rt/loop.h"
 #include "core/rt/region.h"
 
@@ -60,7 +60,7 @@ struct NodeFacts {
   std::string address;
 };
 
-class Engine;
+class EngineThread;
 
 class Node {
  public:
@@ -74,6 +74,12 @@ class Node {
   static std::unique_ptr<Node> start(NodeOptions options, Done<NodeFacts> opened);
   // Closes it first when that was not done, and waits.
   ~Node();
+
+  // The same node, whose operations go to the named store. It does not outlive this one, and is neither
+  // closed nor asked for a store itself. Its first operations wait until the store is found.
+  std::unique_ptr<Node> store(std::string name);
+  // Of such a one: the store that it has used was deleted.
+  bool has_ended() const;
 
   OperationId write(kv::Command command, DurationNs timeout, Done<kv::WriteReply> done);
   // A command that is neither a write nor about a session.
@@ -146,14 +152,10 @@ class Node {
   }
   // The same for an operation that holds its own arguments and result.
   OperationId enqueue(const char* name, DurationNs timeout, bool waits, std::unique_ptr<Operation> operation);
-  static module::ModuleSet& modules_of(Engine& engine);
-  // Runs `work` on the engine thread, in order with operations, unless the node is closed. From any thread.
+  // Runs `work` on the engine thread, in order with operations, unless the node or the store is closed. From
+  // any thread.
   void post(std::invocable<module::ModuleSet&> auto work) {
-    const std::lock_guard lock(mutex_);
-    if (!accepting_) return;
-    loop_.post([this, work = std::move(work)]() mutable {
-      if (module::ModuleSet* modules = serving_modules()) work(*modules);
-    });
+    post_to_store([work = std::move(work)](const StoreClient& store) mutable { work(*store.modules); });
   }
   // Ends an operation early; one that has completed is not affected.
   void cancel(OperationId id);
@@ -166,31 +168,20 @@ class Node {
   struct ModuleBody {
     Begin<T> begin;
     module::Ordered<T> task = {};
-    void prepare(Engine& engine, OperationId) { task = begin(modules_of(engine)); }
-    rt::Task<Result<T>> operator()(Engine&, rt::Cx& cx) { return task(cx); }
+    void prepare(const Target& target, OperationId) { task = begin(*target.store.modules); }
+    rt::Task<Result<T>> operator()(const Target&, rt::Cx& cx) { return task(cx); }
   };
 
   friend class SystemStoreTest;
-  explicit Node(NodeOptions options);
-  module::ModuleSet* serving_modules();  // null unless the node is open
-  void main(Done<NodeFacts> opened);
-  void begin_close();
-  void closed();
-  // `body(engine, cx)` is the operation's task; `body.prepare(engine, id)`, if it has that, comes before.
+  Node(std::unique_ptr<EngineThread> own, EngineThread& thread, std::string store);
+  void post_to_store(StoreDoor::Work work);
+  // `body(target, cx)` is the operation's task; `body.prepare(target, id)`, if it has that, comes before.
   template <typename T, typename F>
   OperationId submit(const char* name, DurationNs timeout, Done<T> done, F body);
 
-  rt::Loop loop_;
-  NodeOptions options_;
-  std::mutex mutex_;
-  bool accepting_ = true;  // guarded by mutex_, as the next two
-  bool closed_ = false;
-  std::vector<Done<void>> closers_;
-  std::atomic<uint64_t> next_operation_{1};
-  std::atomic<size_t> in_flight_{0};
-  Engine* engine_ = nullptr;  // these on the engine thread, while it runs
-  rt::Region* opening_ = nullptr;
-  std::thread thread_;
+  const std::unique_ptr<EngineThread> own_thread_;  // null for a named store
+  EngineThread& thread_;
+  StoreDoor& door_;  // the thread's
 };
 
 }  // namespace aspen::node

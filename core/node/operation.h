@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 
+#include "core/kv_service/named_store.h"
 #include "core/rt/cx.h"
 #include "core/rt/frame_cache.h"
 
@@ -13,12 +14,18 @@ namespace aspen::node {
 
 class Engine;
 
+// What an operation works on: the node, and the store that it was submitted to.
+struct Target {
+  Engine& engine;
+  StoreClient store;
+};
+
 class Operation : public rt::HandedOver {
  public:
   virtual ~Operation() = default;
   // Runs in the order of submission, before the task is spawned.
-  virtual void prepare(Engine& engine, uint64_t id) = 0;
-  virtual rt::Task<Result<>> run(Engine& engine, rt::Cx& cx) = 0;
+  virtual void prepare(const Target& target, uint64_t id) = 0;
+  virtual rt::Task<Result<>> run(const Target& target, rt::Cx& cx) = 0;
   // Exactly once, also when the two above never ran.
   virtual void finish(Result<> outcome) = 0;
 
@@ -38,18 +45,18 @@ rt::Task<Result<>> store_value(rt::Task<Result<T>> task, std::optional<Result<T>
   co_return std::unexpected(std::move(value->error()));
 }
 
-// `body(engine, cx)` is the task; `body.prepare(engine, id)` is optional.
+// `body(target, cx)` is the task; `body.prepare(target, id)` is optional.
 template <typename T, typename F>
 class TypedOperation final : public Operation {
  public:
   TypedOperation(F body, std::move_only_function<void(Result<T>)> done)
       : body_(std::move(body)), done_(std::move(done)) {}
 
-  void prepare(Engine& engine, uint64_t id) override {
-    if constexpr (requires { body_->prepare(engine, id); }) body_->prepare(engine, id);
+  void prepare(const Target& target, uint64_t id) override {
+    if constexpr (requires { body_->prepare(target, id); }) body_->prepare(target, id);
   }
-  rt::Task<Result<>> run(Engine& engine, rt::Cx& cx) override {
-    return store_value<T>((*body_)(engine, cx), value_);
+  rt::Task<Result<>> run(const Target& target, rt::Cx& cx) override {
+    return store_value<T>((*body_)(target, cx), value_);
   }
   void finish(Result<> outcome) override {
     body_.reset();

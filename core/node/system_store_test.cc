@@ -13,7 +13,7 @@ class SystemStoreTest : public ClusterTest {
 
   static Bytes key(BytesView name) { return module::system_key(module::Area::daemon_record, name); }
   static Code run(TestNode& node, const Script& script) {
-    auto body = [&](Engine& engine, rt::Cx& cx) { return script(engine.system_store(), cx); };
+    auto body = [&](const Target& to, rt::Cx& cx) { return script(to.engine.system_store(), cx); };
     const Result<> result = wait_for<void>([&](auto done) {
       node.node->enqueue("test", 3 * kCallTimeout, false,
                          std::make_unique<TypedOperation<void, decltype(body)>>(body, done));

@@ -3156,6 +3156,32 @@ export function scopeFinish(
   scope: ScopeHandle, tag: number, timeoutNs: number,
 ): Promise<void>;
 
+/** A named store. */
+export interface StoreInfo {
+  name: string;
+  /** differs for a later store of the same name */
+  id: bigint;
+  /** that it has when there are enough members */
+  replicas: number;
+  /** the ids of the members that are to hold it */
+  nodes: string[];
+}
+
+/** Creates an empty store. It needs the admin permission. */
+export function storeCreate(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number,
+): Promise<void>;
+
+/** Deletes a store with all that is in it. It needs the admin permission. */
+export function storeDelete(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string,
+): Promise<void>;
+
+/** The stores that the node's ticket may use, by name. */
+export function storeList(
+  node: NodeHandle, tag: number, timeoutNs: number,
+): Promise<StoreInfo[]>;
+
 /** Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up its
  * jobs. */
 export interface WasmHostHandle { readonly opaque: 'wasm_host' }

@@ -2242,6 +2242,25 @@ exports.scopeSpawn = native.scopeSpawn;
 exports.scopeFinish = native.scopeFinish;
 
 /** @param {unknown[]} flat */
+function readStoreInfoList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 4) {
+    records.push({
+      name: flat[at + 0],
+      id: flat[at + 1],
+      replicas: flat[at + 2],
+      nodes: flat[at + 3],
+    });
+  }
+  return records;
+}
+
+exports.storeCreate = native.storeCreate;
+exports.storeDelete = native.storeDelete;
+/** @param {unknown[]} args */
+exports.storeList = (...args) => native.storeList(...args).then(readStoreInfoList);
+
+/** @param {unknown[]} flat */
 function readWasmResult(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 4) {

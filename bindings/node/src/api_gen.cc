@@ -6514,6 +6514,63 @@ Napi::Value scope_finish(Info info) {
   return Instance::of(info.Env()).promise(c_tag, convert_nothing, start);
 }
 
+void flatten_store_info(FlatArray& to, const aspen_store_info_t& from) {
+  to.add(from.name);
+  to.add(from.id);
+  to.add(from.replicas);
+  to.add(from.nodes, from.nodes_count);
+}
+
+Napi::Value store_create(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  if (!in.valid()) return in.throw_error();
+  aspen_store_create_options_t options;
+  aspen_store_create_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_create(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value store_delete(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  if (!in.valid()) return in.throw_error();
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_delete(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
+Napi::Value store_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  if (!in.valid()) return in.throw_error();
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_list(node, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_store_info_list, flatten_store_info>, start);
+}
+
 void flatten_wasm_result(FlatArray& to, const aspen_wasm_result_t& from) {
   to.add(from.output, from.output_size);
   to.add(from.json);
@@ -7033,6 +7090,9 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "scopeSpawn", scope_spawn);
   add_function(exports, "scopeFinish", scope_finish);
   add_function(exports, "scopeClose", close_handle<aspen_scope_t, aspen_scope_close>);
+  add_function(exports, "storeCreate", store_create);
+  add_function(exports, "storeDelete", store_delete);
+  add_function(exports, "storeList", store_list);
   add_function(exports, "wasmStartHost", wasm_start_host);
   add_function(exports, "wasmRun", wasm_run);
   add_function(exports, "wasmDeploy", wasm_deploy);

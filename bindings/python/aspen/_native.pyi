@@ -2726,6 +2726,24 @@ def scope_finish(
     """Cancels the scope's jobs and waits for their handlers, and then shuts down and deletes its
     daemons."""
 
+def read_store_info_list(op: Op, /) -> list[tuple[str, int, int, list[str]]]:
+    """(name, id, replicas, nodes)"""
+
+def store_create(
+    node: Node, name: str, replicas: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Creates an empty store. It needs the admin permission."""
+
+def store_delete(
+    node: Node, name: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Deletes a store with all that is in it. It needs the admin permission."""
+
+def store_list(
+    node: Node, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """The stores that the node's ticket may use, by name. Result: read_store_info_list."""
+
 class WasmHost:
     """Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up
     its jobs."""

@@ -5085,6 +5085,48 @@ Op scope_finish(Scope& scope, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_scope_finish");
 }
 
+py::tuple store_info_tuple(const aspen_store_info_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.id), to_python(from.replicas),
+                        to_python(from.nodes, from.nodes_count));
+}
+
+Op store_create(Node& node, const py::str& name, uint32_t replicas, int64_t timeout_ns, Queue* queue,
+                uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_replicas = replicas;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_store_create_options_t options;
+  aspen_store_create_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_create(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_create");
+}
+
+Op store_delete(Node& node, const py::str& name, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_delete(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_delete");
+}
+
+Op store_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_timeout_ns = timeout_ns;
+  aspen_store_options_t options;
+  aspen_store_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status = aspen_store_list(node.handle(), &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_list");
+}
+
 using WasmHost = Handle<aspen_wasm_host_t, aspen_wasm_host_free>;
 
 py::tuple wasm_result_tuple(const aspen_wasm_result_t& from) {
@@ -5822,6 +5864,10 @@ void bind_api(py::module_& module) {
   module.def("scope_submit", &scope_submit);
   module.def("scope_spawn", &scope_spawn);
   module.def("scope_finish", &scope_finish);
+  module.def("read_store_info_list", &read_records<aspen_op_store_info_list, store_info_tuple>);
+  module.def("store_create", &store_create);
+  module.def("store_delete", &store_delete);
+  module.def("store_list", &store_list);
   bind_handle<WasmHost, aspen_op_take_wasm_host, aspen_wasm_host_close>(module, "WasmHost", "take_wasm_host");
   module.def("read_wasm_result", &read_record<aspen_op_wasm_result, wasm_result_tuple>);
   module.def("read_wasm_deployment", &read_record<aspen_op_wasm_deployment, wasm_deployment_tuple>);

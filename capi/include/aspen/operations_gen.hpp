@@ -3702,6 +3702,46 @@ inline aspen_scope_finish_options_t scope_finish_options(Arguments&, const Optio
 }
 }  // namespace detail
 
+// A named store.
+struct StoreInfo {
+  std::string name{};
+  uint64_t id{};        // differs for a later store of the same name
+  uint32_t replicas{};  // that it has when there are enough members
+  Strings nodes{};      // the ids of the members that are to hold it
+};
+
+template <>
+struct detail::From<StoreInfo> {
+  static StoreInfo convert(const aspen_store_info_t& c) {
+    return {c.name, c.id, c.replicas, to_text_list(c.nodes, c.nodes_count)};
+  }
+  static constexpr auto list = aspen_op_store_info_list;
+};
+
+struct StoreCreateOptions {
+  Duration timeout{};   // 0: the default
+  uint32_t replicas{};  // 0: 3; at most 7
+};
+
+namespace detail {
+inline aspen_store_create_options_t store_create_options(Arguments&, const StoreCreateOptions& options) {
+  aspen_store_create_options_t c;
+  aspen_store_create_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.replicas = options.replicas;
+  return c;
+}
+}  // namespace detail
+
+namespace detail {
+inline aspen_store_options_t store_options(Arguments&, const Options& options) {
+  aspen_store_options_t c;
+  aspen_store_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
 // What a guest wrote.
 struct WasmResult {
   std::string output{};
@@ -6950,6 +6990,32 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::scope_open_options(in, options);
       return aspen_scope_open(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Creates an empty store. It needs the admin permission. Errors: ALREADY_EXISTS, INVALID_ARGUMENT,
+  // LIMIT_EXCEEDED, PERMISSION_DENIED, UNSUPPORTED.
+  Op<> store_create(std::string_view name, const StoreCreateOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::store_create_options(in, options);
+      return aspen_store_create(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Deletes a store with all that is in it. It needs the admin permission. Errors: NOT_FOUND,
+  // PERMISSION_DENIED.
+  Op<> store_delete(std::string_view name, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::store_options(in, options);
+      return aspen_store_delete(handle(), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // The stores that the node's ticket may use, by name. Errors: UNAVAILABLE.
+  Op<std::vector<StoreInfo>> store_list(const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::store_options(in, options);
+      return aspen_store_list(handle(), &c, nullptr, 0, op);
     });
   }
 

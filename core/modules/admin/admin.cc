@@ -1,7 +1,7 @@
 #include "core/modules/admin/admin.h"
 
 #include "core/base/printable.h"
-#include "core/module/wiring.h"
+#include "core/module/store_host.h"
 #include "core/modules/admin/auditor.h"
 #include "core/modules/admin/enforcer.h"
 #include "core/modules/admin/objects.h"
@@ -70,11 +70,22 @@ struct Admin::Parts {
       co_return fail(Code::PROTOCOL, "a reply was sent as a request");
     ASPEN_CO_CHECK(host->require_system_keyspace());
     ASPEN_CO_CHECK(co_await log.flush(cx));
+    if (shared != nullptr) ASPEN_CO_CHECK(co_await inherit_policy(cx, frame));
     if (auto* force = std::get_if<Force>(&frame))
       co_return co_await enforcer.force(cx, std::move(caller), std::move(*force));
     ASPEN_CO_CHECK(co_await host->catch_up(cx));
     ASPEN_CO_TRY(Enforcer::StoredPolicy stored, enforcer.policy());
     co_return Outcome{.policy = std::move(stored.policy)};
+  }
+
+  // Otherwise an action on a named store would need no signatures.
+  rt::Task<Result<>> inherit_policy(rt::Cx& cx, const Frame& frame) {
+    if (const auto* force = std::get_if<Force>(&frame); force && force->request.action == Action::operators)
+      co_return fail(Code::INVALID_ARGUMENT,
+                     "a named store has the default store's operators; set them there");
+    ASPEN_CO_TRY(Outcome outcome, co_await ask_leader(cx, shared->context.peers, *shared->host, Query{}));
+    enforcer.inherit(std::move(outcome.policy));
+    co_return Result<>();
   }
 
   rt::Task<Result<ForcedAction>> send(rt::Cx& cx, Force force) {
@@ -98,6 +109,7 @@ struct Admin::Parts {
   }
 
   module::Context context;
+  Parts* shared = nullptr;  // in a named store: of the default one
   std::unique_ptr<Host> host;
   AuditLog log{context, *host};
   Enforcer enforcer;
@@ -106,7 +118,10 @@ struct Admin::Parts {
 };
 
 Admin::Admin(const module::Context& context, module::Host& node, daemon::Operator& orders)
-    : node_(node), parts_(std::make_unique<Parts>(context, node::make_revocation_host(node), orders)) {}
+    : node_(node), parts_(std::make_unique<Parts>(context, node::make_revocation_host(node), orders)) {
+  if (context.named != nullptr)
+    parts_->shared = static_cast<module::StoreHost&>(node).shared_modules().get<Admin>().parts_.get();
+}
 
 Admin::~Admin() = default;
 

@@ -21,7 +21,11 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "admin", .needs = "fleet", .make = make_module, .areas = kAreas, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "admin",
+                                            .needs = "fleet",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .per_store = true};
 
 }  // namespace aspen::admin

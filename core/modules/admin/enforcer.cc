@@ -39,6 +39,7 @@ Result<> check_expiry(const Request& request, WallNs now) {
 
 Result<Enforcer::StoredPolicy> Enforcer::policy() const {
   ASPEN_TRY(const kv::GetReply row, host_.get({policy_key()}));
+  if (inherited_) return StoredPolicy{*inherited_, row.record ? row.record->mod_revision : 0};
   if (!row.record) return StoredPolicy{};
   ASPEN_TRY(Policy stored, codec::decode<Policy>(row.record->value, "operator policy"));
   return StoredPolicy{std::move(stored), row.record->mod_revision};

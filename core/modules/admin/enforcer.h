@@ -24,6 +24,8 @@ class Enforcer {
   };
   // As far as it is applied here.
   Result<StoredPolicy> policy() const;
+  // From now on it replaces the stored one.
+  void inherit(Policy policy) { inherited_ = std::move(policy); }
   rt::Task<Result<Outcome>> force(rt::Cx& cx, module::Caller caller, Force force);
 
  private:
@@ -35,6 +37,7 @@ class Enforcer {
   Host& host_;
   AuditLog& log_;
   daemon::Operator& orders_;
+  std::optional<Policy> inherited_;
 };
 
 }  // namespace aspen::admin

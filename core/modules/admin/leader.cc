@@ -17,8 +17,8 @@ rt::Task<Result<Outcome>> ask_once(rt::Cx& cx, module::PeerTable& peers, Host& h
     co_return fail(Code::UNSUPPORTED, "the leader, {}, runs an older release; upgrade it",
                    leader.short_string());
   }
-  ASPEN_CO_TRY(const Bytes reply,
-               co_await module::exchange(cx, *connection, module::kAdmin, std::move(request), kRequestTime));
+  ASPEN_CO_TRY(net::Stream * stream, peers.open_stream(*connection, module::kAdmin));
+  ASPEN_CO_TRY(const Bytes reply, co_await module::exchange(cx, *stream, std::move(request), kRequestTime));
   ASPEN_CO_TRY(Outcome outcome, codec::decode<Outcome>(reply, "admin reply"));
   if (outcome.error) co_return std::unexpected(*outcome.error);
   co_return outcome;

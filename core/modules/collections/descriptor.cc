@@ -67,13 +67,15 @@ extern constexpr module::Descriptor kModule{.name = "collections",
                                             .make = make_collections_module,
                                             .areas = kAreas,
                                             .steps = kSteps,
-                                            .metrics = kMetrics};
+                                            .metrics = kMetrics,
+                                            .per_store = true};
 
 extern constexpr module::Descriptor kRegistryModule{.name = "registry",
                                                     .needs = "coord",
                                                     .make = make_registry_module,
                                                     .areas = kRegistryAreas,
                                                     .steps = kRegistrySteps,
-                                                    .metrics = kRegistryMetrics};
+                                                    .metrics = kRegistryMetrics,
+                                                    .per_store = true};
 
 }  // namespace aspen::collections

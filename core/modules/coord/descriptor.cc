@@ -96,18 +96,20 @@ module::Made make_numbers_module(const module::Wiring& wiring) {
 }  // namespace
 
 extern constexpr module::Descriptor kModule{
-    .name = "coord", .make = make_coord_module, .areas = kAreas, .metrics = kMetrics};
+    .name = "coord", .make = make_coord_module, .areas = kAreas, .metrics = kMetrics, .per_store = true};
 
 extern constexpr module::Descriptor kLocksModule{.name = "locks",
                                                  .needs = "coord",
                                                  .make = make_locks_module,
                                                  .steps = kLocksSteps,
-                                                 .metrics = kLocksMetrics};
+                                                 .metrics = kLocksMetrics,
+                                                 .per_store = true};
 
 extern constexpr module::Descriptor kNumbersModule{.name = "numbers",
                                                    .needs = "coord",
                                                    .make = make_numbers_module,
                                                    .steps = kNumbersSteps,
-                                                   .metrics = kNumbersMetrics};
+                                                   .metrics = kNumbersMetrics,
+                                                   .per_store = true};
 
 }  // namespace aspen::coord

@@ -134,6 +134,7 @@ extern constexpr module::Descriptor kModule{.name = "daemon",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,
-                                            .metrics_need = crypto::Permission::daemon};
+                                            .metrics_need = crypto::Permission::daemon,
+                                            .per_store = true};
 
 }  // namespace aspen::daemon

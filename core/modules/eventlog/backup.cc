@@ -175,7 +175,7 @@ rt::Task<Result<>> back_up_logs(rt::Cx& cx, Router& router, module::Backup& back
   std::set<uint64_t> done;
   bool complete = backup.complete();
   for (const uint64_t group : backup.captured()) {
-    if (node::is_program_group(group)) continue;
+    if (node::is_program_group(group) || node::is_named_store_group(group)) continue;
     const Result<> copied = co_await backup.copy(cx, group);
     if (!copied && (!backup.stale() || backup.broken() || cx.cancelled()))
       co_return fail(copied.error().code, "cannot back up the logs: {}", copied.error().message);

@@ -36,11 +36,11 @@ std::optional<LogOptions> creates(const Request& request) {
 }
 
 bool is_log_group(raft::GroupId group) {
-  return group > kFirstLogGroup && group <= kFirstLogGroup + kUnlimited;
+  return group > kFirstLogGroup && group <= node::kNamedStoreGroupsAfter;
 }
 
 uint64_t new_id(rt::Env& env) {
-  return env.random_u64() % kUnlimited + 1;
+  return env.random_u64() % (node::kNamedStoreGroupsAfter - kFirstLogGroup) + 1;
 }
 
 // An error of the catalog says nothing about the request, which another member may be able to serve.

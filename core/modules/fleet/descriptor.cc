@@ -47,6 +47,7 @@ extern constexpr module::Descriptor kFleetModule{.name = "fleet",
                                                  .make = make_module,
                                                  .areas = kFleetAreas,
                                                  .metrics = kFleetMetrics,
-                                                 .metrics_need = crypto::Permission::daemon};
+                                                 .metrics_need = crypto::Permission::daemon,
+                                                 .per_store = true};
 
 }  // namespace aspen::daemon

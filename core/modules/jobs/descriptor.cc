@@ -165,9 +165,13 @@ extern constexpr module::Descriptor kModule{.name = "jobs",
                                             .make = make_jobs_module,
                                             .areas = kAreas,
                                             .steps = kSteps,
-                                            .metrics = kMetrics};
+                                            .metrics = kMetrics,
+                                            .per_store = true};
 
-extern constexpr module::Descriptor kHooksModule{
-    .name = "job_hooks", .make = make_job_hooks_module, .areas = kHooksAreas, .metrics = kHooksMetrics};
+extern constexpr module::Descriptor kHooksModule{.name = "job_hooks",
+                                                 .make = make_job_hooks_module,
+                                                 .areas = kHooksAreas,
+                                                 .metrics = kHooksMetrics,
+                                                 .per_store = true};
 
 }  // namespace aspen::jobs

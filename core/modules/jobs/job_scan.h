@@ -5,6 +5,7 @@
 
 #include <functional>
 
+#include "core/module/module.h"
 #include "core/module/system_store.h"
 #include "core/modules/jobs/board/rows.h"
 
@@ -13,6 +14,11 @@ class Blobs;
 }
 
 namespace aspen::jobs {
+
+// The name under which a kind's large results are pinned. Blobs are common to all stores.
+inline std::string result_pin(const module::Context& context, const std::string& kind) {
+  return context.named != nullptr ? kind + "@store-" + std::to_string(context.named->id) : kind;
+}
 
 struct JobScan {
   std::string kind;

@@ -28,7 +28,7 @@ rt::Task<Result<Changed>> Jobs::resume(rt::Cx& cx, std::string kind) {
 rt::Task<Result<>> Jobs::unpin_results(rt::Cx& cx, std::string kind, std::set<std::string> digests,
                                        std::span<const uint64_t> purged) {
   for (const std::string& digest : digests) {
-    const Result<blob::Info> unpinned = co_await blobs_.unpin(cx, digest, kind);
+    const Result<blob::Info> unpinned = co_await blobs_.unpin(cx, digest, result_pin(context_, kind));
     if (!unpinned && unpinned.error().code != Code::NOT_FOUND) co_return std::unexpected(unpinned.error());
   }
   std::map<std::string, DurationNs> needed;
@@ -37,7 +37,8 @@ rt::Task<Result<>> Jobs::unpin_results(rt::Cx& cx, std::string kind, std::set<st
       needed[job.blob] = std::max(needed[job.blob], job.policy.retention + kBlobMargin);
     return true;
   }));
-  for (const auto& [digest, ttl] : needed) ASPEN_CO_CHECK(co_await blobs_.pin(cx, digest, kind, ttl));
+  for (const auto& [digest, ttl] : needed)
+    ASPEN_CO_CHECK(co_await blobs_.pin(cx, digest, result_pin(context_, kind), ttl));
   co_return Result<>();
 }
 

@@ -6,6 +6,7 @@
 #include "core/module/tasks.h"
 #include "core/modules/blob/blobs.h"
 #include "core/modules/jobs/board/rows.h"
+#include "core/modules/jobs/job_scan.h"
 #include "core/modules/jobs/limits.h"
 #include "core/rt/backoff.h"
 #include "core/rt/race.h"
@@ -322,9 +323,8 @@ void Worker::finish(uint64_t token, board::Finish how) {
 void Worker::pin_again(std::string digest, DurationNs retention) const {
   services_.context.background.spawn(
       "job result pin",
-      [&blobs = services_.blobs, digest = std::move(digest), kind = kind_, retention](rt::Cx& cx) {
-        return blobs.pin(cx, digest, kind, retention + kBlobMargin);
-      },
+      [&blobs = services_.blobs, digest = std::move(digest), pin = result_pin(services_.context, kind_),
+       retention](rt::Cx& cx) { return blobs.pin(cx, digest, pin, retention + kBlobMargin); },
       services_.context.executor.now() + kPinTime);
 }
 
@@ -396,8 +396,8 @@ rt::Task<Result<std::string>> Worker::upload(rt::Cx& cx, uint64_t token, Bytes d
   };
   bool reported = false;
   for (uint32_t left = kUploadAttempts;;) {
-    Result<blob::Info> stored =
-        co_await services_.blobs.put(cx, data, {.pin = kind_, .ttl = retention + kBlobMargin});
+    Result<blob::Info> stored = co_await services_.blobs.put(
+        cx, data, {.pin = result_pin(services_.context, kind_), .ttl = retention + kBlobMargin});
     if (stored && reported) report({});
     if (stored) co_return std::move(stored->digest);
     const bool held = hold_ != nullptr && attempts_.contains(token) &&

@@ -1,5 +1,6 @@
-#include "core/module/wiring.h"
+#include "core/module/store_host.h"
 #include "core/modules/mesh/mesh.h"
+#include "core/modules/mesh/store_mesh.h"
 
 namespace aspen::mesh {
 namespace {
@@ -14,6 +15,8 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
+  if (wiring.context.named != nullptr)
+    return make_store_mesh(module::shared_modules(wiring).get<Mesh>(), wiring.context.named->name);
   const node::NodeOptions& options = wiring.node.options();
   const bool wants_to_be_found = !options.tags.empty() || !options.capabilities.empty() ||
                                  options.network.relay || !options.listen.empty() ||
@@ -26,6 +29,7 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{.name = "mesh", .make = make_module, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{
+    .name = "mesh", .make = make_module, .metrics = kMetrics, .per_store = true};
 
 }  // namespace aspen::mesh

@@ -85,7 +85,7 @@ class Mesh : public module::Module {
   // The live nodes with such an offer, by id.
   virtual std::vector<const Peer*> providers(OfferKind kind, const std::string& name) const = 0;
   // `listener` runs after every change of the catalog, for this node's own inside the call that makes it. It
-  // must not change this node's record. Requires: called before start().
+  // must not change this node's record.
   virtual void listen(std::function<void(const Change&)> listener, const void* owner = nullptr) = 0;
   // Drops the listeners of an owner that ends before the mesh. Not from a listener.
   virtual void forget_listeners(const void* owner) = 0;

@@ -18,7 +18,8 @@ enum class OfferKind : uint8_t {
   daemon_kind = 4,
   wasm = 5,
   process = 6,
-  actor_kind = 7
+  actor_kind = 7,
+  in_store = 8  // store_mesh.h
 };
 
 // Something a node provides or wants. The module that owns the kind gives the fields their meaning, and

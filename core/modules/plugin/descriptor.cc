@@ -16,6 +16,7 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{.name = "plugins", .make = make_module, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{
+    .name = "plugins", .make = make_module, .metrics = kMetrics, .per_store = true};
 
 }  // namespace aspen::plugin

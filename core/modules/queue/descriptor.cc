@@ -36,6 +36,7 @@ extern constexpr module::Descriptor kModule{.name = "queues",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .steps = kSteps,
-                                            .metrics = kMetrics};
+                                            .metrics = kMetrics,
+                                            .per_store = true};
 
 }  // namespace aspen::coord::queue

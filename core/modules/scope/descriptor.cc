@@ -16,7 +16,10 @@ module::Made make_module(const module::Wiring& wiring) {
 
 }  // namespace
 
-extern constexpr module::Descriptor kModule{
-    .name = "scopes", .needs = "coord jobs daemon fleet", .make = make_module, .metrics = kMetrics};
+extern constexpr module::Descriptor kModule{.name = "scopes",
+                                            .needs = "coord jobs daemon fleet",
+                                            .make = make_module,
+                                            .metrics = kMetrics,
+                                            .per_store = true};
 
 }  // namespace aspen::scope

@@ -69,6 +69,7 @@ extern constexpr module::Descriptor kActorsModule{.name = "actors",
                                                   .make = make_actors,
                                                   .areas = kActorAreas,
                                                   .metrics = kActorMetrics,
-                                                  .metrics_need = crypto::Permission::daemon};
+                                                  .metrics_need = crypto::Permission::daemon,
+                                                  .per_store = true};
 
 }  // namespace aspen::daemon

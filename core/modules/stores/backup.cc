@@ -1,0 +1,161 @@
+#include "core/modules/stores/backup.h"
+
+#include "core/backup/backup_manifest.h"
+#include "core/backup/replayed_state.h"
+#include "core/module/disk.h"
+#include "core/modules/stores/host.h"
+
+namespace aspen::stores {
+namespace {
+
+class StoreCapture final : public module::Capture {
+ public:
+  StoreCapture(const Begin& begin, std::shared_ptr<Replica::Captured> state, std::shared_ptr<rt::Lane> lane)
+      : begin_(codec::encode(begin)), state_(std::move(state)), lane_(std::move(lane)) {}
+
+  rt::Task<Result<Bytes>> next(rt::Cx& cx) override {
+    if (!begin_.empty() || ended_) co_return std::exchange(begin_, {});
+    raft::SnapshotSource* source = state_->source.get();
+    if (source == nullptr) co_return fail(Code::SESSION_EXPIRED, "a store was closed during the backup");
+    ASPEN_CO_TRY(Bytes bytes, co_await lane_->run(cx, [source] { return source->next(); }));
+    ended_ = bytes.empty();
+    co_return codec::encode(Chunk{std::move(bytes)});
+  }
+
+ private:
+  Bytes begin_;
+  const std::shared_ptr<Replica::Captured> state_;
+  const std::shared_ptr<rt::Lane> lane_;
+  bool ended_ = false;
+};
+
+class StoreReferences final : public module::References {
+ public:
+  Result<> row(BytesView key, BytesView value, WallNs /*time*/) override {
+    if (!key.starts_with(entry_key({})) || key == entry_key({})) return {};
+    ASPEN_TRY(Entry entry, codec::decode<Entry>(value, "catalog entry of a store"));
+    missing_[entry.id] = std::move(entry.name);
+    return {};
+  }
+
+  Result<> record(BytesView bytes) override {
+    ASPEN_TRY(const BackupRecord record, codec::decode<BackupRecord>(bytes, "record of a store"));
+    if (const auto* begin = std::get_if<Begin>(&record)) current_ = begin->id;
+    if (const auto* chunk = std::get_if<Chunk>(&record); chunk != nullptr && chunk->bytes.empty())
+      missing_.erase(std::exchange(current_, 0));
+    return {};
+  }
+
+  std::vector<module::Omission> missing() const override {
+    std::vector<module::Omission> all;
+    all.reserve(missing_.size());
+    for (const auto& [id, name] : missing_) all.push_back({"store", name});
+    return all;
+  }
+
+ private:
+  std::map<uint64_t, std::string> missing_;
+  uint64_t current_ = 0;
+};
+
+// Blocks on the disk.
+class StoreRestorer {
+ public:
+  StoreRestorer(node::Home& home, raft::Member self) : home_(home), self_(std::move(self)) {}
+
+  Result<> take(BytesView bytes) {
+    ASPEN_TRY(const BackupRecord record, codec::decode<BackupRecord>(bytes, "record of a store"));
+    if (const auto* first = std::get_if<Begin>(&record)) return begin(*first);
+    if (sink_ == nullptr) return fail(Code::CORRUPT, "the backup has a store's data without its beginning");
+    const Bytes& chunk = std::get<Chunk>(record).bytes;
+    if (!chunk.empty()) return sink_->write(chunk);
+    ASPEN_CHECK(sink_->finish());
+    id_ = 0;
+    return end();
+  }
+
+  // Erases a store whose records broke off, which would otherwise be restored empty.
+  Result<> end() {
+    sink_.reset();
+    machine_.reset();
+    return id_ != 0 ? home_.erase_store(std::exchange(id_, 0)) : Result<>();
+  }
+
+ private:
+  Result<> begin(const Begin& first) {
+    ASPEN_CHECK(end());
+    ASPEN_CHECK(home_.erase_store(first.id));
+    id_ = first.id;
+    ASPEN_TRY(auto rows, home_.open_store(first.id, kStoreCacheBytes));
+    ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows)));
+    ASPEN_TRY(sink_,
+              machine_->begin_with(
+                  {first.revision + node::kRestoreLeap, first.term, {.members = {self_}}, first.time}));
+    return {};
+  }
+
+  node::Home& home_;
+  const raft::Member self_;
+  uint64_t id_ = 0;  // that is unfinished
+  std::unique_ptr<kv::StateMachine> machine_;
+  std::unique_ptr<raft::SnapshotSink> sink_;
+};
+
+}  // namespace
+
+// Without a leader, all that the log has counts: the cut takes the newest of a majority.
+std::unique_ptr<module::Capture> Replica::capture() {
+  if (!serving_ || state_->driver().failure() || state_->driver().replacing()) return nullptr;
+  kv::StateMachine& machine = state_->machine();
+  if (machine.applied() == 0 || (!leads() && state_->group().leader() != nullptr)) return nullptr;
+  const raft::Log& log = state_->driver().core().log();
+  const auto captured =
+      std::make_shared<Captured>(machine.applied() < log.last_index() ? node::replayed_state(machine, log)
+                                                                      : machine.snapshot().value_or(nullptr));
+  std::erase_if(captures_, [](const auto& one) { return one.expired(); });
+  captures_.push_back(captured);
+  const WallNs time = machine.applied() < log.last_index()
+                          ? log.slice(log.last_index(), log.last_index(), SIZE_MAX).front()->time
+                          : machine.last_time();
+  return std::make_unique<StoreCapture>(
+      Begin{entry().id, log.last_index(), log.last_term(), std::max<WallNs>(time, 0)}, captured,
+      host_.lanes().background);
+}
+
+rt::Task<Result<>> back_up_stores(rt::Cx& cx, Catalog& catalog, module::Backup& backup) {
+  const std::vector<uint64_t> captured = backup.captured();
+  if (!backup.complete() && !backup.stale()) {
+    ASPEN_CO_TRY(const std::vector<Row> rows, co_await catalog.list(cx));
+    for (const Row& row : rows) {
+      if (std::ranges::count(captured, row.entry.group()) == 0)
+        co_return fail(Code::UNAVAILABLE, "cannot back up {}: it has no quorum", title(row.entry.name));
+    }
+  }
+  for (const uint64_t group : captured) {
+    if (!node::is_named_store_group(group)) continue;
+    const Result<> copied = co_await backup.copy(cx, group);
+    if (!copied && (!backup.stale() || backup.broken() || cx.cancelled()))
+      co_return fail(copied.error().code, "cannot back up the stores: {}", copied.error().message);
+  }
+  co_return Result<>();
+}
+
+rt::Task<Result<>> restore_stores(rt::Cx& cx, const Ground& ground, const module::BackupSource& source) {
+  module::Host& node = ground.node;
+  const raft::PeerId incarnation = node.logs()->writer().logs().peer(node::kStoreGroup).value();
+  StoreRestorer restorer(
+      *node.home(), {incarnation, ground.context.identity.id(), node.address(), raft::MemberRole::voter});
+  const std::unique_ptr<rt::Lane> lane = ground.context.disk->open_lane();
+  for (;;) {
+    ASPEN_CO_TRY(const Bytes record, co_await source(cx));
+    ASPEN_CO_CHECK(
+        co_await lane->run(cx, [&] { return record.empty() ? restorer.end() : restorer.take(record); }));
+    if (record.empty()) co_return Result<>();
+  }
+}
+
+std::unique_ptr<module::References> make_store_references() {
+  return std::make_unique<StoreReferences>();
+}
+
+}  // namespace aspen::stores

@@ -1,0 +1,41 @@
+#include "core/module/wiring.h"
+#include "core/modules/stores/backup.h"
+#include "core/modules/stores/stores.h"
+
+namespace aspen::stores {
+namespace {
+
+constexpr module::AreaRule kAreas[] = {
+    {.area = module::Area::store,
+     .read = module::kAnyTicket,
+     .write = module::kOnlyAdmin,
+     .on_full_disk = module::every_put<module::OnFullDisk::rewritten>,
+     .version_of = [](const kv::Op&) { return kv::kClusterVersionTeams; }},
+};
+
+constexpr module::Metric kMetrics[] = {
+    {"stores_used", "Named stores that this node's program uses."},
+    {"stores_replicas", "Named stores of which this member serves a replica."},
+    {"stores_replicas_joining", "Replicas here that are opening or catching up."},
+    {"stores_replicas_stopped", "Replicas here that cannot be opened."},
+    {"stores_replicas_leaderless", "Replicas here whose store has no leader."},
+    {"stores_leading", "Named stores that this member leads."},
+    {"stores_requests_total", "Requests that a replica here has admitted."},
+    {"stores_watches", "Watches that a replica here serves."},
+    {"stores_entries_total", "Log entries that a store has applied."},
+};
+
+module::Made make_module(const module::Wiring& wiring) {
+  return Stores::make(wiring.context, wiring.node);
+}
+
+}  // namespace
+
+extern constexpr module::Descriptor kModule{.name = "stores",
+                                            .needs = "revocation admin",
+                                            .make = make_module,
+                                            .areas = kAreas,
+                                            .metrics = kMetrics,
+                                            .references = make_store_references};
+
+}  // namespace aspen::stores

@@ -1,0 +1,125 @@
+// What the leader of a named store does in the background: it brings the group in line with the catalog, and
+// copies what its state machine has to know from the default store.
+#include "core/module/author.h"
+#include "core/module/belongings.h"
+#include "core/modules/stores/host.h"
+
+namespace aspen::stores {
+namespace {
+
+constexpr DurationNs kRevocationsTime = 3 * kSecond;
+
+bool is_voter(const raft::Config& config, const NodeId& node) {
+  const raft::Member* member = config.find(node);
+  return member != nullptr && member->role == raft::MemberRole::voter;
+}
+
+kv::RangeRequest area_range(module::Area area) {
+  const module::Span span = module::Span::prefix(area, {});
+  return {.start = span.start, .end = span.end};
+}
+
+}  // namespace
+
+rt::Task<Result<>> Replica::lead(rt::Cx& cx) {
+  const Result<> revoked = co_await inherit_revocations(cx);
+  const Result<> cordoned = co_await inherit_cordons(cx);
+  ASPEN_CO_CHECK(co_await place(cx));
+  co_return revoked ? cordoned : revoked;
+}
+
+// A replica goes only once all that the entry names are voters.
+rt::Task<Result<>> Replica::place(rt::Cx& cx) {
+  if (!leads()) co_return Result<>();
+  const raft::Config& members = host_.ground.node.roster();
+  Entry wanted = entry();
+  wanted.nodes = host_.choose(wanted.nodes, wanted.replicas);
+  wanted = settled(std::move(wanted), members);
+  if (wanted != entry() &&
+      std::ranges::all_of(wanted.nodes, [&](const NodeId& node) { return members.find(node); })) {
+    ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, row_.revision, std::move(wanted), members));
+    co_return Result<>();
+  }
+  const auto extra = [this]() -> std::optional<NodeId> {
+    const raft::Config& config = state_->driver().core().config();
+    if (!std::ranges::all_of(entry().nodes, std::bind_front(is_voter, std::cref(config))))
+      return std::nullopt;
+    for (const raft::Member& member : config.members) {
+      if (!entry().places_on(member.node)) return member.node;
+    }
+    return std::nullopt;
+  };
+  if (!extra()) co_return Result<>();
+  ASPEN_CO_TRY(const bool exists, co_await confirm(cx));
+  if (const std::optional<NodeId> node = extra(); exists && node)
+    state_->group().remove(*node, [](const Result<node::MemberRemoved>&) {});
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Replica::propose(rt::Cx& cx, kv::Transaction transaction) {
+  if (transaction.then.empty()) co_return Result<>();
+  const auto done = std::make_shared<rt::Oneshot<Result<Bytes>>>();
+  state_->driver().propose(
+      kv::encode(kv::Command{.transaction = std::move(transaction), .keyspace = kv::Keyspace::system}),
+      [done](Result<Bytes> reply) { done->set(std::move(reply)); }, raft::Driver::Adds::nothing);
+  ASPEN_CO_TRY(const Result<Bytes> reply, co_await done->recv(cx));
+  ASPEN_CO_CHECK(reply);
+  ASPEN_CO_CHECK(kv::decode_write_reply(BytesView(*reply)));
+  co_return Result<>();
+}
+
+// A node that is cordoned or drained is so for the daemons of all stores.
+rt::Task<Result<>> Replica::inherit_cordons(rt::Cx& cx) {
+  constexpr size_t kChangesMax = 64;
+  const module::Mirror& wanted = host_.cordons();
+  if (wanted.revision() == 0 || !leads()) co_return Result<>();
+  const auto is_of_node = [](const Bytes& key) { return key.size() == 1 + NodeId::kSize; };
+  ASPEN_CO_TRY(const kv::RangeReply own,
+               state_->machine().range(area_range(module::Area::placement), kv::Keyspace::system));
+  std::map<Bytes, Bytes> missing;
+  for (const auto& [key, record] : wanted.rows()) {
+    if (is_of_node(key)) missing[key] = record.value;
+  }
+  kv::Transaction change;
+  for (const kv::KeyRecord& row : own.entries) {
+    if (!is_of_node(row.key)) continue;
+    const auto found = missing.find(row.key);
+    if (found == missing.end()) change.then.push_back({.kind = kv::Op::Kind::erase, .key = row.key});
+    if (found != missing.end() && found->second == row.record.value) missing.erase(found);
+  }
+  for (auto& [key, value] : missing) change.then.push_back({.key = key, .value = std::move(value)});
+  change.then.resize(std::min(change.then.size(), kChangesMax));
+  co_return co_await propose(cx, std::move(change));
+}
+
+// Schedules and hooks stop when the state machine has a row for their author's ticket (module/author.h).
+rt::Task<Result<>> Replica::inherit_revocations(rt::Cx& cx) {
+  const module::Authors& authors = host_.ground.node.modules().get<module::Authors>();
+  const size_t count = authors.revocation_count();
+  if (count == revocations_ && cx.now() >= revocations_until_) co_return Result<>();
+  for (kv::RangeRequest page = area_range(module::Area::author);;) {
+    if (!leads()) co_return Result<>();
+    page.limit = 16;
+    ASPEN_CO_TRY(const kv::RangeReply rows, state_->machine().range(page, kv::Keyspace::system));
+    std::set<Bytes> keys;
+    for (const kv::KeyRecord& row : rows.entries) {
+      ASPEN_CO_TRY(const auto author, codec::decode<module::AuthorRow>(row.record.value, "author"));
+      for (const std::string& ticket : author.tickets) {
+        if (!authors.is_revoked({{ticket}})) continue;
+        ASPEN_CO_TRY(const kv::GetReply known,
+                     state_->machine().get({module::revoked_key(ticket)}, kv::Keyspace::system));
+        if (!known.record) keys.insert(module::revoked_key(ticket));
+      }
+    }
+    kv::Transaction change;
+    for (const Bytes& key : keys) change.then.push_back({.key = key});
+    ASPEN_CO_CHECK(co_await propose(cx, std::move(change)));
+    if (!rows.more || rows.entries.empty()) break;
+    page.start = rows.entries.back().key + '\0';
+    ASPEN_CO_CHECK(co_await cx.sleep(0));
+  }
+  if (std::exchange(revocations_, count) != count) revocations_until_ = cx.after(kRevocationsTime);
+  co_return Result<>();
+}
+
+}  // namespace aspen::stores
