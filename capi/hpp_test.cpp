@@ -362,6 +362,18 @@ TEST_F(Hpp, AStateMachineIsRebuiltWhenItsGroupReopens) {
   }
 }
 
+TEST_F(Hpp, ANamedGroupReopensOnlyWithItsKey) {
+  for (const char* expected : {"a", "aa"}) {
+    Concatenation machine;
+    const aspen::Server group = node.replicate("notes", "sixteen bytes or more", machine, true);
+    EXPECT_EQ(node.group_propose(aspen::Node::group_number("notes"), "a").get(), expected);
+  }
+  Concatenation unused;
+  EXPECT_EQ(
+      thrown([&] { static_cast<void>(node.replicate("notes", "another key than that", unused, true)); }).code,
+      Code::kPermissionDenied);
+}
+
 // The plug-ins are those of test_plugin.c.
 void expect_error(const aspen::Error& error, Code code, const std::string& words) {
   EXPECT_EQ(error.code, code) << error.what();

@@ -1,6 +1,7 @@
 // State machines of the program's own (aspen_machine_*, aspen_group_*).
 #include "capi/kv_call.h"
 #include "core/base/limits.h"
+#include "core/modules/named_groups/group_key.h"
 
 using aspen::Applied;
 using aspen::Bytes;
@@ -131,19 +132,44 @@ int32_t aspen_job_refuse(const aspen_op_t* op, size_t index, const char* message
   return ASPEN_OK;
 }
 
-int32_t aspen_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* machine, uint8_t found,
-                         const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
-                         aspen_op_t** op) {
+namespace {
+
+int32_t open_program_group(aspen_node_t* node, aspen::node::ProgramGroup group, aspen_machine_t* machine,
+                           const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
   if (op != nullptr) *op = nullptr;
   if (machine == nullptr || machine->forked()) return ASPEN_INVALID_ARGUMENT;
+  group.queue = machine->queue;
   return call(node, options, queue, tag, op, [&](Node& engine, int64_t timeout, const auto& state) {
     auto opened = [jobs = machine->queue, done = complete(state)](Result<> result) mutable {
       // Who waits for its next jobs is not to wait for ever.
       if (!result) jobs->refuse(Error(Code::SHUTDOWN, Applied::NO, "the group was not opened"));
       done(std::move(result));
     };
-    return engine.open_group({group, machine->queue, found != 0}, timeout, std::move(opened));
+    return engine.open_group(std::move(group), timeout, std::move(opened));
   });
+}
+
+}  // namespace
+
+int32_t aspen_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* machine, uint8_t found,
+                         const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                         aspen_op_t** op) {
+  return open_program_group(node, {.id = group, .found = found != 0}, machine, options, queue, tag, op);
+}
+
+int32_t aspen_group_open_named(aspen_node_t* node, const char* name, const void* key, size_t key_size,
+                               aspen_machine_t* machine, uint8_t found, const aspen_call_options_t* options,
+                               aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  if (op != nullptr) *op = nullptr;
+  if (name == nullptr || !readable(key, key_size)) return ASPEN_INVALID_ARGUMENT;
+  return open_program_group(
+      node, {.id = aspen_group_number(name), .found = found != 0, .name = name, .key = copy(key, key_size)},
+      machine, options, queue, tag, op);
+}
+
+uint64_t aspen_group_number(const char* name) {
+  return name != nullptr ? aspen::named_groups::number_of(name) : 0;
 }
 
 int32_t aspen_group_close(aspen_node_t* node, uint64_t group, const aspen_call_options_t* options,

@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"errors"
+	"strings"
 	"unsafe"
 )
 
@@ -32,14 +33,31 @@ type Group struct {
 //
 // The machine is used until the group or the node is closed, also when the Group is forgotten.
 func (n *Node) OpenGroup(ctx context.Context, number uint64, machine StateMachine, found bool) (*Group, error) {
+	return n.openGroup(ctx, number, machine, func(c *directCall, jobs *C.aspen_machine_t) C.int32_t {
+		return C.aspen_group_open(n.pointer, C.uint64_t(number), jobs, flag(found), c.options(ctx), c.queue, c.tag, &c.op)
+	})
+}
+
+// OpenNamedGroup is OpenGroup for a group with a name and a shared key of 16 to 1,024 bytes. Any node takes part; a client
+// needs a key file. Errors: also ErrPermissionDenied (a wrong key).
+func (n *Node) OpenNamedGroup(ctx context.Context, name string, key []byte, machine StateMachine, found bool) (*Group, error) {
+	// C would cut the name at a NUL; the engine refuses another control character.
+	text, k := append([]byte(strings.ReplaceAll(name, "\x00", "\x01")), 0), lend(key)
+	cName := (*C.char)(unsafe.Pointer(&text[0]))
+	number := uint64(C.aspen_group_number(cName))
+	return n.openGroup(ctx, number, machine, func(c *directCall, jobs *C.aspen_machine_t) C.int32_t {
+		return C.aspen_group_open_named(n.pointer, cName, unsafe.Pointer(&k[0]), C.size_t(len(key)), jobs, flag(found),
+			c.options(ctx), c.queue, c.tag, &c.op)
+	})
+}
+
+func (n *Node) openGroup(ctx context.Context, number uint64, machine StateMachine,
+	begin func(*directCall, *C.aspen_machine_t) C.int32_t) (*Group, error) {
 	worker, err := n.employ(machine)
 	if err != nil {
 		return nil, err
 	}
-	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
-		return C.aspen_group_open(n.pointer, C.uint64_t(number), worker.pointer, flag(found), c.options(ctx), c.queue,
-			c.tag, &c.op)
-	}))
+	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t { return begin(c, worker.pointer) }))
 	if err != nil {
 		worker.stop()
 		<-worker.ended

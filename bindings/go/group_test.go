@@ -83,6 +83,24 @@ func wantReply(t testing.TB, reply []byte, err error, want string) {
 	}
 }
 
+func TestAClientJoinsAGroupByNameAndKey(t *testing.T) {
+	ctx := background(t)
+	dir, nodes, ticket := network(t, 1)
+	client, err := ConnectWith(ctx, ticket, ClientOptions{KeyFile: filepath.Join(dir, "key")})
+	closing(t, client, err)
+	key := []byte("sixteen bytes or more")
+	first := must(nodes[0].OpenNamedGroup(ctx, "sum", key, &sum{}, true))
+	_, err = client.OpenNamedGroup(ctx, "sum", key[1:], &sum{}, false)
+	if !errors.Is(err, ErrPermissionDenied) {
+		t.Fatalf("got %v with a wrong key", err)
+	}
+	second := must(client.OpenNamedGroup(ctx, "sum", key, &sum{}, false))
+	reply, err := first.Propose(ctx, []byte("5"))
+	wantReply(t, reply, err, "5")
+	reply, err = second.Propose(ctx, []byte("2"))
+	wantReply(t, reply, err, "7")
+}
+
 func TestThreeNodesKeepASum(t *testing.T) {
 	ctx := background(t)
 	_, nodes, ticket := network(t, 3)

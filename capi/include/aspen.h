@@ -1149,6 +1149,16 @@ ASPEN_API int32_t aspen_job_refuse(const aspen_op_t* op, size_t index, const cha
 ASPEN_API int32_t aspen_group_open(aspen_node_t* node, uint64_t group, aspen_machine_t* machine,
                                    uint8_t found, const aspen_call_options_t* options, aspen_cq_t* queue,
                                    uint64_t tag, aspen_op_t** op);
+/* The same for a group with a name and a shared key of 16 to 1,024 bytes. Any node takes part, whatever its
+ * ticket allows; a client needs a key_file, beside which it keeps the log. The other functions know the group
+ * by aspen_group_number(name). Errors: also PERMISSION_DENIED for a wrong key; UNSUPPORTED only on a client
+ * without a key_file; LIMIT_EXCEEDED beyond 64 such groups. */
+ASPEN_API int32_t aspen_group_open_named(aspen_node_t* node, const char* name, const void* key,
+                                         size_t key_size, aspen_machine_t* machine, uint8_t found,
+                                         const aspen_call_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                         aspen_op_t** op);
+/* 0 for NULL. */
+ASPEN_API uint64_t aspen_group_number(const char* name);
 /* Stops taking part, until it is opened again. Its vote counts all the same. Errors: NOT_FOUND. */
 ASPEN_API int32_t aspen_group_close(aspen_node_t* node, uint64_t group, const aspen_call_options_t* options,
                                     aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);

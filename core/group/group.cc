@@ -118,16 +118,20 @@ void Group::join(const NodeId& node, const JoinRequest& request, raft::Driver::R
       done(std::move(leads));
     });
   }
+  const raft::MemberRole role = request.data ? raft::MemberRole::data : raft::MemberRole::learner;
   if (it == members.end()) {
-    members.push_back(
-        {.peer = peer, .node = node, .address = request.address, .role = raft::MemberRole::learner});
+    members.push_back({.peer = peer, .node = node, .address = request.address, .role = role});
+  } else if (takes_part(*it) == request.data) {
+    return done(fail(Code::INVALID_ARGUMENT, "{} is a {}; to change that, run `aspen member remove` first",
+                     node.short_string(), request.data ? "voter" : "data member"));
   } else if (it->peer == peer && it->address == request.address) {
     return driver_->read(raft::ReadKind::index, std::move(done));
   } else if (it->peer == peer) {
     it->address = request.address;
   } else {
-    log(LogLevel::warn, "{} lost its data and comes back as a new learner", node.short_string());
-    *it = {.peer = peer, .node = node, .address = request.address, .role = raft::MemberRole::learner};
+    log(LogLevel::warn, "{} lost its data and comes back as a new {}", node.short_string(),
+        request.data ? "data member" : "learner");
+    *it = {.peer = peer, .node = node, .address = request.address, .role = role};
   }
   driver_->change_members(std::move(members), std::move(done));
 }
@@ -274,7 +278,8 @@ void Group::notice_removal() {
 
 Error Group::stopped_here(Error error) const {
   const bool others = std::ranges::any_of(
-      driver_->core().config().members, [this](const raft::Member& member) { return member.peer != peer(); });
+      driver_->core().config().members,
+      [this](const raft::Member& member) { return member.peer != peer() && takes_part(member); });
   if (!driver_->failure() || !others) return error;
   return Error(Code::UNAVAILABLE, error.applied, "this member has stopped: " + error.message);
 }
@@ -321,7 +326,8 @@ rt::Task<Result<>> Group::enter(rt::Cx& cx, rt::Region& region, Join join, bool 
   admitted_ = admitted;
   led_at_ = cx.now();
   const raft::Member* self = driver_->core().config().find(peer());
-  const bool alone = self != nullptr && driver_->core().config().members.size() == 1;
+  const auto other = [self](const raft::Member& member) { return &member != self && takes_part(member); };
+  const bool alone = self != nullptr && std::ranges::none_of(driver_->core().config().members, other);
   while (alone && !leads()) {
     if (const auto& failure = driver_->failure()) co_return std::unexpected(*failure);
     ASPEN_CO_CHECK(co_await cx.sleep(kPollPeriod));

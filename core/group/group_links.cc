@@ -31,7 +31,7 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
     if (!address.empty()) (void)endpoint_->connect(node, address);
     return nullptr;
   }
-  auto stream = connection->open_stream(kRaft);
+  auto stream = open_stream(*connection, kRaft);
   if (!stream) return nullptr;
   (*stream)->on_close([this, node](const Error&) {
     streams_.erase(node);
@@ -52,7 +52,7 @@ bool GroupLinks::send(const NodeId& node, const std::string& address, Bytes fram
 bool GroupLinks::may_take_part(net::Stream& stream) {
   if (endpoint_ == nullptr) {
     stream.reset(Code::SHUTDOWN);
-  } else if (!stream.connection().membership().is_member()) {
+  } else if (!open_guarded && !stream.connection().membership().is_member()) {
     // A replica holds all keys.
     stream.reset(Code::PERMISSION_DENIED, "a grant for some keys does not allow to hold replicas");
   } else {

@@ -41,6 +41,13 @@ class GroupLinks {
   enum class Kind : uint8_t { word, bulk };
   bool send(const NodeId& node, const std::string& address, Bytes frame, Kind kind);
 
+  // Set for a group that is not only for members: opens what stands for a stream of kRaft or kSnapshot. Its
+  // owner then also checks the streams that it passes to accept_raft() and accept_snapshot().
+  std::function<Result<net::Stream*>(net::Connection&, uint64_t subprotocol)> open_guarded;
+  Result<net::Stream*> open_stream(net::Connection& connection, uint64_t subprotocol) {
+    return open_guarded ? open_guarded(connection, subprotocol) : connection.open_stream(subprotocol);
+  }
+
   // The endpoint's callbacks for kRaft and kSnapshot.
   void accept_raft(net::Stream& stream);
   void accept_snapshot(net::Stream& stream);

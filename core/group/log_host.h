@@ -19,6 +19,10 @@ class LogHost {
   // LogJournal::open.
   static Result<std::unique_ptr<LogHost>> open(Platform& platform, Home& home, size_t segment_bytes);
 
+  // The same for a journal of its own.
+  static Result<std::unique_ptr<LogHost>> open(Platform& platform,
+                                               std::unique_ptr<journal::Directory> directory,
+                                               size_t segment_bytes);
   // For logs that end with the process.
   static Result<std::unique_ptr<LogHost>> open_in_memory(Platform& platform);
 
@@ -32,9 +36,6 @@ class LogHost {
 
  private:
   LogHost() = default;
-  static Result<std::unique_ptr<LogHost>> open(Platform& platform,
-                                               std::unique_ptr<journal::Directory> directory,
-                                               size_t segment_bytes);
 
   // Destroyed in reverse: the lane finishes what it runs while everything it uses is still there.
   std::unique_ptr<journal::Directory> directory_;

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::string_view kMagic = "aspen-node";
 constexpr uint64_t kFormatVersion = 2;
+constexpr uint64_t kDataMemberFormat = 3;  // the same fields; older releases must not take it for a voter's
 constexpr std::string_view kChecksumDomain = "aspen/node-file/1";
 
 // How far its log and state are.
@@ -29,7 +30,7 @@ crypto::Seed read_seed(wire::Reader& reader) {
 Bytes encode_node_file(const NodeFile& node) {
   wire::Writer writer;
   writer.fixed(kMagic);
-  writer.u64(kFormatVersion);
+  writer.u64(node.data_only ? kDataMemberFormat : kFormatVersion);
   writer.fixed(as_bytes(node.node_seed.data(), node.node_seed.size()));
   writer.fixed(node.network.view());
   crypto::encode(writer, node.membership);
@@ -48,9 +49,9 @@ Result<NodeFile> decode_node_file(BytesView bytes, const std::string& path) {
   }
   wire::Reader version_reader(bytes.substr(std::min(bytes.size(), kMagic.size())));
   uint64_t version = version_reader.u64();
-  if (version_reader.ok() && version != kFormatVersion) {
-    return fail(Code::UNSUPPORTED, "{} has format version {}; this build reads version {}: {}", path, version,
-                kFormatVersion,
+  if (version_reader.ok() && version != kFormatVersion && version != kDataMemberFormat) {
+    return fail(Code::UNSUPPORTED, "{} has format version {}; this build reads version {} and {}: {}", path,
+                version, kFormatVersion, kDataMemberFormat,
                 version > kFormatVersion
                     ? "use a newer release"
                     : "open it with the release that made it, or empty the directory and "
@@ -67,6 +68,7 @@ Result<NodeFile> decode_node_file(BytesView bytes, const std::string& path) {
   reader.fixed(kMagic.size());
   reader.u64();
   NodeFile node;
+  node.data_only = version == kDataMemberFormat;
   node.node_seed = read_seed(reader);
   if (auto network = NodeId::from_bytes(reader.fixed(NodeId::kSize))) node.network = *network;
   node.membership = crypto::decode_chain(reader);

@@ -20,6 +20,7 @@ struct NodeFile {
   std::optional<crypto::Ticket> invitation;  // the ticket it joined with
   bool has_log = false;                      // the log was begun: an empty one means it was lost since
   bool restoring = false;                    // what it has of a backup is not whole; then has_log is false
+  bool data_only = false;                    // it is a data member
 };
 
 inline constexpr size_t kNodeFileBytesMax = 64u << 10;

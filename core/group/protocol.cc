@@ -175,6 +175,7 @@ Bytes encode(const JoinRequest& join) {
   raft::encode_peer(writer, join.peer);
   writer.bytes(join.address);
   writer.boolean(join.again);
+  if (join.data) writer.boolean(true);
   return writer.take();
 }
 
@@ -185,10 +186,34 @@ Result<JoinRequest> decode_join(BytesView bytes) {
   join.peer = raft::decode_peer(reader);
   join.address = reader.text(limits::kAddressBytesMax, "address");
   join.again = reader.boolean();
+  join.data = reader.ok() && !reader.at_end();
+  if (join.data && (!reader.boolean() || join.group != kStoreGroup))
+    reader.refuse("only the default store has data members");
   ASPEN_CHECK(reader.finish("join request"));
   // Every member would dial it, on and on.
   ASPEN_CHECK(net::split_host_port(join.address));
   return join;
+}
+
+Bytes encode(const Roster& roster) {
+  wire::Writer writer;
+  writer.fixed(roster.leader.view());
+  for (const uint64_t number : {roster.term, roster.commit, uint64_t{roster.version}}) writer.u64(number);
+  writer.bytes(raft::encode(roster.config));
+  return writer.take();
+}
+
+Result<Roster> decode_roster(BytesView bytes) {
+  wire::Reader reader(bytes);
+  Roster roster;
+  roster.leader = decode_node(reader);
+  roster.term = reader.u64_max(raft::kNumberMax, "term");
+  roster.commit = reader.u64_max(raft::kNumberMax, "commit");
+  roster.version = static_cast<uint32_t>(reader.u64_max(UINT32_MAX, "cluster version"));
+  const BytesView config = reader.bytes(limits::kFrameBytesMax, "configuration");
+  ASPEN_CHECK(reader.finish("roster"));
+  ASPEN_TRY(roster.config, raft::decode_config(config));
+  return roster;
 }
 
 Bytes encode(const MemberRequest& request) {
@@ -317,6 +342,8 @@ Bytes encode(const MemberList& list) {
   encode_hint(writer, list.leader);
   writer.u64(list.members.size());
   for (const LeaderHint& member : list.members) encode_hint(writer, member);
+  if (!list.data_members.empty()) writer.u64(list.data_members.size());
+  for (const LeaderHint& member : list.data_members) encode_hint(writer, member);
   return writer.take();
 }
 
@@ -326,6 +353,11 @@ Result<MemberList> decode_member_list(BytesView bytes) {
   list.leader = decode_optional_hint(reader);
   size_t count = reader.count(limits::kMembersMax, "members");
   for (size_t i = 0; i < count && reader.ok(); ++i) list.members.push_back(decode_hint(reader));
+  if (reader.ok() && !reader.at_end()) {
+    count = reader.count(limits::kMembersMax - count, "data members");
+    if (reader.ok() && count == 0) reader.refuse("a list of no data members");
+    for (size_t i = 0; i < count && reader.ok(); ++i) list.data_members.push_back(decode_hint(reader));
+  }
   ASPEN_CHECK(reader.finish("member list"));
   return list;
 }

@@ -89,6 +89,18 @@ struct JoinRequest {
   raft::PeerId peer = raft::kNobody;
   std::string address;
   bool again = false;  // it was a voter: only to hear that it still is a member, or to have moved
+  bool data = false;   // as a data member of the default store; the reply is a Roster
+};
+
+inline constexpr uint32_t kDataMembersVersion = 4;  // of the cluster, and of the subprotocol kStore
+
+// The default store's committed members, as its leader tells a data member.
+struct Roster {
+  NodeId leader = {};  // zeros: not known
+  raft::Term term = 0;
+  raft::Index commit = 0;
+  uint32_t version = 0;  // of the cluster
+  raft::Config config = {};
 };
 
 struct MemberRequest {
@@ -128,7 +140,8 @@ struct QuotaList {
 
 struct MemberList {
   std::optional<LeaderHint> leader;
-  std::vector<LeaderHint> members;
+  std::vector<LeaderHint> members;            // that hold the default store
+  std::vector<LeaderHint> data_members = {};  // only from kDataMembersVersion on
 };
 
 // Encoders write only what means something: no freshness, body or leader where there is none.
@@ -151,6 +164,8 @@ Result<SnapshotAnswer> decode_snapshot_answer(BytesView frame);
 
 Bytes encode(const JoinRequest& join);
 Result<JoinRequest> decode_join(BytesView bytes);
+Bytes encode(const Roster& roster);
+Result<Roster> decode_roster(BytesView bytes);
 Bytes encode(const MemberRequest& request);
 Result<MemberRequest> decode_member_request(BytesView bytes);
 Bytes encode(const TransferRequest& request);

@@ -212,6 +212,27 @@ TEST(Protocol, AnAddressThatNobodyCouldDialIsRefused) {
   }
 }
 
+TEST(Protocol, WhatIsAboutDataMembersIsReadBack) {
+  const Bytes voter = encode(JoinRequest{kStoreGroup, 77, "h:1"});
+  const Bytes data = encode(JoinRequest{kStoreGroup, 77, "h:1", false, true});
+  EXPECT_FALSE(decode_join(voter)->data);
+  EXPECT_TRUE(decode_join(data)->data);
+  EXPECT_FALSE(decode_join(voter + '\0'));
+  EXPECT_FALSE(decode_join(encode(JoinRequest{7, 77, "h:1", false, true})));
+
+  MemberList list{.leader = {}, .members = {{NodeId(), "h:1"}}};
+  EXPECT_FALSE(decode_member_list(encode(list) + '\0'));
+  list.data_members.resize(limits::kMembersMax - 1, {NodeId(), "h:2"});
+  EXPECT_EQ(decode_member_list(encode(list))->data_members.size(), limits::kMembersMax - 1);
+  list.data_members.emplace_back();
+  EXPECT_FALSE(decode_member_list(encode(list)));
+
+  Roster roster{.term = 3, .commit = 9, .version = 4};
+  roster.config.members = {{77, NodeId(), "h:1", raft::MemberRole::data}};
+  EXPECT_EQ(decode_roster(encode(roster))->config, roster.config);
+  expect_canonical(encode(roster), decode_roster, [](const Roster& read) { return encode(read); });
+}
+
 TEST(Protocol, MemberListsAreReadBackUpToTheirLimit) {
   MemberList list;
   for (size_t i = 0; i < limits::kMembersMax; ++i) list.members.push_back(hint_of(static_cast<uint8_t>(i)));

@@ -114,7 +114,7 @@ rt::Task<Result<>> RaftTransport::transfer(rt::Cx& cx, NodeId node, raft::Messag
     co_return fail(Code::CONNECTION_LOST, "{} is not connected", node.short_string());
   if (excludes && excludes(node))
     co_return fail(Code::UNSUPPORTED, "{} needs an upgrade", node.short_string());
-  ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(kSnapshot));
+  ASPEN_CO_TRY(net::Stream * stream, links_.open_stream(*connection, kSnapshot));
   // Shared with the stream's callbacks, which may outlast this frame.
   struct Answer {
     rt::Oneshot<Result<uint64_t>> begin;

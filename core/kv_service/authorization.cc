@@ -285,6 +285,17 @@ Result<> authorize(const Schema& schema, const Caller& caller, const kv::Command
   return check_permission(schema, caller, command, command.prefix);
 }
 
+Result<> check_not_removed(const raft::Config& config, const NodeId& caller, const Request& request) {
+  if (config.find(caller) != nullptr ||
+      std::ranges::count(config.removed, caller, &raft::RemovedMember::node) == 0)
+    return {};
+  if (request.kind == RequestKind::remove_member) {
+    ASPEN_TRY(const MemberRequest removal, decode_member_request(request.body));
+    if (removal.node == caller) return {};
+  }
+  return fail(Code::PERMISSION_DENIED, "a removed member cannot remove others or choose the leader");
+}
+
 Result<> authorize_values(const Schema& schema, const crypto::Membership& who,
                           const kv::Transaction& transaction) {
   for (const auto* ops : {&transaction.then, &transaction.otherwise}) {

@@ -34,6 +34,8 @@ Result<> authorize_read(const module::Schema& schema, const Caller& caller, Byte
 // The command of a write request is authorized separately, once decoded. Errors: PERMISSION_DENIED, PROTOCOL.
 Result<> authorize(const module::Schema& schema, const Caller& caller, const Request& request);
 Result<> authorize(const module::Schema& schema, const Caller& caller, const kv::Command& command);
+// A removed member keeps its ticket. It may only repeat its own removal, whose reply may have been lost.
+Result<> check_not_removed(const raft::Config& config, const NodeId& caller, const Request& request);
 // The modules' checks of what a transaction of the system keyspace puts.
 Result<> authorize_values(const module::Schema& schema, const crypto::Membership& who,
                           const kv::Transaction& transaction);

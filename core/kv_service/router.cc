@@ -99,6 +99,7 @@ void Router::learn(const NodeId& node, const std::string& address) {
   if (node == self_ || address.empty()) return;
   auto known = peers_.find(node);
   if (known == peers_.end()) {
+    if (std::ranges::count(data_members_, node, &crypto::TicketPeer::node) > 0) return;
     size_t peers_max = ASPEN_BUGGIFY("node-router-one-peer") ? 1 : kPeersMax;
     if (peers_.size() >= peers_max && !forget_idle()) return;
     known = peers_.try_emplace(node).first;
@@ -133,6 +134,8 @@ bool Router::forget_idle() {
 }
 
 void Router::learn_members(const MemberList& list) {
+  data_members_.clear();
+  for (const LeaderHint& member : list.data_members) data_members_.push_back({member.node, member.address});
   for (const LeaderHint& member : list.members) learn(member.node, member.address);
   if (list.leader) {
     learn(list.leader->node, list.leader->address);

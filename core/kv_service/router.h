@@ -65,6 +65,9 @@ class Router final : public MemberAccess {
   // another member move.
   void set_leader(const NodeId& leader);
   std::vector<crypto::TicketPeer> members() const;
+  // As the last member list had them. They are never asked about the default store.
+  const std::vector<crypto::TicketPeer>& data_members() const { return data_members_; }
+  void learn_members(const MemberList& list);
   size_t known() const { return order_.size(); }
   // Of the members that were learnt; kept only on a member.
   const MemberReleases& releases() const { return releases_; }
@@ -145,7 +148,6 @@ class Router final : public MemberAccess {
   rt::Task<Result<>> look_for_leader(rt::Cx& cx, NodeId silent);
   Result<> open_stream(Peer& peer, net::Connection& connection);
   void answer_pending(Peer& peer, const Error& error);
-  void learn_members(const MemberList& list);
   void forget_others(const MemberList& list);
   NodeId pick(const std::optional<NodeId>& before) const;
   bool forget_idle();
@@ -165,6 +167,7 @@ class Router final : public MemberAccess {
   bool reads_here_ = false;
   std::unordered_map<NodeId, Peer> peers_;
   std::vector<NodeId> order_;  // for rotation, in the order they were learnt
+  std::vector<crypto::TicketPeer> data_members_;
   // Calls that wait for any member to connect.
   std::vector<rt::Oneshot<Result<>>*> racing_;
   std::optional<NodeId> leader_;

@@ -92,22 +92,6 @@ bool may_observe(const Caller& caller, BytesView prefix) {
 
 }  // namespace
 
-namespace {
-
-// A removed member keeps its ticket. It may only repeat its own removal, whose reply may have been lost.
-Result<> check_not_removed(const raft::Config& config, const NodeId& caller, const Request& request) {
-  if (config.find(caller) != nullptr ||
-      std::ranges::count(config.removed, caller, &raft::RemovedMember::node) == 0)
-    return {};
-  if (request.kind == RequestKind::remove_member) {
-    ASPEN_TRY(const MemberRequest removal, decode_member_request(request.body));
-    if (removal.node == caller) return {};
-  }
-  return fail(Code::PERMISSION_DENIED, "a removed member cannot remove others or choose the leader");
-}
-
-}  // namespace
-
 Response Service::failure(Error error) const {
   return failure(replica_.group(), std::move(error));
 }
@@ -138,7 +122,9 @@ Result<> Service::check_store(RequestKind kind) const {
 Response Service::elsewhere(const Error& stopped) {
   Response response = failure(stopped);
   std::vector<raft::Member> others = replica_.driver().core().config().members;
-  std::erase_if(others, [this](const raft::Member& one) { return one.peer == replica_.group().peer(); });
+  std::erase_if(others, [this](const raft::Member& one) {
+    return one.peer == replica_.group().peer() || !takes_part(one);
+  });
   if (others.empty() || ASPEN_MUTANT("node-stopped-knows-nobody")) return response;
   const raft::Member& next = others[sent_on_++ % others.size()];
   return {fail(Code::NOT_LEADER, "{}", response.body.error().message), LeaderHint{next.node, next.address}};
@@ -185,7 +171,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond, Sha
     case RequestKind::status:
       return counted({status_(), std::nullopt});
     case RequestKind::members:
-      return counted(members());
+      return counted(members(request.version));
     case RequestKind::join:
       auditor_->observe(caller, request, counted);
       return join(caller, request.body, std::move(counted));
@@ -519,9 +505,12 @@ void Service::join(const Caller& caller, BytesView body, Respond respond) {
   if (join->group == kStoreGroup) {
     if (auto admitted = replica_.version().admit(caller.node, *join); !admitted)
       return respond(failure(admitted.error()));
+    if (auto known = replica_.version().require(join->data ? kDataMembersVersion : 0); !known)
+      return respond(failure(known.error()));
   }
-  auto done = [this, id = join->group, alive = std::weak_ptr<bool>(alive_),
+  auto done = [this, id = join->group, data = join->data, alive = std::weak_ptr<bool>(alive_),
                respond = std::move(respond)](Result<> result) mutable {
+    if (result && data && !alive.expired()) return respond({encode(roster()), std::nullopt});
     if (result || alive.expired()) return respond({Bytes(), std::nullopt});
     auto still = find_group(id);
     respond(still ? failure(**still, std::move(result).error()) : failure(still.error()));
@@ -625,13 +614,24 @@ Bytes Service::indexes(const Caller& caller) const {
   return kv::encode(list);
 }
 
-Response Service::members() const {
+Roster Service::roster() const {
+  const raft::Core& core = replica_.driver().core();
+  const raft::Member* leader = replica_.group().leader();
+  return {leader != nullptr ? leader->node : NodeId(), core.term(), core.commit(),
+          replica_.machine().cluster_version(), core.committed_config()};
+}
+
+// An older client reaches logs and blobs only on the nodes of its one list. There the data members come last,
+// and they send it on if it asks them about the default store.
+Response Service::members(uint32_t caller_version) const {
   MemberList list;
   if (const raft::Member* leader = replica_.group().leader())
     list.leader = LeaderHint{leader->node, leader->address};
   for (const raft::Member& member : replica_.driver().core().config().members) {
-    list.members.push_back({member.node, member.address});
+    (takes_part(member) ? list.members : list.data_members).push_back({member.node, member.address});
   }
+  if (caller_version < kDataMembersVersion)
+    std::ranges::move(std::exchange(list.data_members, {}), std::back_inserter(list.members));
   return {encode(list), std::nullopt};
 }
 
@@ -656,6 +656,7 @@ void Service::accept(net::Stream& stream) {
     auto request = decode_request(frame);
     if (!request) return open->stream->reset(Code::PROTOCOL, request.error().message);
     const RequestKind kind = request->request.kind;
+    if (kind == RequestKind::members) request->request.version = open->stream->version();
     Result<ShareHold> hold =
         kind == RequestKind::write
             ? open->writes.take(frame.size() + limits::kWriteOverheadBytes, "bytes of writes")

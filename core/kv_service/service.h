@@ -107,7 +107,8 @@ class Service {
   void change_members(const Request& request, Respond respond);
   void group_command(BytesView body, Respond respond);
   Result<Group*> find_group(raft::GroupId id);
-  Response members() const;
+  Roster roster() const;
+  Response members(uint32_t caller_version) const;
   Bytes quotas(const Caller& caller, bool by_kind) const;
   Result<> check_quota_share(const Caller& caller, const kv::Command& command) const;
   Result<kv::IndexScanReply> scan(const Caller& caller, const kv::IndexScanRequest& request, size_t marks_max,

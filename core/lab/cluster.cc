@@ -26,7 +26,10 @@ bool off(const std::unique_ptr<Machine>& machine) {
 
 Cluster::Cluster(World& world, const ClusterOptions& options)
     : world_(world), options_(options), random_(world.random("cluster")), history_(options.history_max) {
-  for (size_t i = 0; i < options.members; ++i) add_machine();
+  for (size_t i = 0; i < options.members + options.data_members; ++i) {
+    add_machine();
+    care_.back().data_only = i >= options.members;
+  }
   for (size_t i = 0; i < options.client_machines; ++i) {
     client_machines_.push_back(std::make_unique<Machine>(
         world, kClientMachine + i, fmt::format("10.0.1.{}:7000", i + 1), options.transport));
@@ -56,7 +59,8 @@ node::NodeOptions Cluster::member_options(size_t i) const {
           .clock_drift_ppm_max = options_.clock_drift_ppm_max,
           .dead_voter_after = options_.dead_voter_after,
           .member_reads = options_.member_reads && i % 2 == 0,
-          .history = options_.history};
+          .history = options_.history,
+          .data_only = care_[i].data_only};
 }
 
 void Cluster::start_client(Machine& machine) {
@@ -142,8 +146,9 @@ uint64_t Cluster::operations() const {
   return sum;
 }
 
-Machine& Cluster::add_member() {
+Machine& Cluster::add_member(bool data_only) {
   add_machine();
+  care_.back().data_only = data_only;
   care_.back().joined = true;
   restart(size() - 1);
   return *members_.back();
@@ -188,7 +193,10 @@ void Cluster::restart(size_t i) {
 bool Cluster::endanger(size_t i) {
   auto lost = std::count_if(care_.begin(), care_.end(), [](const Care& care) { return care.lost; });
   if (expendable && i != *expendable && !care_[i].doubtful) return false;
-  if (!care_[i].lost && static_cast<size_t>(lost) >= (size() - 1) / 2) return false;
+  // Logs have three replicas, wherever they are.
+  const auto voters = std::ranges::count(care_, false, &Care::data_only);
+  const auto smallest = std::cmp_equal(voters, size()) ? voters : std::min<ptrdiff_t>(voters, 3);
+  if (!care_[i].lost && lost >= (smallest - 1) / 2) return false;
   // Also one that is being replaced: what damages the new data makes it no better than the old.
   care_[i].lost = care_[i].doubtful = true;
   return true;
@@ -224,13 +232,15 @@ void Cluster::look_after(size_t i) {
   bool broken = machine.state() != Machine::State::off && !machine.disk().mounted();
   node::Replica* replica = machine.replica();
   const std::optional<Error>* stopped = replica != nullptr ? &replica->driver().failure() : nullptr;
+  if (care.data_only && machine.engine() != nullptr) stopped = &machine.engine()->data_member()->failure();
   const bool has_stopped = stopped != nullptr && stopped->has_value();
   // It was told so by the others: what it holds is nobody's any more.
   const bool removed = has_stopped && (*stopped)->code == Code::NOT_A_MEMBER;
   if (broken || has_stopped) crash(i, DiskCrash::process_kill);
   if (removed && !care.leaving) (void)lose_data(i);
   if (machine.state() != Machine::State::off) {
-    if (care.lost && !care.doubtful && machine.engine() != nullptr && replica->group().is_voter())
+    if (care.lost && !care.doubtful && machine.engine() != nullptr &&
+        (care.data_only || replica->group().is_voter()))
       care.lost = false;
     return;
   }
@@ -311,6 +321,11 @@ bool Cluster::settled() {
   const raft::Core& first = leader->replica()->driver().core();
   for (size_t i = 0; i < size(); ++i) {
     if (member(i).engine() == nullptr || care_[i].lost) return false;
+    if (is_data_member(i)) {
+      const node::DataMember& data = *member(i).engine()->data_member();
+      if (data.failure() || data.roster().config != first.config()) return false;
+      continue;
+    }
     node::Replica& replica = *member(i).replica();
     const raft::Core& core = replica.driver().core();
     bool equal = core.term() == first.term() && core.last_index() == first.last_index() &&
@@ -347,6 +362,7 @@ std::string Cluster::describe() {
 
 void Cluster::compare() {
   for (size_t i = 0; i < size(); ++i) {
+    if (is_data_member(i)) continue;
     node::Replica& replica = *member(i).replica();
     Result<Bytes> fingerprint = replica.machine().fingerprint();
     if (!fingerprint) return world_.violate("state equality", fingerprint.error().to_string());

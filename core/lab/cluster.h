@@ -37,6 +37,7 @@ struct ClusterOptions {
   size_t blob_chunk_bytes = 0;
   uint64_t disk_bytes = 0;                     // of each member, as Disk::capacity
   size_t history_max = kHistoryOperationsMax;  // clients stop when it is full
+  size_t data_members = 0;                     // after `members`
 };
 
 class Cluster {
@@ -66,7 +67,9 @@ class Cluster {
   Machine* leader();
 
   // A new machine starts and joins as the last member. Requires: formed.
-  Machine& add_member();
+  Machine& add_member(bool data_only = false);
+  // Then its replica() is null.
+  bool is_data_member(size_t i) const { return care_[i].data_only; }
   // The member is about to be removed: once it is, it does not come back as a new learner.
   void expect_removal(size_t i) { care_[i].leaving = true; }
   // The member's machine is off for good, with its disk. Later members move up by one.
@@ -106,11 +109,12 @@ class Cluster {
 
  private:
   struct Care {
-    bool joined = false;                // has been a member
-    bool doubtful = false;              // its data may be damaged, until it is replaced
-    bool lost = false;                  // without good data, until it is a voter that has caught up
-    bool starting = false;              // a restart is scheduled
-    bool leaving = false;               // the operator removes it
+    bool joined = false;    // has been a member
+    bool doubtful = false;  // its data may be damaged, until it is replaced
+    bool lost = false;      // without good data, until it is a voter that has caught up
+    bool starting = false;  // a restart is scheduled
+    bool leaving = false;   // the operator removes it
+    bool data_only = false;
     raft::PeerId peer = raft::kNobody;  // as the oracles know it
     raft::Role role = raft::Role::follower;
     raft::Term term = 0;

@@ -6,13 +6,17 @@
 
 namespace aspen::module {
 
-PeerTable::PeerTable(rt::Executor& executor, const Identity& identity, Members members)
-    : executor_(executor), identity_(identity), members_(std::move(members)) {}
+PeerTable::PeerTable(rt::Executor& executor, const Identity& identity, Members members, Members data_members)
+    : executor_(executor),
+      identity_(identity),
+      members_(std::move(members)),
+      data_members_(std::move(data_members)) {}
 
 PeerTable::PeerTable(PeerTable& shared, Open open)
     : executor_(shared.executor_),
       identity_(shared.identity_),
       members_(shared.members_),
+      data_members_(shared.data_members_),
       shared_(&shared),
       open_(std::move(open)),
       endpoint_(shared.endpoint_),
@@ -49,6 +53,20 @@ std::vector<crypto::TicketPeer> PeerTable::members() const {
   return others;
 }
 
+std::vector<crypto::TicketPeer> PeerTable::all_members() const {
+  std::vector<crypto::TicketPeer> all = members();
+  if (!data_members_) return all;
+  for (const crypto::TicketPeer& member : data_members_()) {
+    std::erase_if(all, [&](const crypto::TicketPeer& one) { return one.node == member.node; });
+    if (member.node != identity_.id()) all.push_back(member);
+  }
+  return all;
+}
+
+bool PeerTable::is_data_member(const NodeId& node) const {
+  return data_members_ && std::ranges::count(data_members_(), node, &crypto::TicketPeer::node) > 0;
+}
+
 void PeerTable::set_addresses(const NodeId& node, std::vector<std::string> addresses) {
   if (addresses.empty()) return void(addresses_.erase(node));
   addresses_[node] = std::move(addresses);
@@ -63,7 +81,7 @@ Result<> PeerTable::dial(const NodeId& node) {
     const Result<net::Connection*> connection = endpoint_->connect(node, address);
     dialed = connection ? Result<>() : std::unexpected(connection.error());
   };
-  for (const crypto::TicketPeer& member : members_()) {
+  for (const crypto::TicketPeer& member : all_members()) {
     if (member.node == node) dial_at(member.address);
   }
   if (auto known = addresses_.find(node); known != addresses_.end()) {

@@ -21,7 +21,7 @@ class PeerTable {
  public:
   using Members = std::function<std::vector<crypto::TicketPeer>()>;
 
-  PeerTable(rt::Executor& executor, const Identity& identity, Members members);
+  PeerTable(rt::Executor& executor, const Identity& identity, Members members, Members data_members = {});
   // For the modules of a named store: the same connections, whose streams `open` directs to that store.
   using Open = std::function<Result<net::Stream*>(net::Connection&, uint64_t subprotocol)>;
   PeerTable(PeerTable& shared, Open open);
@@ -43,8 +43,12 @@ class PeerTable {
   // find(), or one dial and its outcome, which takes at most limits::kHandshakeTimeout.
   rt::Task<Result<net::Connection*>> connect(rt::Cx& cx, NodeId node);
 
-  // The members of the store, as far as this node knows them, without itself.
+  // The members that this node stays connected to, without itself: on a member all, on a client those that
+  // hold the default store.
   std::vector<crypto::TicketPeer> members() const;
+  // Also on a client with the data members, which come last. For logs, blobs and named stores.
+  std::vector<crypto::TicketPeer> all_members() const;
+  bool is_data_member(const NodeId& node) const;
   // The address that this node was configured to advertise; empty when peers have to observe it.
   const std::string& own_address() const { return own_address_; }
   // For the mesh, which bounds their number. No addresses: forgets the node.
@@ -63,6 +67,7 @@ class PeerTable {
   rt::Executor& executor_;
   const Identity& identity_;
   Members members_;
+  Members data_members_;
   PeerTable* shared_ = nullptr;
   Open open_;
   net::Endpoint* endpoint_ = nullptr;

@@ -9,6 +9,7 @@
 #include "core/module/schema.h"
 
 namespace aspen::node {
+class DataMember;
 class Groups;
 class Home;
 class LogHost;
@@ -50,6 +51,8 @@ class Host {
   virtual node::LogHost* logs() = 0;
   virtual node::Replica* replica() = 0;
   virtual node::Groups* groups() = 0;
+  // A data member has this instead of a replica.
+  virtual node::DataMember* data_member() { return nullptr; }
   // Of a member: all members, as far as it knows, and the number of its incarnation among them.
   virtual const raft::Config& roster() const = 0;
   virtual uint64_t incarnation() const = 0;
@@ -62,6 +65,7 @@ class Host {
         Error(Code::UNSUPPORTED, Applied::NO, "a client has no part in groups; join as a member"));
   }
   bool is_member() const { return options().mode != node::Mode::client; }
+  bool holds_default_store() const { return is_member() && !options().data_only; }
 };
 
 struct Wiring {

@@ -174,11 +174,11 @@ TEST_F(DataDirTest, AMissingParentIsAnErrorWithThePath) {
 TEST_F(DataDirTest, AFormatOfTheFutureIsNamedWithOurs) {
   make();
   Bytes bytes = read_file(path_ + "/node");
-  bytes[10] = 3;  // the version follows the magic
+  bytes[10] = 4;  // the version follows the magic
   bytes.resize(bytes.size() - sizeof(Hash));
   Hash checksum = hash("aspen/node-file/1", {bytes});
   write_file(path_ + "/node", bytes + Bytes(hash_view(checksum)));
-  expect_refused(Code::UNSUPPORTED, "version 3; this build reads version 2: use a newer release");
+  expect_refused(Code::UNSUPPORTED, "version 4; this build reads version 2 and 3: use a newer release");
 }
 
 TEST_F(DataDirTest, AFormatOfThePastIsNamedWithWhatToDo) {

@@ -58,12 +58,12 @@ Result<> Engine::create_identity() {
   key_ = key_file_ ? crypto::KeyPair::from_seed(key_file_->seed) : crypto::KeyPair::generate();
   identity_.emplace();
   identity_->node_seed = key_->seed();
+  identity_->data_only = options_.data_only;
   if (options_.mode == Mode::join || options_.mode == Mode::client) {
     ASPEN_TRY(crypto::Ticket ticket, crypto::parse_ticket(options_.ticket, env_.wall_now()));
     // A client may do what its ticket lets it: change who the members are, too.
     const crypto::Roles granted = ticket.chain.empty() ? 0 : ticket.chain.back().roles & crypto::kRolesAll;
-    return join_by_ticket(std::move(ticket),
-                          has_replica() ? crypto::kRolesAll : granted | crypto::kRoleClient);
+    return join_by_ticket(std::move(ticket), is_member() ? crypto::kRolesAll : granted | crypto::kRoleClient);
   }
   crypto::KeyPair root = crypto::KeyPair::generate();
   identity_->network = root.id();
@@ -80,6 +80,7 @@ Result<> Engine::identify_by_dir() {
     ASPEN_TRY(ticket, crypto::parse_ticket(options_.ticket, env_.wall_now()));
   }
   ASPEN_TRY(home_, platform_.open_home(options_.dir));
+  ASPEN_CHECK(settle_kind());
   const bool restores = !options_.restore_from.empty();
   if (home_->node() && home_->node()->restoring && !restores && !ASPEN_MUTANT("node-restore-not-marked")) {
     return fail(Code::CORRUPT,
@@ -123,10 +124,12 @@ Result<> Engine::renew_membership() {
 }
 
 Result<> Engine::identify() {
-  ASPEN_CHECK(has_replica() ? identify_by_dir() : create_identity());
+  if (options_.data_only && !is_member())
+    return fail(Code::INVALID_ARGUMENT, "`data_only` is for a node that joins as a member, not for a client");
+  ASPEN_CHECK(is_member() ? identify_by_dir() : create_identity());
   ASPEN_TRY(auto membership,
             crypto::verify_chain(identity_->network, identity_->membership, key_->id(), env_.wall_now()));
-  if (has_replica() && !membership.scope.empty()) {
+  if (is_member() && !membership.scope.empty()) {
     return fail(Code::PERMISSION_DENIED,
                 "the ticket allows only keys that start with its scope; a member holds all keys");
   }
@@ -181,17 +184,18 @@ std::function<void(net::Stream&)> Engine::when_up(std::function<void(net::Stream
 }
 
 std::vector<crypto::TicketPeer> Engine::members() const {
-  if (!replica_ || replica_->driver().failure()) return router_->members();
+  if ((!replica_ && !data_member_) || failure()) return router_->members();
   std::vector<crypto::TicketPeer> all;
-  for (const raft::Member& member : replica_->driver().core().config().members) {
+  for (const raft::Member& member : roster().members) {
     all.push_back({member.node, member.address});
   }
   return all;
 }
 
 Result<> Engine::make_modules() {
-  peers_ = std::make_unique<module::PeerTable>(platform_.executor(), *module_identity_,
-                                               [this] { return members(); });
+  peers_ = std::make_unique<module::PeerTable>(
+      platform_.executor(), *module_identity_, [this] { return members(); },
+      [this] { return data_members(); });
   system_store_ = make_system_client(*router_, *watch_client_.system);
   module_disk_ = std::make_unique<ModuleDisk>(platform_, home_.get());
   modules_ = std::make_unique<module::ModuleSet>(module::schema());
@@ -199,6 +203,7 @@ Result<> Engine::make_modules() {
                               system_store_.get(), module_disk_.get()},
                              *this));
   gate_ = &modules_->get<module::Gate>();
+  named_groups_ = &modules_->get<named_groups::NamedGroups>();
   router_->may_retry = [this] { return check_grant(); };
   return {};
 }
@@ -221,23 +226,25 @@ Result<> Engine::open_endpoint() {
   options.network = identity_->network;
   options.membership = identity_->membership;
   options.listen = options_.listen;
-  options.idle_timeout = has_replica() ? kPeerIdleTimeout : kMemberIdleTimeout;
-  options.keep_alive = has_replica() ? kPeerKeepAlive : kMemberKeepAlive;
+  options.idle_timeout = is_member() ? kPeerIdleTimeout : kMemberIdleTimeout;
+  options.keep_alive = is_member() ? kPeerKeepAlive : kMemberKeepAlive;
   net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax};
   net::Subprotocol snapshot{.id = kSnapshot};
   net::Subprotocol store{.id = kStore, .version_max = kv::kClusterVersionMax};
   net::Subprotocol watch{.id = kWatch};
   net::Subprotocol system_watch{.id = kSystemWatch};
   net::Subprotocol backup{.id = kBackup, .version_max = kv::kClusterVersionMax};
-  if (has_replica()) {
+  if (is_member()) {
     raft.required_roles = snapshot.required_roles = crypto::kRoleMember;
     store.required_roles = watch.required_roles = system_watch.required_roles = backup.required_roles =
         crypto::kRoleClient;
     raft.on_stream = when_up([this](net::Stream& stream) { links_->accept_raft(stream); });
     snapshot.on_stream = when_up([this](net::Stream& stream) { links_->accept_snapshot(stream); });
-    store.on_stream = when_up([this](net::Stream& stream) { service_->accept(stream); });
+    store.on_stream = when_up(
+        [this](net::Stream& stream) { service_ ? service_->accept(stream) : data_service_->accept(stream); });
     watch.on_stream = when_up([this](net::Stream& stream) { watch_service_.user->accept(stream); });
     system_watch.on_stream = when_up([this](net::Stream& stream) { watch_service_.system->accept(stream); });
+    if (!has_replica()) watch.on_stream = system_watch.on_stream = nullptr;
     backup.on_stream = when_up([this](net::Stream& stream) { backups_->accept(stream); });
     options.subprotocols = {raft, snapshot, store, watch, backup, system_watch};
   } else {
@@ -248,6 +255,8 @@ Result<> Engine::open_endpoint() {
   options.on_connected = [this](net::Connection& connection) {
     if (!modules_->connection_began(connection)) return;
     router_->on_connected(connection);
+    if (member_router_) member_router_->on_connected(connection);
+    if (data_member_) data_member_->on_connected(connection);
     peers_->on_connected(connection);
     modules_->on_connected(connection);
   };
@@ -259,6 +268,7 @@ Result<> Engine::open_endpoint() {
         connection.peer().short_string(), why.to_string());
     gate_->connection_ended(connection.peer(), why);
     router_->on_disconnected(connection, why);
+    if (member_router_) member_router_->on_disconnected(connection, why);
     peers_->on_disconnected(connection, why);
     modules_->on_disconnected(connection, why);
   };
@@ -268,7 +278,7 @@ Result<> Engine::open_endpoint() {
   ASPEN_TRY(endpoint_, platform_.open_endpoint(std::move(options)));
   // Without an address of its own, a client advertises the one that members see it at.
   const bool bound = !options_.listen.empty() && !any_address(endpoint_->local_address());
-  if (has_replica() || bound || !options_.advertise.empty()) {
+  if (is_member() || bound || !options_.advertise.empty()) {
     address_ = options_.advertise.empty() ? endpoint_->local_address() : options_.advertise;
     ASPEN_TRY(auto host_port, net::split_host_port(address_));
     if (host_port.second == "0")
@@ -282,7 +292,7 @@ Result<> Engine::open_endpoint() {
 }
 
 Result<> Engine::open_replica() {
-  if (!has_replica()) return {};
+  if (!is_member()) return {};
   links_ = std::make_unique<GroupLinks>(background_);
   GroupOptions group;
   group.node = key_->id();
@@ -293,11 +303,18 @@ Result<> Engine::open_replica() {
   group.clock_drift_ppm_max = options_.clock_drift_ppm_max;
   group.dead_voter_after = options_.dead_voter_after;
   group.log_bytes_max = LogHost::log_bytes_max(*home_);
-  groups_ = std::make_unique<Groups>(platform_, *links_, *logs_, *router_, group);
+  member_router_ = std::make_unique<MemberRouter>(
+      platform_.executor(), id(), module::schema(), endpoint_.get(),
+      [this](Request request, GroupResponder respond) {
+        if (service_) return service_->handle(Caller::member(id()), std::move(request), std::move(respond));
+        data_service_->handle(Caller::member(id()), request, std::move(respond));
+      });
+  groups_ = std::make_unique<Groups>(platform_, *links_, *logs_, *member_router_, group);
+  if (!has_replica()) return open_data_member();
   group.log_entries_max = options_.log_entries_max;
   if (options_.member_reads) router_->read_here();
   group.on_state = [this](const raft::Status& status) {
-    for (const raft::Member& member : status.config.members) router_->learn(member.node, member.address);
+    learn_members(status.config);
     const raft::Member* leader = status.config.find(status.leader);
     if (leader == nullptr) return;
     router_->set_leader(leader->node);
@@ -311,6 +328,7 @@ Result<> Engine::open_replica() {
   options.object_capacity_bytes = options_.object_capacity_bytes;
   ASPEN_TRY(replica_, Replica::open(platform_, background_, *home_, *links_, *logs_, std::move(options)));
   ASPEN_CHECK(begin_replica());
+  member_router_->set_members(roster());
   service_ = std::make_unique<Service>(
       platform_.executor(), *replica_, *groups_, [this] { return member_status(); },
       modules_->get<module::Audit>().make_auditor());
@@ -357,7 +375,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
     ASPEN_CO_CHECK(one->attach(endpoint_.get(), address_, ticket_peers));
   identity_->restoring = restores;
   if (home_ && !home_->node()) ASPEN_CO_CHECK(home_->save(*identity_));
-  if (has_replica()) ASPEN_CO_CHECK(open_logs());
+  if (is_member()) ASPEN_CO_CHECK(open_logs());
   if (restores) ASPEN_CO_CHECK(co_await restore(cx));
   ASPEN_CO_CHECK(open_replica());
   backups_ = std::make_unique<Backups>(platform_, background_, *backup_lane_, *router_, replica_.get(),
@@ -396,6 +414,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
       });
     });
   }
+  if (data_member_) start_data_member();
   if (endpoint_) background_.spawn("expiry", [this](rt::Cx& cx) { return end_expired(cx); });
   renewer_ = std::make_unique<LeaseRenewer>(platform_.executor(), *router_);
   background_.spawn("lease renewal", [this](rt::Cx& cx) { return renewer_->run(cx); });
@@ -420,13 +439,13 @@ Result<> Engine::check_grant() const {
 }
 
 rt::Task<Result<>> Engine::serve(rt::Cx& cx) {
+  if (data_member_) co_return co_await enter_as_data_member(cx);
   if (!replica_) {
     // A client serves when a member has answered it.
     auto reply = co_await router_->call(cx, {.kind = RequestKind::members});
     ASPEN_CO_CHECK(reply);
     ASPEN_CO_TRY(MemberList list, decode_member_list(*reply));
-    for (const LeaderHint& member : list.members) router_->learn(member.node, member.address);
-    if (list.leader) router_->set_leader(list.leader->node);
+    router_->learn_members(list);
     co_return Result<>();
   }
   const bool outside = replica_->driver().core().config().find(replica_->group().peer()) == nullptr;
@@ -481,17 +500,19 @@ rt::Task<Result<>> Engine::end_expired(rt::Cx& cx) {
 
 rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   rt::CancelReason reason{rt::CancelKind::shutdown, "the node is closing"};
-  if (replica_) {
+  if (serving_) (void)co_await named_groups_->hand_over(cx);
+  if (replica_ || data_member_) {
     for (size_t i = 0; serving_ && i < modules_->all().size(); ++i)
       (void)co_await modules_->all()[i]->prepare_stop(cx);
     (void)co_await groups_->hand_over(cx);
-    (void)co_await replica_->group().hand_over(cx);
+    if (replica_) (void)co_await replica_->group().hand_over(cx);
   }
   serving_ = false;
   operations_.cancel(reason);
   co_await operations_.close();
   open_watches_.reset();
   if (modules_) co_await modules_->stop(cx);
+  if (named_groups_ != nullptr) co_await std::exchange(named_groups_, nullptr)->close_all(cx);
   if (groups_) co_await groups_->close_all(cx);
   background_.cancel(reason);
   co_await background_.close();
@@ -520,7 +541,10 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
   restored_from_.reset();
   backup_lane_.reset();
   replica_.reset();
+  data_service_.reset();
+  data_member_.reset();
   groups_.reset();
+  member_router_.reset();
   links_.reset();
   logs_.reset();
   renewer_.reset();
@@ -533,7 +557,6 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
 // --- groups and members ---
 
 rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, ProgramMachine::Ways ways) {
-  ASPEN_CO_TRY(Groups * groups, need_groups());
   const raft::GroupId id = program.id;
   // A start carries out what is in the log since the last state, which may take the program long.
   constexpr size_t kLogEntries = 10'000;
@@ -543,23 +566,36 @@ rt::Task<Result<>> Engine::open_program_group(rt::Cx& cx, ProgramGroup program, 
     next = env_.now() + kSpacePeriod;
     return last = module_disk_->check_space(0);
   };
-  auto make = [&](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
-    ASPEN_TRY(auto directory, home_->open_groups());
+  const auto make_in = [&](std::unique_ptr<journal::Directory> directory,
+                           bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
     // What is left of an earlier part in the group, whose log is gone.
     if (anew) ASPEN_CHECK(ProgramMachine::erase(*directory, id));
     return ProgramMachine::open(std::move(directory), id, std::move(program.queue), std::move(ways));
+  };
+  if (program.name) {
+    GroupSpec spec{.found = program.found, .log_entries_max = entries_max};
+    co_return co_await named_groups_->open(cx, *program.name, program.key, std::move(spec), make_in);
+  }
+  ASPEN_CO_TRY(Groups * groups, need_groups());
+  if (named_groups_->groups_of(id) != nullptr)
+    co_return fail(Code::INVALID_ARGUMENT, "{} is the number of a named group; open it by its name and key",
+                   id);
+  auto make = [&](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
+    ASPEN_TRY(auto directory, home_->open_groups());
+    return make_in(std::move(directory), anew);
   };
   ASPEN_CO_CHECK(co_await groups->open(
       cx, {.id = id, .make = std::move(make), .found = program.found, .log_entries_max = entries_max}));
   // So that the group is missed if this member dies right away. Without the store's quorum it is listed
   // later.
-  if (replica_->group().leader() != nullptr)
+  if (store_status().leader != raft::kNobody)
     (void)co_await rt::timeout(
         cx, kSecond, [this](rt::Cx& task) { return modules_->get<module::CopyKeeper>().group_opened(task); });
   co_return Result<>();
 }
 
 rt::Task<Result<>> Engine::leave_group(rt::Cx& cx, raft::GroupId id) {
+  if (named_groups_->groups_of(id) != nullptr) co_return co_await named_groups_->leave(cx, id);
   ASPEN_CO_TRY(Groups * groups, need_groups());
   auto erase = [&]() -> Result<> {
     ASPEN_TRY(auto directory, home_->open_groups());
@@ -574,7 +610,7 @@ rt::Task<Result<>> Engine::leave_group(rt::Cx& cx, raft::GroupId id) {
 
 rt::Task<Result<Bytes>> Engine::change_members(rt::Cx& cx, raft::GroupId group, Request request) {
   if (group == kStoreGroup) co_return co_await router_->change(cx, std::move(request));
-  ASPEN_CO_TRY(Groups * groups, need_groups());
+  ASPEN_CO_TRY(Groups * groups, groups_of(group));
   co_return co_await groups->change(cx, group, std::move(request));
 }
 
@@ -609,7 +645,7 @@ rt::Task<Result<NodeId>> Engine::leader_of(rt::Cx& cx, raft::GroupId group) {
       ASPEN_CO_TRY(MemberList list, decode_member_list(reply));
       if (list.leader) co_return list.leader->node;
     } else {
-      ASPEN_CO_TRY(Groups * groups, need_groups());
+      ASPEN_CO_TRY(Groups * groups, groups_of(group));
       // A linearizable read, because this node may not have heard of the latest leader.
       Groups::Query nothing = [](raft::StateMachine&) -> Result<Bytes> { return Bytes(); };
       auto read = groups->query(cx, group, std::move(nothing));

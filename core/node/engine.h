@@ -5,8 +5,9 @@
 //   down:  leadership handed on -> operations ended -> modules stopped -> background work ended -> peers told
 //          -> state flushed
 //
-// Modes differ only in what comes up: embedded has no endpoint, a client no directory and no replica. A
-// directory that already holds a node decides who the node is; the options only say where it listens.
+// Modes differ only in what comes up: embedded has no endpoint, a client no directory and no replica, a data
+// member a roster instead of the replica. A directory that already holds a node decides who the node is; the
+// options only say where it listens.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -20,7 +21,9 @@
 #include "core/backup/backups.h"
 #include "core/group/groups.h"
 #include "core/group/platform.h"
+#include "core/kv_service/data_service.h"
 #include "core/kv_service/lease_renewer.h"
+#include "core/kv_service/member_router.h"
 #include "core/kv_service/open_watches.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
@@ -28,6 +31,7 @@
 #include "core/module/disk.h"
 #include "core/module/roles.h"
 #include "core/module/wiring.h"
+#include "core/modules/named_groups/named_groups.h"
 #include "core/node/node.h"
 #include "core/rt/cached_allocator.h"
 
@@ -56,6 +60,11 @@ class Engine final : public module::Host {
   Backups& backups() { return *backups_; }
   // Null on a client.
   Groups* groups() override { return groups_.get(); }
+  // Those that the group is among: a named group has its own, also on a client.
+  Result<Groups*> groups_of(raft::GroupId id) {
+    Groups* named = named_groups_->groups_of(id);
+    return named != nullptr ? named : need_groups();
+  }
   // As Node says.
   rt::Task<Result<bool>> remove_member(rt::Cx& cx, MemberRequest member);
   rt::Task<Result<NodeId>> transfer_leadership(rt::Cx& cx, raft::GroupId group, NodeId to);
@@ -68,6 +77,7 @@ class Engine final : public module::Host {
   }
   // Null on a client. For who looks inside: the lab.
   Replica* replica() override { return replica_.get(); }
+  DataMember* data_member() override { return data_member_.get(); }
   rt::Task<Result<std::string>> status(rt::Cx& cx);
   // Names who the members are. The first is a member's own; a client asks one.
   Result<std::string> ticket(const TicketOptions& wanted) const;
@@ -88,8 +98,12 @@ class Engine final : public module::Host {
   const std::string& address() const override { return address_; }
   Home* home() override { return home_.get(); }
   LogHost* logs() override { return logs_.get(); }
-  const raft::Config& roster() const override { return replica_->driver().core().config(); }
-  uint64_t incarnation() const override { return replica_->group().peer(); }
+  const raft::Config& roster() const override {
+    return replica_ ? replica_->driver().core().config() : data_member_->roster().config;
+  }
+  uint64_t incarnation() const override {
+    return replica_ ? replica_->group().peer() : data_member_->incarnation();
+  }
   module::Counters store_counters() const override;
   void cancel_operations() override;
   rt::Task<Result<bool>> remove_from_group(rt::Cx& cx, raft::GroupId group, NodeId node) override;
@@ -116,14 +130,24 @@ class Engine final : public module::Host {
   rt::Task<Result<>> join(rt::Cx& cx, bool again);
   Result<> remember_log();
   rt::Task<Result<>> end_expired(rt::Cx& cx);
+  // engine_data.cc
+  Result<> settle_kind();
+  Result<> open_data_member();
+  void start_data_member();
+  rt::Task<Result<>> enter_as_data_member(rt::Cx& cx);
+  void learn_members(const raft::Config& members);
+  std::vector<crypto::TicketPeer> data_members() const;
   // engine_status.cc
+  // Of the default store's group, as far as this member knows.
+  raft::Status store_status() const;
+  const std::optional<Error>& failure() const;
   std::string member_status() const;
   // As far as this member knows it.
   nlohmann::ordered_json describe_member(const raft::Member& member, const raft::Status& status) const;
   std::string trouble() const;  // of this member
   Result<crypto::Ticket> invite(const TicketOptions& wanted) const;
   Result<std::string> ticket(const TicketOptions& wanted, std::vector<crypto::TicketPeer> peers) const;
-  bool has_replica() const { return options_.mode != Mode::client; }
+  bool has_replica() const { return holds_default_store(); }
 
   Platform& platform_;
   rt::Env& env_;
@@ -143,7 +167,10 @@ class Engine final : public module::Host {
   std::unique_ptr<LogHost> logs_;
   std::unique_ptr<BackupReader> restored_from_;  // while it opens
   std::unique_ptr<GroupLinks> links_;
+  std::unique_ptr<MemberRouter> member_router_;
   std::unique_ptr<Groups> groups_;
+  std::unique_ptr<DataMember> data_member_;
+  std::unique_ptr<DataService> data_service_;
   std::unique_ptr<Replica> replica_;
   std::unique_ptr<rt::Lane> backup_lane_;  // finishes what it runs before the replica goes
   std::unique_ptr<Backups> backups_;
@@ -156,7 +183,8 @@ class Engine final : public module::Host {
   std::unique_ptr<module::SystemStore> system_store_;
   std::unique_ptr<module::Disk> module_disk_;
   std::unique_ptr<module::ModuleSet> modules_;
-  module::Gate* gate_ = nullptr;  // one of modules_
+  module::Gate* gate_ = nullptr;                       // one of modules_
+  named_groups::NamedGroups* named_groups_ = nullptr;  // likewise
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

@@ -52,6 +52,16 @@ std::map<std::string, module::Counters> unlabelled(const module::ModuleSet& modu
   return all;
 }
 
+const char* role_name(raft::MemberRole role) {
+  if (role == raft::MemberRole::data) return "data";
+  return role == raft::MemberRole::voter ? "voter" : "learner";
+}
+
+const char* role_name(const DataMember& member) {
+  if (!member.failure()) return "data";
+  return member.failure()->code == Code::NOT_A_MEMBER ? "removed" : "failed";
+}
+
 const char* mode_name(Mode mode) {
   switch (mode) {
     case Mode::embedded:
@@ -65,6 +75,23 @@ const char* mode_name(Mode mode) {
 
 }  // namespace
 
+raft::Status Engine::store_status() const {
+  if (replica_) return replica_->driver().status();
+  const Roster& known = data_member_->roster();
+  const raft::Member* leader = known.config.find(known.leader);
+  raft::Status status;
+  status.self = incarnation();
+  status.leader = leader != nullptr ? leader->peer : raft::kNobody;
+  status.term = known.term;
+  status.commit = known.commit;
+  status.config = known.config;
+  return status;
+}
+
+const std::optional<Error>& Engine::failure() const {
+  return replica_ ? replica_->driver().failure() : data_member_->failure();
+}
+
 // A leader goes by what the member answers it: one that has stopped is silent, though its process may be
 // there.
 nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const raft::Status& status) const {
@@ -74,7 +101,7 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
   std::optional<raft::Index> lag;
   std::string trouble;
   if (member.peer == status.self) {
-    reachable = !replica_->driver().failure();
+    reachable = !failure();
     if (leads) lag = 0;
     trouble = this->trouble();
   } else if (leads && progress != status.progress.end()) {
@@ -83,13 +110,17 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
     if (progress->second.reluctant) trouble = "its disk is nearly full, or does not keep up; it knows more";
   }
   if (trouble.empty()) trouble = gate_->notice(member.node);
-  const uint32_t version = replica_->version().reported(member.node);
-  const std::optional<Release> release = member.node == key_->id()
-                                             ? Release{release_version(), release_commit()}
-                                             : router_->releases().of(member.node);
+  const net::Connection* connection = endpoint_ ? endpoint_->find(member.node) : nullptr;
+  uint32_t version = connection != nullptr ? connection->version(kRaft).value_or(0) : 0;
+  std::optional<Release> release = router_->releases().of(member.node);
+  if (!release) release = member_router_->releases().of(member.node);
+  if (member.node == key_->id()) {
+    version = kv::kClusterVersionMax;
+    release = Release{release_version(), release_commit()};
+  }
   return {{"node_id", member.node.to_string()},
           {"address", member.address},
-          {"role", member.role == raft::MemberRole::voter ? "voter" : "learner"},
+          {"role", role_name(member.role)},
           {"leader", member.peer == status.leader},
           {"reachable", reachable},
           {"lag", lag ? nlohmann::ordered_json(*lag) : nullptr},
@@ -100,27 +131,27 @@ nlohmann::ordered_json Engine::describe_member(const raft::Member& member, const
 }
 
 std::string Engine::trouble() const {
-  const auto& failure = replica_->driver().failure();
-  if (failure) return failure->to_string();
-  const std::string disk = replica_->driver().trouble();
+  if (failure()) return failure()->to_string();
+  const std::string disk = replica_ ? replica_->driver().trouble() : "";
   const std::string ticket = gate_->notice(key_->id());
   return disk + (disk.empty() || ticket.empty() ? "" : "; ") + ticket;
 }
 
 std::string Engine::member_status() const {
-  raft::Status status = replica_->driver().status();
+  const raft::Status status = store_status();
+  const uint32_t version = replica_ ? replica_->machine().cluster_version() : data_member_->roster().version;
   const raft::Member* leader = status.config.find(status.leader);
   nlohmann::ordered_json json = {{"node_id", key_->id().to_string()},
                                  {"network_id", identity_->network.to_string()},
                                  {"mode", mode_name(options_.mode)},
-                                 {"role", role_name(replica_->group())},
+                                 {"role", replica_ ? role_name(replica_->group()) : role_name(*data_member_)},
                                  {"trouble", trouble()},
                                  {"address", address_},
                                  {"leader", leader != nullptr ? leader->node.to_string() : ""},
                                  {"term", status.term},
                                  {"commit", status.commit},
                                  {"applied", status.applied},
-                                 {"cluster_version", replica_->machine().cluster_version()},
+                                 {"cluster_version", version},
                                  {"release", release_version()},
                                  {"release_commit", release_commit()},
                                  {"members", nlohmann::ordered_json::array()},
@@ -134,7 +165,7 @@ std::string Engine::member_status() const {
 }
 
 rt::Task<Result<std::string>> Engine::status(rt::Cx& cx) {
-  if (replica_) co_return member_status();
+  if (is_member()) co_return member_status();
   ASPEN_CO_TRY(Bytes reply, co_await router_->call(cx, {.kind = RequestKind::status}));
   auto json = nlohmann::ordered_json::parse(reply, nullptr, false);
   if (!json.is_object()) co_return fail(Code::PROTOCOL, "a member answered with a status that is not JSON");
@@ -214,7 +245,8 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted, std::vector<cryp
 
 Result<std::string> Engine::ticket(const TicketOptions& wanted) const {
   std::vector<crypto::TicketPeer> peers;
-  for (const raft::Member& member : replica_->driver().core().config().members) {
+  for (const raft::Member& member : roster().members) {
+    if (!takes_part(member)) continue;
     // The others may not know yet where this one has moved.
     const bool here = member.node == key_->id();
     peers.push_back({member.node, here ? address_ : member.address});
@@ -224,7 +256,7 @@ Result<std::string> Engine::ticket(const TicketOptions& wanted) const {
 }
 
 rt::Task<Result<std::string>> Engine::ticket(rt::Cx& cx, TicketOptions wanted) {
-  if (replica_ && !replica_->driver().failure()) co_return ticket(wanted);
+  if (is_member() && !failure()) co_return ticket(wanted);
   ASPEN_CO_TRY(Bytes reply, co_await router_->call(cx, {.kind = RequestKind::members}));
   ASPEN_CO_TRY(MemberList list, decode_member_list(reply));
   std::vector<crypto::TicketPeer> peers;

@@ -97,7 +97,7 @@ Node::OperationId Node::open_group(ProgramGroup program, DurationNs timeout, Don
 Node::OperationId Node::close_group(raft::GroupId id, DurationNs timeout, Done<void> done) {
   return submit<void>("close group", timeout, std::move(done),
                       [id](const Target& to, rt::Cx& cx) -> rt::Task<Result<>> {
-                        ASPEN_CO_TRY(Groups * groups, to.engine.need_groups());
+                        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
                         co_return co_await groups->close(cx, id);
                       });
 }
@@ -111,7 +111,7 @@ Node::OperationId Node::propose(raft::GroupId id, Bytes command, DurationNs time
   return submit<Bytes>(
       "propose", timeout, std::move(done),
       [id, command = std::move(command)](const Target& to, rt::Cx& cx) mutable -> rt::Task<Result<Bytes>> {
-        ASPEN_CO_TRY(Groups * groups, to.engine.need_groups());
+        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
         co_return co_await groups->propose(cx, id, std::move(command));
       });
 }
@@ -120,7 +120,7 @@ Node::OperationId Node::query(raft::GroupId id, Query ask, DurationNs timeout, D
   return submit<Bytes>(
       "query", timeout, std::move(done),
       [id, ask = std::move(ask)](const Target& to, rt::Cx& cx) mutable -> rt::Task<Result<Bytes>> {
-        ASPEN_CO_TRY(Groups * groups, to.engine.need_groups());
+        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
         co_return co_await groups->query(cx, id, std::move(ask));
       });
 }
@@ -129,7 +129,7 @@ Node::OperationId Node::query(raft::GroupId id, Bytes question, DurationNs timeo
   return submit<Bytes>(
       "query", timeout, std::move(done),
       [id, question = std::move(question)](const Target& to, rt::Cx& cx) mutable -> rt::Task<Result<Bytes>> {
-        ASPEN_CO_TRY(Groups * groups, to.engine.need_groups());
+        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
         co_return co_await groups->ask(cx, id, std::move(question));
       });
 }
@@ -150,7 +150,7 @@ Node::OperationId Node::transfer_leadership(raft::GroupId id, NodeId node, Durat
 Node::OperationId Node::group_status(raft::GroupId id, DurationNs timeout, Done<raft::Status> done) {
   return submit<raft::Status>("group status", timeout, std::move(done),
                               [id](const Target& to, rt::Cx&) -> rt::Task<Result<raft::Status>> {
-                                ASPEN_CO_TRY(Groups * groups, to.engine.need_groups());
+                                ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
                                 co_return groups->status(id);
                               });
 }

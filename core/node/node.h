@@ -52,6 +52,9 @@ struct ProgramGroup {
   std::shared_ptr<JobQueue> queue = {};
   bool found = false;
   size_t log_entries_max = 0;  // as in GroupSpec
+  // Of a named group, whose id is named_groups::number_of(name).
+  std::optional<std::string> name = {};
+  Bytes key = {};
 };
 
 // What never changes once a node is open.

@@ -11,7 +11,7 @@ namespace {
 
 // A revoked member can still say what happened, and clean up.
 bool works_without_access(Engine& engine, std::string_view operation) {
-  return engine.is_member() && (operation == "status" || operation == "close group");
+  return operation == "close group" || (engine.is_member() && operation == "status");
 }
 
 // Not of those that carry a program's own words.

@@ -88,7 +88,7 @@ Result<> read_log(DataDir& dir, std::optional<Log>& log) {
   log->json = {{"groups", logs->groups().size()}, {"segments", logs->segments()}};
   for (raft::GroupId group : logs->groups()) {
     ASPEN_TRY(raft::Durable durable, logs->load(group));
-    if (group != kStoreGroup) continue;
+    if (group != kStoreGroup || dir.node()->data_only) continue;
     log->first = durable.snapshot.index + 1;
     log->last = durable.snapshot.index + durable.entries.size();
     log->json.update(Json{{"first", log->first}, {"last", log->last}, {"term", durable.hard_state.term}});
@@ -197,7 +197,7 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
   if (fs::exists(path + "/state/OWNER", error) || error) {
     ASPEN_CHECK(problems.passed(read_state(**dir, log, state, stop)));
   } else {
-    ASPEN_CHECK(problems.passed(check_present(!node.has_log, path + "/state")));
+    ASPEN_CHECK(problems.passed(check_present(!node.has_log || node.data_only, path + "/state")));
   }
   if (fs::exists(path + "/groups/OWNER", error) || error) {
     auto groups = journal::PosixDirectory::existing(path + "/groups");

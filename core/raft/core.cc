@@ -114,7 +114,7 @@ void Core::step(Message message, TimeNs now) {
   advance(now);
   if (message.to != options_.self || message.from == kNobody || message.from == options_.self) return;
   // Answers count only from members. Requests are taken from anyone: our configuration may be the old one.
-  if (is_reply(message.kind) && config().find(message.from) == nullptr) return;
+  if (is_reply(message.kind) && !takes_part(config(), message.from)) return;
   bool older = message.term < hard_.term && !ASPEN_MUTANT("raft-older-term-heard");
   if (older) return step_older_term(message);
   if (promised(message)) return;

@@ -31,7 +31,8 @@ void Core::begin_catch_up(Index agreed, Index leader_commit) {
   Index missing = std::min<Index>(leader_commit - agreed, limits::kCatchUpEntriesMax);
   std::vector<PeerId> helpers;
   for (const Member& member : config().members) {
-    if (member.peer != options_.self && member.peer != leader_) helpers.push_back(member.peer);
+    if (member.peer != options_.self && member.peer != leader_ && takes_part(member))
+      helpers.push_back(member.peer);
   }
   if (missing < least || helpers.empty()) return;
   catch_up_ = CatchUp{.progress = now_};
@@ -52,7 +53,7 @@ void Core::fetch(const CatchUp::Part& part) {
 
 // Whoever is a member may have what is committed.
 void Core::on_fetch(const Message& message) {
-  if (config().find(message.from) == nullptr) return;
+  if (!takes_part(config(), message.from)) return;
   Message reply{.kind = MessageKind::fetched, .to = message.from, .index = message.index};
   Index last = std::min(message.commit, commit_);
   if (ASPEN_MUTANT("raft-fetch-uncommitted")) last = std::min(message.commit, log_.last_index());

@@ -32,9 +32,10 @@ Result<Index> Core::propose_config(std::vector<Member> members, WallNs wall, Tim
 void Core::config_changed() {
   out_.state_changed = true;
   if (role_ != Role::leader) return;
-  std::erase_if(followers_, [&](const auto& item) { return config().find(item.first) == nullptr; });
+  std::erase_if(followers_, [&](const auto& item) { return !takes_part(config(), item.first); });
   auto add = [&](const Member& member) {
-    if (member.peer != options_.self) followers_.try_emplace(member.peer, log_.last_index() + 1, now_);
+    if (member.peer != options_.self && takes_part(member))
+      followers_.try_emplace(member.peer, log_.last_index() + 1, now_);
   };
   std::ranges::for_each(config().members, add);
   std::ranges::for_each(config().leaving, add);

@@ -123,7 +123,7 @@ void Core::fail_asked() {
 }
 
 void Core::on_read_index(const Message& message) {
-  if (role_ != Role::leader || config().find(message.from) == nullptr) return;
+  if (role_ != Role::leader || !takes_part(config(), message.from)) return;
   if (reads_.size() >= kReadsWaitingMax) {
     return send(
         {.kind = MessageKind::read_index_reply, .to = message.from, .reject = true, .round = message.round});

@@ -55,6 +55,31 @@ TEST(Core, ASingleVoterServesOnceItsOwnVoteIsSynced) {
   EXPECT_EQ(effects.committed[0]->data, "a");
 }
 
+TEST(Core, ADataMemberGetsNoMessageAndIsNotWaitedFor) {
+  TestNode node(options_of(1), {}, {});
+  node.start(0);
+  node.core->bootstrap(member(1), 77, 0);
+  const auto settle = [&](TimeNs now) {
+    while (node.core->has_effects()) {
+      Effects effects = node.core->take_effects();
+      EXPECT_TRUE(effects.messages.empty());
+      const bool writes = effects.sync_token != 0;
+      node.keep(effects);
+      if (writes) node.sync_one(now);
+    }
+  };
+  settle(1);
+  const Index listed = node.core->propose_config({member(1), member(2, MemberRole::data)}, 77, 2).value();
+  settle(2);
+  for (const MessageKind kind : {MessageKind::append_reply, MessageKind::fetch, MessageKind::read_index})
+    node.core->step({.kind = kind, .from = 2, .to = 1, .term = 1, .commit = listed}, 3);
+  node.core->tick(kSecond);
+  settle(kSecond);
+  EXPECT_EQ(node.core->commit(), listed);
+  EXPECT_EQ(node.core->role(), Role::leader);
+  EXPECT_TRUE(node.core->status().progress.empty());
+}
+
 TEST(Core, ASingleVotersReadIsServedAlsoWhenAHeartbeatIsDueBefore) {
   TestNode node(options_of(1), {}, {});
   node.start(0);

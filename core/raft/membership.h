@@ -12,6 +12,15 @@
 
 namespace aspen::raft {
 
+// A data member is only listed: it gets no messages, and none of its messages counts.
+inline bool takes_part(const Member& member) {
+  return member.role != MemberRole::data;
+}
+inline bool takes_part(const Config& config, PeerId peer) {
+  const Member* member = config.find(peer);
+  return member != nullptr && takes_part(*member);
+}
+
 // The configurations of a log and of the snapshot below it.
 //
 // Invariants: indexes increase; there is always one at or below the log's snapshot.

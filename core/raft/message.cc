@@ -69,8 +69,8 @@ Member get_member(Reader& reader) {
   std::ranges::copy(node, member.node.key.begin());
   member.address = Bytes(reader.text(limits::kAddressBytesMax, "address"));
   uint8_t role = reader.u8();
-  if (role > 1) reader.refuse(fmt::format("member role {}", role));
-  member.role = static_cast<MemberRole>(role & 1);
+  if (role > static_cast<uint8_t>(MemberRole::data)) reader.refuse(fmt::format("member role {}", role));
+  member.role = static_cast<MemberRole>(role);
   return member;
 }
 

@@ -246,7 +246,7 @@ def crowd(count):
 
 INVALID_CONFIGS = [
     ("peer 0", taking_part([node(0)]), "value"),
-    ("role 2", taking_part([node(1, role=2)]), "value"),
+    ("role 3", taking_part([node(1, role=3)]), "value"),
     ("role 255", taking_part([node(1, role=255)]), "value"),
     ("a member twice", taking_part([node(1), node(1)]), "order"),
     ("members descending", DESCENDING, "order"),

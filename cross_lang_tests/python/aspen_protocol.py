@@ -143,7 +143,7 @@ def peer(d: Decoder) -> int:
 
 def member(d: Decoder) -> Row:
     row: Row = {"peer": peer(d), **fields(d, node=ID, address=ADDRESS, role="u8")}
-    require(row["role"] <= 1)
+    require(row["role"] <= 2)
     return row
 
 

@@ -10,8 +10,8 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kFooter =
-    R"(Members store the data and vote. Add one with `aspen node --join`. Changing the members needs a member
-ticket.)";
+    R"(Members store the data. Add one with `aspen node --join`; with --data-only it does not vote in or hold
+the default store. Changing the members needs a member ticket.)";
 
 constexpr const char* kRemoveExamples =
     R"(First moves the member's logs and blobs to the others, and takes it out of every Raft group. Without

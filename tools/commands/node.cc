@@ -34,6 +34,7 @@ cache_bytes. A flag overrides a variable, and a variable overrides the file.
 Examples:
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001 --bootstrap --ticket-file cluster.ticket
   aspen node --dir /var/lib/b --listen 127.0.0.1:7002 --join @cluster.ticket
+  aspen node --dir /var/lib/d --listen 127.0.0.1:7004 --join @cluster.ticket --data-only
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001              restart
   aspen node --config /etc/aspen/aspen.toml --metrics-listen 127.0.0.1:9464
   aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --timeout 10m
@@ -239,6 +240,9 @@ Result<int> run_and_repair(const Common& common, NodeArguments arguments) {
   Result<int> ended = run_node(common, arguments);
   const bool damaged = !ended && ended.error().code == ASPEN_CORRUPT && arguments.restore_from.empty();
   if (!damaged || !arguments.repair) return ended;
+  // Only a data member has this folder, and it may have been restarted without the flag.
+  if (std::error_code error; std::filesystem::exists(arguments.dir + "/member", error))
+    arguments.options.data_only = true;
   const Result<std::string> ticket = prepare_repair(arguments.dir, arguments.ticket_file, arguments.join);
   if (!ticket) {
     ended.error().hint = ticket.error().message;
@@ -312,6 +316,8 @@ void add_node(Program& program) {
   command->add_option("--join", arguments->join, "join the network of this ticket (or @FILE)")
       ->option_text("TICKET")
       ->excludes(bootstrap);
+  command->add_flag("--data-only", arguments->options.data_only,
+                    "join to hold logs, blobs and named stores, but not the default store");
   command
       ->add_option("--restore-from", arguments->restore_from,
                    "create a new network from this backup; --dir must be new")

@@ -65,6 +65,7 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.object_capacity_bytes = one.object_capacity_bytes;
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
+    options.data_only = one.data_only;
     aspen_op_t* op = nullptr;
     const int32_t status = aspen_node_open(&options, queue, 0, &op);
     if (status != ASPEN_OK) return std::unexpected(refused(status));

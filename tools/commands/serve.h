@@ -30,6 +30,7 @@ struct NodeOptions {
   int64_t blob_repair_after_ns = 0;
   bool lease_reads = false;
   bool member_reads = false;
+  bool data_only = false;
   std::string restore_from = {};  // a backup that a new network begins with
   std::vector<std::string> tags = {};
   std::vector<std::string> capabilities = {};

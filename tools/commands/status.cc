@@ -9,9 +9,10 @@ namespace aspen::tools {
 namespace {
 
 constexpr const char* kExamples =
-    R"(REACHABLE shows whether the member responds to the leader. LAG is the number of committed log entries
-that it has not acknowledged. RELEASE is the version and commit, or - if the member is unreachable or older
-than 0.2.0. TROUBLE appears when a member has a health problem.
+    R"(ROLE is data for a member that does not hold the default store. REACHABLE shows whether the member
+responds to the leader. LAG is the number of committed log entries that it has not acknowledged. RELEASE is
+the version and commit, or - if the member is unreachable or older than 0.2.0. TROUBLE appears when a
+member has a health problem.
 
 Examples:
   aspen status --ticket aspen1...

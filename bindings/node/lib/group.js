@@ -101,11 +101,14 @@ if (Symbol.asyncDispose) {
 // `loops` are those of the node's machines, as long as they run.
 async function openGroup(handle, loops, id, machine, options) {
   if (id === undefined) throw new TypeError('id must be a bigint');
-  const number = uint64(id, 'id');
+  const { found, key, timeoutMs, signal } = checkOptions(options);
+  const named = key !== undefined;
+  if (named && (typeof id !== 'string' || id.includes('\0'))) throw new TypeError('a group with a key has a name');
+  const number = named ? native.groupNumber(id) : uint64(id, 'id');
+  const secret = named ? bytes(key, 'key') : undefined;
   if (!METHODS.every((name) => typeof machine?.[name] === 'function')) {
     throw new TypeError(`a state machine has the methods ${METHODS.join(', ')}`);
   }
-  const { found, timeoutMs, signal } = checkOptions(options);
   if (used.has(machine)) {
     throw AspenError.local('INVALID_ARGUMENT', 'the state machine was given to a group before; make another one');
   }
@@ -114,8 +117,9 @@ async function openGroup(handle, loops, id, machine, options) {
   loops.add(loop);
   loop.ended.then(() => loops.delete(loop));
   try {
-    await runOn(handle, { timeoutMs, signal }, (...call) =>
-      native.groupOpen(...call, number, loop.handle, found === true));
+    await runOn(handle, { timeoutMs, signal }, (...call) => (named
+      ? native.groupOpenNamed(...call, id, secret, loop.handle, found === true)
+      : native.groupOpen(...call, number, loop.handle, found === true)));
   } catch (error) {
     await loop.end();
     throw error;

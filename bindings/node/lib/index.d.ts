@@ -422,6 +422,11 @@ export class Node {
    */
   openGroup(id: bigint, machine: StateMachine, options?: GroupOptions): Promise<Group>;
   /**
+   * The same by a name and a shared key of 16 to 1,024 bytes. Any node takes part; a client needs a `keyFile`. A wrong
+   * key fails with PERMISSION_DENIED.
+   */
+  openGroup(name: string, machine: StateMachine, options: GroupOptions & { key: string | Uint8Array }): Promise<Group>;
+  /**
    * Moves a member's logs and blobs to the others, takes it out of every Raft group, and removes it. Resolves with
    * whether it was one, and with false when it had been removed before. It stops, serves what it is asked through the
    * others, and does not come back by itself; with an empty directory and a ticket the machine can join anew. A leader

@@ -29,7 +29,7 @@ const KNOWN = {
   transactionPut: ['lease'],
   transactionRange: [...CALL, ...KEYS, ...PAGE, 'pageEntries'],
   removeMember: [...CALL, 'force'],
-  openGroup: [...CALL, 'found'],
+  openGroup: [...CALL, 'found', 'key'],
   groupQuery: [...CALL, 'local'],
   backup: [...CALL, 'stale'],
   node: [

@@ -65,6 +65,26 @@ Napi::Value open(Info info) {
                      &call->options);
 }
 
+// groupOpenNamed(node, tag, timeoutNs, consistency, name, key, machine, found)
+Napi::Value open_named_group(Info info) {
+  auto call = Call::from(info);
+  auto name = get_text(info[4]);
+  auto key = get_bytes(info[5]);
+  const MachinePtr* machine = get_machine(info[6]);
+  if (!call || !name || !key || machine == nullptr)
+    return type_error(info.Env(), "groupOpenNamed: arguments");
+  uint8_t found = get_flag(info[7]) ? 1 : 0;
+  return call->start(info.Env(), convert_nothing, aspen_group_open_named, name->c_str(), key->data, key->size,
+                     (*machine)->machine, found, &call->options);
+}
+
+// groupNumber(name)
+Napi::Value group_number(Info info) {
+  auto name = get_text(info[0]);
+  if (!name) return type_error(info.Env(), "groupNumber: arguments");
+  return Napi::BigInt::New(info.Env(), aspen_group_number(name->c_str()));
+}
+
 }  // namespace
 
 void add_group_functions(Napi::Object exports) {
@@ -74,6 +94,8 @@ void add_group_functions(Napi::Object exports) {
   add_function(exports, "machineRefuse", refuse);
   add_function(exports, "machineEnd", end);
   add_function(exports, "groupOpen", open);
+  add_function(exports, "groupOpenNamed", open_named_group);
+  add_function(exports, "groupNumber", group_number);
   add_call<aspen_group_close, convert_nothing, get_uint64>(exports, "groupClose");  // group
   add_call<aspen_group_leave, convert_nothing, get_uint64>(exports, "groupLeave");  // group
   // (group, command)

@@ -37,6 +37,17 @@ class Sum {
 
 const text = async (reply) => (await reply).toString();
 
+test('a client joins a group by name and key', { timeout: 120_000 }, async (t) => {
+  const { nodes, ticket } = await network(t, 1);
+  const client = closing(t, await aspen.connect(ticket, { keyFile: path.join(directory(t), 'key') }));
+  const key = 'k'.repeat(16);
+  const first = await nodes[0].openGroup('sum', new Sum(), { key, found: true });
+  await rejects(client.openGroup('sum', new Sum(), { key: 'x'.repeat(16) }), { code: 'PERMISSION_DENIED' });
+  const second = await client.openGroup('sum', new Sum(), { key });
+  assert.equal(await text(first.propose('5')), '5');
+  assert.equal(await text(second.propose('2')), '7');
+});
+
 test('three nodes keep a sum', { timeout: 120_000 }, async (t) => {
   const { nodes, ticket } = await network(t, 3);
   const groups = [];

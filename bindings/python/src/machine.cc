@@ -49,6 +49,9 @@ void bind_machine(py::module_& module, py::class_<Node>& node, py::class_<Op>& o
       .def("next", plain_operation<Machine>(C_FUNCTION(aspen_machine_next)));
   op.def("jobs", jobs).def("answer", answer).def("refuse", refuse).def("reply", reply);
   node.def("group_open", operation<Node, uint64_t, Machine, bool>(C_FUNCTION(aspen_group_open)));
+  node.def("group_open_named",
+           operation<Node, std::string, py::bytes, Machine, bool>(C_FUNCTION(aspen_group_open_named)));
+  module.def("group_number", [](const std::string& name) { return aspen_group_number(name.c_str()); });
   node.def("group_close", operation<Node, uint64_t>(C_FUNCTION(aspen_group_close)));
   node.def("group_leave", operation<Node, uint64_t>(C_FUNCTION(aspen_group_leave)));
   node.def("group_propose", operation<Node, uint64_t, py::bytes>(C_FUNCTION(aspen_group_propose)));

@@ -138,6 +138,18 @@ def test_three_nodes_keep_a_sum(tmp_path: Path) -> None:
     assert workers() == 0
 
 
+def test_a_client_joins_a_group_by_name_and_key(tmp_path: Path) -> None:
+    with aspen.found(tmp_path / "member", "127.0.0.1:0") as member:
+        client = aspen.connect(member.ticket(), key_file=tmp_path / "key")
+        with client, member.open_group("sum", Sum(), key=b"k" * 16, found=True) as first:
+            with pytest.raises(aspen.PermissionDenied):
+                client.open_group("sum", Sum(), key=b"x" * 16)
+            with pytest.raises(TypeError):
+                client.open_group("sum", Sum())
+            with client.open_group("sum", Sum(), key=b"k" * 16, timeout=30) as second:
+                assert (first.propose("5"), second.propose("2")) == (b"5", b"7")
+
+
 def test_a_restart_brings_the_state_back(tmp_path: Path) -> None:
     with members(tmp_path) as nodes:
         places = [(tmp_path / str(i), node.address) for i, node in enumerate(nodes)]

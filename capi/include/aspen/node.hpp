@@ -166,6 +166,26 @@ class Node : public detail::StoreOperations {
   // Takes part in a Raft group, as aspen_group_open does, with a machine that is empty and outlives the
   // Server. `found` is true on one node. The Server keeps the node open, and closes the group when it ends.
   Server replicate(uint64_t group, StateMachine& machine, bool found, const KvOptions& options = {}) const {
+    return replicate_by(group, machine, options,
+                        [&](aspen_machine_t* made, const aspen_call_options_t* c, aspen_op_t** op) {
+                          return aspen_group_open(handle(), group, made, found, c, nullptr, 0, op);
+                        });
+  }
+  // The same by name and key, on any node, as aspen_group_open_named. Its number is group_number(name).
+  Server replicate(const std::string& name, std::string_view key, StateMachine& machine, bool found,
+                   const KvOptions& options = {}) const {
+    return replicate_by(group_number(name), machine, options,
+                        [&](aspen_machine_t* made, const aspen_call_options_t* c, aspen_op_t** op) {
+                          return aspen_group_open_named(handle(), name.c_str(), key.data(), key.size(), made,
+                                                        found, c, nullptr, 0, op);
+                        });
+  }
+  static uint64_t group_number(const std::string& name) { return aspen_group_number(name.c_str()); }
+
+ private:
+  template <typename Open>
+  Server replicate_by(uint64_t group, StateMachine& machine, const KvOptions& options,
+                      Open open_group) const {
     aspen_machine_t* made = nullptr;
     detail::check(aspen_machine_new(&made));
     const std::shared_ptr<aspen_machine_t> jobs(made, aspen_machine_free);
@@ -186,7 +206,7 @@ class Node : public detail::StoreOperations {
     };
     Server server(std::move(run), std::move(close));
     Op<>(detail::start(options, [&](detail::Arguments&, const aspen_call_options_t* c, aspen_op_t** op) {
-      return aspen_group_open(handle(), group, made, found, c, nullptr, 0, op);
+      return open_group(made, c, op);
     })).get();
     *opened = true;
     return server;

@@ -131,7 +131,7 @@ std::vector<net::Subprotocol> Admin::subprotocols() {
 }
 
 rt::Task<Result<>> Admin::start(rt::Cx& /*cx*/) {
-  if (parts_->host->has_replica())
+  if (node_.is_member())
     parts_->context.background.spawn("audit log", [this](rt::Cx& task) { return parts_->log.run(task); });
   co_return Result<>();
 }

@@ -57,7 +57,9 @@ std::unique_ptr<module::References> make_blob_references() {
 rt::Task<Result<>> save_blobs(rt::Cx& cx, Parts& parts, module::Backup& backup) {
   const bool stale = backup.stale();
   // A member's own replica is at least as new as the state that it has just copied.
-  const auto from = stale || parts.context.disk->has_home() ? Catalog::From::replica : Catalog::From::quorum;
+  const bool has_replica =
+      parts.context.disk->has_home() && !parts.context.peers.is_data_member(parts.self());
+  const auto from = stale || has_replica ? Catalog::From::replica : Catalog::From::quorum;
   Page page;
   do {
     Result<Page> next = co_await parts.catalog.page(cx, page.next, from);

@@ -1,3 +1,4 @@
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/module/wiring.h"
 #include "core/modules/blob/archive.h"
@@ -45,7 +46,10 @@ constexpr module::Metric kMetrics[] = {
 module::Made make_module(const module::Wiring& wiring) {
   return Blobs::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
                      wiring.get<rpc::Rpc>(), wiring.node.options().blob_chunk_bytes,
-                     [&node = wiring.node](BytesView name) { return node.replica()->quotas_over(name); });
+                     [&node = wiring.node](BytesView name) {
+                       return node.replica() != nullptr ? node.replica()->quotas_over(name)
+                                                        : node.data_member()->quotas_over(name);
+                     });
 }
 
 }  // namespace

@@ -37,7 +37,7 @@ Members::Members(const module::Context& context, bool is_member)
 
 std::vector<NodeId> Members::all() {
   std::vector<NodeId> nodes;
-  for (const crypto::TicketPeer& member : context_.peers.members()) {
+  for (const crypto::TicketPeer& member : context_.peers.all_members()) {
     if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
   }
   if (!nodes.empty()) std::ranges::rotate(nodes, nodes.begin() + (++rotation_ % nodes.size()));
@@ -146,7 +146,14 @@ rt::Task<Result<Bytes>> Members::ask_one(rt::Cx& cx, NodeId node, Request reques
 rt::Task<Result<Bytes>> Members::ask_any(rt::Cx& cx, Request request) {
   for (Retries retries(cx);;) {
     Result<Bytes> reply = fail(Code::UNAVAILABLE, "no member is known");
-    for (const NodeId& node : all()) {
+    std::vector<NodeId> nodes;
+    const std::vector<NodeId> members = all();
+    for (const bool last : {false, true}) {  // no data member is dialed for what any member can answer
+      std::ranges::copy_if(members, std::back_inserter(nodes), [&](const NodeId& node) {
+        return last == (shunned(node) || (node != self() && context_.peers.is_data_member(node)));
+      });
+    }
+    for (const NodeId& node : nodes) {
       reply = co_await ask_one(cx, node, request);
       // A member that has stopped on a disk failure cannot use the catalog, but the others can.
       const bool stopped = !reply && (reply.error().code == Code::IO || reply.error().code == Code::CORRUPT);

@@ -43,7 +43,8 @@ constexpr module::Metric kMetrics[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   const bool reopened = wiring.node.reopened() && wiring.node.options().mode != node::Mode::embedded;
-  return Channels::make(wiring.context, wiring.get<mesh::Mesh>(), {wiring.node.is_member(), reopened});
+  return Channels::make(wiring.context, wiring.get<mesh::Mesh>(),
+                        {wiring.node.holds_default_store(), reopened});
 }
 
 }  // namespace

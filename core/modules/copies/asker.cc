@@ -13,11 +13,12 @@ bool may_pass(const Error& error) {
 
 std::vector<NodeId> Asker::members() const {
   std::vector<NodeId> nodes;
-  for (const crypto::TicketPeer& member : context_.peers.members()) {
+  for (const crypto::TicketPeer& member : context_.peers.all_members()) {
     if (std::ranges::count(nodes, member.node) == 0) nodes.push_back(member.node);
   }
   std::ranges::sort(nodes, {}, [this](const NodeId& node) {
-    return std::tuple(context_.peers.find(node) == nullptr, node != answered_last_, node);
+    return std::tuple(context_.peers.find(node) == nullptr, context_.peers.is_data_member(node),
+                      node != answered_last_, node);
   });
   if (context_.disk->has_home()) nodes.insert(nodes.begin(), context_.identity.id());
   return nodes;

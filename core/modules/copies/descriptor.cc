@@ -1,12 +1,20 @@
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
 #include "core/module/wiring.h"
 #include "core/modules/copies/copies.h"
 #include "core/modules/copies/group_archive.h"
+#include "core/modules/copies/inspector.h"
 #include "core/modules/copies/program_groups.h"
 
 namespace aspen::copies {
 namespace {
+
+rt::Task<Result<>> confirm_members(rt::Cx& cx, module::Host& node) {
+  if (node.replica() == nullptr) return node.data_member()->refresh(cx);
+  node::Group& store = node.replica()->group();
+  return confirm(cx, store, store.leads() ? raft::ReadKind::index : raft::ReadKind::member);
+}
 
 Hosting hosting_of(const module::Wiring& wiring) {
   module::Host& node = wiring.node;
@@ -24,7 +32,13 @@ Hosting hosting_of(const module::Wiring& wiring) {
           .learn_member = [&node](const NodeId& id,
                                   const std::string& address) { node.router().learn(id, address); },
           .groups = [&node]() -> node::Groups& { return *node.groups(); },
-          .store = [&node]() -> node::Group& { return node.replica()->group(); },
+          .members = [&node]() -> const raft::Config& { return node.roster(); },
+          .confirm_members = [&node](rt::Cx& cx) { return confirm_members(cx, node); },
+          .failure =
+              [&node] {
+                return node.replica() != nullptr ? node.replica()->driver().failure()
+                                                 : node.data_member()->failure();
+              },
           .journal = [&node]() -> raft::LogJournal& { return node.logs()->writer().logs(); },
           .open_group_files = [&node] { return node.home()->open_groups(); },
           .self =

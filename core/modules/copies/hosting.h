@@ -15,7 +15,9 @@ struct Hosting {
 
   // The rest works on a member, from Module::start() on; journal() also in Module::restore().
   std::function<node::Groups&()> groups;
-  std::function<node::Group&()> store;
+  std::function<const raft::Config&()> members;  // of the default store, as far as this one knows
+  std::function<rt::Task<Result<>>(rt::Cx&)> confirm_members;  // brings them up to date, linearizably
+  std::function<std::optional<Error>()> failure;               // why this member has stopped
   std::function<raft::LogJournal&()> journal;
   std::function<Result<std::unique_ptr<journal::Directory>>()> open_group_files;
   std::function<raft::Member()> self;  // without an incarnation

@@ -88,7 +88,7 @@ rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& call
 Result<> Inspector::check_change(const module::Caller& caller) const {
   if (!caller.ticket.is_member())
     return fail(Code::PERMISSION_DENIED, "removing members needs a member's ticket without a prefix");
-  const raft::Config& config = hosting_.store().driver().core().config();
+  const raft::Config& config = hosting_.members();
   if (config.find(caller.node) == nullptr &&
       std::ranges::count(config.removed, caller.node, &raft::RemovedMember::node) > 0) {
     return fail(Code::PERMISSION_DENIED, "a removed member cannot remove others");
@@ -97,11 +97,9 @@ Result<> Inspector::check_change(const module::Caller& caller) const {
 }
 
 rt::Task<Result<raft::Config>> Inspector::current_members(rt::Cx& cx) {
-  const Result<> current = co_await rt::timeout(cx, kConfirmTime, [this](rt::Cx& task) {
-    node::Group& store = hosting_.store();
-    return confirm(task, store, store.leads() ? raft::ReadKind::index : raft::ReadKind::member);
-  });
-  if (current) co_return hosting_.store().driver().core().config();
+  const Result<> current =
+      co_await rt::timeout(cx, kConfirmTime, [this](rt::Cx& task) { return hosting_.confirm_members(task); });
+  if (current) co_return hosting_.members();
   co_return fail(Code::UNAVAILABLE, "member {} cannot confirm the quorum: {}",
                  context_.identity.id().short_string(), current.error().message);
 }
@@ -148,7 +146,9 @@ rt::Task<Result<module::Shortfalls>> Inspector::judge(rt::Cx& cx, const Census& 
 rt::Task<Result<module::Shortfalls>> Inspector::check(rt::Cx& cx, DurationNs patience) {
   const TimeNs until = cx.after(patience / 2);
   for (int look = 1;; ++look) {
-    const raft::Config members = hosting_.store().driver().core().config();
+    // With an old roster, the copies on a new member would count as lost.
+    if (context_.peers.is_data_member(context_.identity.id())) ASPEN_CO_CHECK(co_await current_members(cx));
+    const raft::Config members = hosting_.members();
     ASPEN_CO_TRY(const Census census, co_await take_census(cx, members, nodes_of(members), {patience}));
     ASPEN_CO_TRY(module::Shortfalls found, co_await judge(cx, census));
     const bool lost = std::ranges::any_of(found, [](const auto& one) { return one.lost.count > 0; });
@@ -168,7 +168,7 @@ rt::Task<Result<module::Shortfalls>> Inspector::check(rt::Cx& cx, DurationNs pat
 }
 
 rt::Task<Result<Reply>> Inspector::answer(rt::Cx& cx, const module::Caller& caller, const Check& request) {
-  if (const std::optional<Error>& stopped = hosting_.store().driver().failure())
+  if (const std::optional<Error> stopped = hosting_.failure())
     co_return fail(Code::UNAVAILABLE, "this member has stopped: {}", stopped->message);
   Report report;
   ASPEN_CO_TRY(report.shortfalls, co_await check(cx, request.patience));

@@ -43,7 +43,7 @@ Result<Reply> Sessions::keep(const module::Caller& caller, const Session& reques
   session->until = context_.executor.now() + kSessionTime;
   expire();
   Members known;
-  for (const raft::Member& member : hosting_.store().driver().core().config().members)
+  for (const raft::Member& member : hosting_.members().members)
     known.members.push_back({member.node, member.address});
   return known;
 }

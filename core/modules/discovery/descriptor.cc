@@ -10,8 +10,8 @@ namespace {
 // A member that is joining has no configuration yet.
 std::vector<crypto::TicketPeer> members_known_to(module::Host& node) {
   std::vector<crypto::TicketPeer> members;
-  if (node::Replica* replica = node.replica(); replica != nullptr && !replica->driver().failure()) {
-    for (const raft::Member& member : replica->driver().core().config().members) {
+  if (node.data_member() != nullptr || (node.replica() != nullptr && !node.replica()->driver().failure())) {
+    for (const raft::Member& member : node.roster().members) {
       members.push_back({member.node, member.address});
     }
   }

@@ -35,7 +35,8 @@ void judge_replicas(const copies::Census& census, const Entry& entry, module::Sh
   const size_t running = group.count(Voters::State::running);
   const size_t wanted = std::min<size_t>(
       entry.settings.replicas,
-      std::ranges::count(census.members.members, raft::MemberRole::voter, &raft::Member::role));
+      census.members.members.size() -
+          std::ranges::count(census.members.members, raft::MemberRole::learner, &raft::Member::role));
   if (running < std::max(wanted, group.voters.size())) {
     found.lacking.add(entry.name,
                       fmt::format("has {} of {} replicas{}", running, std::max(wanted, group.voters.size()),

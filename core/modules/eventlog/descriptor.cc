@@ -1,3 +1,4 @@
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/module/wiring.h"
 #include "core/modules/eventlog/admission.h"
@@ -53,16 +54,24 @@ Bytes local_system_row(node::Replica& replica, Bytes key) {
 module::Made make_module(const module::Wiring& wiring) {
   module::Host& node = wiring.node;
   const size_t segment_bytes = node.options().journal_segment_bytes;
-  return make_event_logs(
-      wiring.context,
-      {.groups = [&node]() -> node::Groups& { return *node.groups(); },
-       .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
-       .members = [&node]() -> const raft::Config& { return node.roster(); },
-       .incarnation = [&node] { return node.incarnation(); },
-       .quotas_over = [&node](BytesView name) { return node.replica()->quotas_over(name); },
-       .local_row = [&node](Bytes key) { return local_system_row(*node.replica(), std::move(key)); },
-       .log_entries_max = node.options().log_entries_max,
-       .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
+  return make_event_logs(wiring.context,
+                         {.groups = [&node]() -> node::Groups& { return *node.groups(); },
+                          .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
+                          .members = [&node]() -> const raft::Config& { return node.roster(); },
+                          .incarnation = [&node] { return node.incarnation(); },
+                          .quotas_over =
+                              [&node](BytesView name) {
+                                return node.replica() != nullptr ? node.replica()->quotas_over(name)
+                                                                 : node.data_member()->quotas_over(name);
+                              },
+                          .local_row =
+                              [&node](Bytes key) {
+                                return node.replica() != nullptr
+                                           ? local_system_row(*node.replica(), std::move(key))
+                                           : node.data_member()->log_use(key);
+                              },
+                          .log_entries_max = node.options().log_entries_max,
+                          .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
 }
 
 }  // namespace

@@ -233,7 +233,7 @@ std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count,
   }
   std::vector<NodeId> others;
   for (const raft::Member& member : hosting.members().members) {
-    if (member.role == raft::MemberRole::voter && !leaves(member.node) && !full.contains(member.node) &&
+    if (member.role != raft::MemberRole::learner && !leaves(member.node) && !full.contains(member.node) &&
         std::ranges::count(nodes, member.node) == 0)
       others.push_back(member.node);
   }

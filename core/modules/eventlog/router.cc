@@ -44,7 +44,7 @@ Error explain(const Error& error, const Search& search) {
 
 void Router::begin_round(const std::string& name, Search& search) {
   search.asked.clear();
-  for (const crypto::TicketPeer& member : context_.peers.members()) {
+  for (const crypto::TicketPeer& member : context_.peers.all_members()) {
     const bool connected = context_.peers.find(member.node) != nullptr;
     connected ? search.next.push_front(member.node) : search.next.push_back(member.node);
   }

@@ -1,1 +1,1 @@
-aspen_module(group_reads aspen_module aspen_group)
+aspen_module(group_reads aspen_named_groups)

@@ -23,7 +23,7 @@ rt::Task<Result<Bytes>> GroupReads::query_local(rt::Cx& cx, uint64_t id, Bytes q
     co_return fail(Code::LIMIT_EXCEEDED, "the question is {} bytes; at most {}", question.size(),
                    limits::kValueBytesMax);
   }
-  ASPEN_CO_TRY(Groups * groups, groups_());
+  ASPEN_CO_TRY(Groups * groups, groups_(id));
   ASPEN_CO_TRY(Group * group, running_group(*groups, id));
   while (group->driver().replacing()) {
     ASPEN_CO_CHECK(co_await cx.sleep(kSnapshotInstallPoll));
@@ -39,7 +39,7 @@ rt::Task<Result<Bytes>> GroupReads::query_local(rt::Cx& cx, uint64_t id, Bytes q
 
 rt::Task<Result<GroupLeader>> GroupReads::wait(rt::Cx& cx, uint64_t id, GroupCondition condition,
                                                std::optional<NodeId> known) {
-  ASPEN_CO_TRY(Groups * groups, groups_());
+  ASPEN_CO_TRY(Groups * groups, groups_(id));
   ASPEN_CO_TRY(const Group* group, running_group(*groups, id));
   if (!known && group->leader() != nullptr) known = group->leader()->node;
   for (;;) {

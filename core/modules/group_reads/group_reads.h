@@ -20,7 +20,7 @@ struct GroupLeader {
 
 class GroupReads final : public module::Module {
  public:
-  explicit GroupReads(std::function<Result<Groups*>()> groups) : groups_(std::move(groups)) {}
+  explicit GroupReads(std::function<Result<Groups*>(uint64_t id)> groups) : groups_(std::move(groups)) {}
 
   module::Counters status() const override { return {{"local_queries_total", local_queries_}}; }
 
@@ -31,7 +31,7 @@ class GroupReads final : public module::Module {
                                      std::optional<NodeId> known);
 
  private:
-  std::function<Result<Groups*>()> groups_;
+  std::function<Result<Groups*>(uint64_t id)> groups_;
   uint64_t local_queries_ = 0;
 };
 

@@ -125,7 +125,7 @@ constexpr module::Metric kMetrics[] = {
 
 module::Made make_jobs_module(const module::Wiring& wiring) {
   return std::make_unique<Jobs>(wiring.context, wiring.get<coord::Client>(), wiring.get<blob::Blobs>(),
-                                Jobs::Options{wiring.node.options().tags, wiring.node.is_member()});
+                                Jobs::Options{wiring.node.options().tags, wiring.node.holds_default_store()});
 }
 
 std::optional<module::AuditEvent> audit_hook(const kv::Op& change) {
@@ -154,7 +154,7 @@ constexpr module::Metric kHooksMetrics[] = {
 };
 
 module::Made make_job_hooks_module(const module::Wiring& wiring) {
-  if (!wiring.node.is_member()) return nullptr;
+  if (!wiring.node.holds_default_store()) return nullptr;
   return make_hook_runner(wiring.context, std::make_unique<JobHookHost>(wiring.node));
 }
 

@@ -19,7 +19,8 @@ enum class OfferKind : uint8_t {
   wasm = 5,
   process = 6,
   actor_kind = 7,
-  in_store = 8  // store_mesh.h
+  in_store = 8,  // store_mesh.h
+  group = 9
 };
 
 // Something a node provides or wants. The module that owns the kind gives the fields their meaning, and

@@ -20,6 +20,7 @@ constexpr module::Metric kMetrics[] = {
     {"raft_applied_index", "The last log entry applied to the store."},
     {"raft_voters", "Members that count towards the quorum."},
     {"raft_learners", "Members that only replicate."},
+    {"raft_data_members", "Members that hold logs, blobs and named stores, but not the default store."},
     {"raft_groups", "Programs' Raft groups on this member."},
     {"raft_member_active", "On the leader: 1 if the member answered within an election timeout."},
     {"raft_member_lag_entries", "On the leader: committed entries that the member lacks."},

@@ -23,7 +23,7 @@ class Host {
   virtual rt::Task<Result<std::vector<kv::Quota>>> quotas(rt::Cx& cx) = 0;
   virtual const module::ModuleSet& modules() const = 0;
 
-  // The rest requires a replica. False on a member that has stopped.
+  // The rest is for members. False on a member that has stopped.
   virtual bool lacks_leader() const = 0;
   virtual std::optional<uint64_t> degraded_logs() const = 0;
   // One linearizable read at this member.

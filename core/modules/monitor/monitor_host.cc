@@ -1,6 +1,7 @@
 #include "core/modules/monitor/monitor_host.h"
 
 #include "core/group/groups.h"
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/kv_service/router.h"
 #include "core/module/series.h"
@@ -28,12 +29,16 @@ class MonitorHost final : public monitor::Host {
     co_return std::move(list.quotas);
   }
   const module::ModuleSet& modules() const override { return node_.modules(); }
-  bool lacks_leader() const override { return !driver().failure() && driver().leader() == raft::kNobody; }
+  bool lacks_leader() const override {
+    return !failure() && (node_.replica() != nullptr ? driver().leader() == raft::kNobody
+                                                     : node_.data_member()->roster().leader == NodeId());
+  }
   std::optional<uint64_t> degraded_logs() const override {
     const module::Counters logs = node_.modules().get<eventlog::EventLogs>().status();
     return logs.contains("degraded") ? std::optional(logs.at("degraded")) : std::nullopt;
   }
   rt::Task<Result<>> read(rt::Cx& cx) override {
+    if (node_.replica() == nullptr) co_return co_await node_.data_member()->refresh(cx);
     const auto done = std::make_shared<rt::Oneshot<Result<>>>();
     node_.replica()->read({.here = true}, [done](Result<> ready) { done->set(std::move(ready)); });
     ASPEN_CO_TRY(Result<> ready, co_await done->recv(cx));
@@ -42,6 +47,14 @@ class MonitorHost final : public monitor::Host {
 
  private:
   const raft::Driver& driver() const { return node_.replica()->driver(); }
+  const std::optional<Error>& failure() const {
+    return node_.replica() != nullptr ? driver().failure() : node_.data_member()->failure();
+  }
+  std::string disk_trouble() const { return node_.replica() != nullptr ? driver().trouble() : ""; }
+  uint32_t cluster_version() const {
+    if (node_.replica() == nullptr) return node_.data_member()->roster().version;
+    return driver().replacing() ? 0 : node_.replica()->machine().cluster_version();
+  }
   const char* role() const;
   module::Counters raft_counters() const;
   module::Counters disk_counters() const;
@@ -55,8 +68,9 @@ class MonitorHost final : public monitor::Host {
 };
 
 const char* MonitorHost::role() const {
-  if (node_.replica() == nullptr) return "client";
-  if (driver().failure()) return "stopped";
+  if (!node_.is_member()) return "client";
+  if (failure()) return "stopped";
+  if (node_.replica() == nullptr) return "data";
   if (node_.replica()->group().leads()) return "leader";
   if (!node_.replica()->group().is_voter()) return "learner";
   return lacks_leader() ? "candidate" : "follower";
@@ -65,9 +79,9 @@ const char* MonitorHost::role() const {
 std::map<std::string, module::Counters> MonitorHost::counters() const {
   std::map<std::string, module::Counters> all = node_.modules().status();
   all["node"][module::series("role", "role", role())] = 1;
+  if (node_.is_member()) all["disk"] = disk_counters();
   if (node_.replica() == nullptr) return all;
   all["raft"] = raft_counters();
-  all["disk"] = disk_counters();
   all["store"] = node_.store_counters();
   if (!driver().replacing()) {
     all["store"]["compacted_revision"] = node_.replica()->machine().compacted();
@@ -86,9 +100,11 @@ module::Counters MonitorHost::raft_counters() const {
                             {"applied_index", status.applied},
                             {"groups", node_.groups()->all().size()},
                             {"voters", 0},
-                            {"learners", 0}};
+                            {"learners", 0},
+                            {"data_members", 0}};
   for (const raft::Member& member : status.config.members) {
-    ++counters[member.role == raft::MemberRole::voter ? "voters" : "learners"];
+    const char* others = takes_part(member) ? "learners" : "data_members";
+    ++counters[member.role == raft::MemberRole::voter ? "voters" : others];
     const auto progress = status.progress.find(member.peer);
     if (!leads || member.peer == status.self || progress == status.progress.end()) continue;
     counters[module::series("member_active", "member", member.node.short_string())] = progress->second.active;
@@ -102,10 +118,10 @@ module::Counters MonitorHost::disk_counters() const {
   const raft::SyncTimes& syncs = node_.logs()->writer().sync_times();
   module::Counters counters{{"size_bytes", node_.home()->disk_bytes()},
                             {"free_bytes", node_.home()->free_bytes()},
-                            {"trouble", !driver().trouble().empty()},
+                            {"trouble", !disk_trouble().empty()},
                             {"sync_ns_sum", syncs.total},
                             {"sync_ns_count", syncs.count}};
-  if (!driver().replacing()) {
+  if (node_.replica() != nullptr && !driver().replacing()) {
     const auto row = node_.replica()->machine().get({.key = coord::stored_bytes_key()}, kv::Keyspace::system);
     counters["objects_bytes"] = row && row->record ? coord::from_sortable(row->record->value) : 0;
     counters["object_capacity_bytes"] = node_.replica()->object_capacity_bytes();
@@ -120,15 +136,15 @@ module::Counters MonitorHost::disk_counters() const {
 }
 
 std::optional<monitor::Vitals> MonitorHost::vitals() const {
-  if (node_.replica() == nullptr) return std::nullopt;
-  const raft::Status status = driver().status();
-  const std::optional<Error>& failure = driver().failure();
+  if (!node_.is_member()) return std::nullopt;
+  const raft::Status status = node_.replica() != nullptr ? driver().status() : raft::Status();
+  const std::optional<Error>& failure = this->failure();
   monitor::Vitals vitals{
       .leads = status.role == raft::Role::leader,
       .stopped = failure.has_value(),
-      .trouble = (failure ? failure->to_string() : driver().trouble()).substr(0, monitor::kTroubleBytesMax),
+      .trouble = (failure ? failure->to_string() : disk_trouble()).substr(0, monitor::kTroubleBytesMax),
       .commit = status.commit,
-      .cluster_version = driver().replacing() ? 0 : node_.replica()->machine().cluster_version(),
+      .cluster_version = cluster_version(),
       .cluster_version_max = kv::kClusterVersionMax,
       .election = node_.options().election > 0 ? node_.options().election : raft::Options().election,
       .disk_bytes = node_.home()->disk_bytes(),
@@ -140,7 +156,7 @@ std::optional<monitor::Vitals> MonitorHost::vitals() const {
     vitals.sync_median = recent[recent.size() / 2];
     vitals.sync_max = recent.back();
   }
-  for (const raft::Member& member : status.config.members) {
+  for (const raft::Member& member : node_.roster().members) {
     vitals.members.push_back({.node = member.node,
                               .address = member.address,
                               .voter = member.role == raft::MemberRole::voter,

@@ -26,7 +26,7 @@ constexpr module::Metric kMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return std::make_unique<Queues>(wiring.context, wiring.get<Client>(), wiring.node.is_member());
+  return std::make_unique<Queues>(wiring.context, wiring.get<Client>(), wiring.node.holds_default_store());
 }
 
 }  // namespace

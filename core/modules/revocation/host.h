@@ -28,7 +28,12 @@ class Host {
   // The modules with that role.
   virtual std::vector<module::Belongings*> belongings() = 0;
 
-  // The rest requires it.
+  // A data member keeps the signed list in a file. Empty: none yet.
+  virtual bool is_data_member() const = 0;
+  virtual Result<Bytes> kept_list() = 0;
+  virtual rt::Task<Result<>> keep_list(rt::Cx& cx, Bytes list) = 0;
+
+  // The rest requires it, but applied() and has_system_keyspace() work on every member.
   virtual bool has_replica() const = 0;
   virtual Roster roster() const = 0;
   virtual uint64_t applied() const = 0;

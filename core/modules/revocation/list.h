@@ -22,6 +22,8 @@ class List {
 
   // On a member: adds what its replica holds, and signs.
   void commit(std::set<std::string> ids);
+  // On a data member that starts: takes the list that it had adopted before.
+  void restore(SignedList kept) { signed_ = std::move(kept); }
   // Adopts a list that extends this one. Errors: PERMISSION_DENIED unless it is signed by one of `members`
   // that is not revoked; PROTOCOL; those of verify_chain.
   Result<> merge(SignedList heard, const std::vector<crypto::TicketPeer>& members, WallNs now);

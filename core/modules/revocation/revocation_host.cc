@@ -1,6 +1,7 @@
 #include "core/modules/revocation/revocation_host.h"
 
 #include "core/group/protocol.h"
+#include "core/kv_service/data_member.h"
 #include "core/kv_service/replica.h"
 #include "core/module/roles.h"
 #include "core/module/wiring.h"
@@ -8,6 +9,8 @@
 
 namespace aspen::node {
 namespace {
+
+constexpr const char* kListFile = "revocations";
 
 class RevocationHost final : public revocation::Host {
  public:
@@ -26,6 +29,12 @@ class RevocationHost final : public revocation::Host {
     return all;
   }
 
+  bool is_data_member() const override { return node_.data_member() != nullptr; }
+  Result<Bytes> kept_list() override { return node_.data_member()->read_file(kListFile); }
+  rt::Task<Result<>> keep_list(rt::Cx& cx, Bytes list) override {
+    return node_.data_member()->write_file(cx, kListFile, std::move(list));
+  }
+
   bool has_replica() const override { return node_.replica() != nullptr; }
   revocation::Roster roster() const override {
     const raft::Core& core = replica().driver().core();
@@ -42,9 +51,12 @@ class RevocationHost final : public revocation::Host {
     return roster;
   }
 
-  uint64_t applied() const override { return replica().machine().applied(); }
+  uint64_t applied() const override {
+    return has_replica() ? replica().machine().applied() : node_.data_member()->roster().commit;
+  }
   bool has_system_keyspace() const override {
-    return replica().machine().cluster_version() >= kv::version_needed(kv::Keyspace::system);
+    return !has_replica() ||
+           replica().machine().cluster_version() >= kv::version_needed(kv::Keyspace::system);
   }
   Result<> require_system_keyspace() override {
     return replica().version().require(kv::version_needed(kv::Keyspace::system));

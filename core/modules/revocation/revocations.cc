@@ -71,6 +71,7 @@ class RevocationDriver final : public Revocations {
 
   Result<> activate() override {
     context_.background.spawn("revocations", [this](rt::Cx& cx) { return run(cx); });
+    if (host_->is_data_member()) return load_list();
     return host_->has_replica() ? ledger_.refresh() : Result<>();
   }
   Result<> admit(const NodeId& peer, const crypto::Membership& ticket, bool dialed) const override;
@@ -93,7 +94,10 @@ class RevocationDriver final : public Revocations {
   bool is_member(const NodeId& node) const {
     return std::ranges::count(context_.peers.members(), node, &crypto::TicketPeer::node) > 0;
   }
+  bool is_client() const { return !host_->has_replica() && !host_->is_data_member(); }
   rt::Task<Result<>> run(rt::Cx& cx);
+  Result<> load_list();
+  rt::Task<Result<>> save_list(rt::Cx& cx);
   void enforce();
   void spread();
   rt::Task<Result<>> compare_lists(rt::Cx& cx, NodeId node, DurationNs time);
@@ -113,24 +117,46 @@ class RevocationDriver final : public Revocations {
   std::optional<Refusal> refusal_;
   Result<> access_;
   uint64_t lists_refused_ = 0;
+  std::optional<size_t> saved_;  // the size of the list on a data member's disk
   bool running_ = false;
 };
 
 // A client keeps nothing on disk, so it fetches the list before the other modules accept any peer.
 rt::Task<Result<>> RevocationDriver::start(rt::Cx& cx) {
   running_ = true;
-  if (host_->has_replica()) co_return Result<>();
-  for (const crypto::TicketPeer& member : context_.peers.members()) {
-    if (co_await compare_lists(cx, member.node, kPeerTime)) break;
+  if (host_->has_replica() || saved_) co_return Result<>();
+  for (const crypto::TicketPeer& member : context_.peers.all_members()) {
+    if (!co_await compare_lists(cx, member.node, kPeerTime)) continue;
+    if (!is_client()) ASPEN_CO_CHECK(co_await save_list(cx));
+    break;
   }
+  co_return Result<>();
+}
+
+// A damaged list is fetched again.
+Result<> RevocationDriver::load_list() {
+  const Result<Bytes> kept = host_->kept_list();
+  if (!kept && kept.error().code != Code::CORRUPT) return std::unexpected(kept.error());
+  if (Result<SignedList> list = codec::decode<SignedList>(kept.value_or(Bytes()), "kept revocations")) {
+    list_.restore(*std::move(list));
+    saved_ = list_.size();
+  }
+  return {};
+}
+
+rt::Task<Result<>> RevocationDriver::save_list(rt::Cx& cx) {
+  const size_t size = list_.size();
+  if (saved_ != size) ASPEN_CO_CHECK(co_await host_->keep_list(cx, codec::encode(list_.message())));
+  saved_ = size;
   co_return Result<>();
 }
 
 rt::Task<Result<>> RevocationDriver::run(rt::Cx& cx) {
   const WallNs not_after = context_.identity.membership.not_after;
   for (int64_t logged = 0;;) {
-    if (host_->has_replica()) {
-      ledger_.tick();
+    if (host_->is_data_member() && list_.size() > saved_.value_or(0)) (void)co_await save_list(cx);
+    if (!is_client()) {
+      if (host_->has_replica()) ledger_.tick();
       const WallNs now = wall_now();
       if (const int64_t stage = expiry_stage(not_after, now); std::exchange(logged, stage) < stage) {
         log(now < not_after ? LogLevel::warn : LogLevel::error, "{}", expiry_notice(not_after, now));
@@ -228,11 +254,11 @@ void RevocationDriver::judge_access() {
   const WallNs not_after = context_.identity.membership.not_after;
   if (const auto id = own_revocation()) {
     access_ = fail(Code::PERMISSION_DENIED, "{}", refusal_text(*id));
-  } else if (!host_->has_replica() && not_after != 0 && wall_now() >= not_after) {
+  } else if (is_client() && not_after != 0 && wall_now() >= not_after) {
     access_ = fail(Code::GRANT_EXPIRED, "this node's ticket has expired; connect with a new one");
   }
   if (access_ || !had_access) return;
-  if (host_->has_replica()) log(LogLevel::error, "{}", notice(context_.identity.id()));
+  if (!is_client()) log(LogLevel::error, "{}", notice(context_.identity.id()));
   host_->cut_off();
   enforce();
 }
@@ -261,7 +287,12 @@ rt::Task<Result<Frame>> RevocationDriver::handle(rt::Cx& cx, Caller caller, Fram
     co_return fail(Code::PERMISSION_DENIED,
                    "revocation needs a member's ticket, or one made from that with `--allow admin`");
   }
-  if (!host_->has_replica()) co_return fail(Code::NOT_LEADER, "this node is not a member");
+  if (host_->is_data_member() && std::holds_alternative<Query>(request) && is_member(caller.node)) {
+    ASPEN_CO_CHECK(co_await compare_lists(cx, caller.node, kPeerTime));
+    ASPEN_CO_CHECK(co_await save_list(cx));
+    co_return Outcome{};
+  }
+  if (!host_->has_replica()) co_return fail(Code::NOT_LEADER, "this node does not hold the default store");
   if (const auto* query = std::get_if<Query>(&request)) co_return co_await ledger_.query(cx, *query);
   if (const auto* wanted = std::get_if<Revoke>(&request))
     co_return co_await ledger_.revoke(cx, std::move(caller), *wanted);

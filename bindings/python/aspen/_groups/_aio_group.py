@@ -64,15 +64,17 @@ class Group(_machine.GroupBase[Worker]):
         await self.close()
 
 
-async def open_group(node: NodeBase, number: int, machine: StateMachine, found: bool, timeout: float | None) -> Group:
-    opening = _machine.Opening(node, number, machine, found, timeout)
+async def open_group(
+    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: float | None
+) -> Group:
+    opening = _machine.Opening(node, group, key, machine, found, timeout)
     worker = start(machine, opening.jobs)
     node._workers.add(worker)
     try:
         await run(opening)
     except BaseException:
         if opening.has_opened():
-            await run(_machine.close(node, number, None))
+            await run(_machine.close(node, opening.number, None))
         await stop(worker)
         raise
-    return Group(node, number, worker)
+    return Group(node, opening.number, worker)

@@ -86,15 +86,17 @@ class Group(_machine.GroupBase[Worker]):
         self.close()
 
 
-def open_group(node: NodeBase, number: int, machine: StateMachine, found: bool, timeout: float | None) -> Group:
-    opening = _machine.Opening(node, number, machine, found, timeout)
+def open_group(
+    node: NodeBase, group: int | str, key: Bytes | None, machine: StateMachine, found: bool, timeout: float | None
+) -> Group:
+    opening = _machine.Opening(node, group, key, machine, found, timeout)
     worker = start(machine, opening.jobs)
     node._workers.add(worker)
     try:
         run(opening)
     except BaseException:
         if opening.has_opened():
-            run(_machine.close(node, number, None))
+            run(_machine.close(node, opening.number, None))
         stop(worker)  # asyncio: await
         raise
-    return Group(node, number, worker)
+    return Group(node, opening.number, worker)

@@ -126,12 +126,22 @@ def still_at_work() -> DeadlineExceeded:
 class Opening(Call[None]):
     """Keeps its operation: one that was interrupted may have opened the group all the same."""
 
-    __slots__ = ("_made", "jobs")
+    __slots__ = ("_made", "jobs", "number")
 
     def __init__(
-        self, node: NodeBase, number: int, machine: StateMachine, found: bool, timeout: float | None
+        self,
+        node: NodeBase,
+        group: int | str,
+        key: Bytes | None,
+        machine: StateMachine,
+        found: bool,
+        timeout: float | None,
     ) -> None:
-        native, id, timeout_ns = node._native, to_number(number, "number"), to_nanoseconds(timeout)
+        native, timeout_ns = node._native, to_nanoseconds(timeout)
+        if isinstance(group, str) != (key is not None):
+            raise TypeError("a group has a number, or a name and a `key`")
+        name, secret = to_name(group, "name") if isinstance(group, str) else None, to_bytes(key or b"", "key")
+        self.number = id = _native.group_number(group) if isinstance(group, str) else to_number(group, "number")
         if machine._served:
             raise InvalidArgument("the state machine has served a group before; make another one")
         for method in ("apply", "query", "save", "load"):
@@ -142,7 +152,10 @@ class Opening(Call[None]):
         self._made = made = list[_native.Op]()
 
         def submit(queue: _native.Queue | None, tag: int) -> _native.Op:  # not with `self`: that would keep `jobs`
-            made.append(native.group_open(id, jobs, found, timeout_ns, queue, tag))
+            if name is None:
+                made.append(native.group_open(id, jobs, found, timeout_ns, queue, tag))
+            else:
+                made.append(native.group_open_named(name, secret, jobs, found, timeout_ns, queue, tag))
             return made[0]
 
         super().__init__(submit, _nothing)

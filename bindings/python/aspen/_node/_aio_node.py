@@ -317,10 +317,16 @@ class Node(Collections, Coordination, Messaging):
         return await run(_keeping.backup(self, target, stale, timeout))
 
     async def open_group(
-        self, number: int, machine: StateMachine, *, found: bool = False, timeout: float | None = None
+        self,
+        number: int | str,
+        machine: StateMachine,
+        *,
+        key: Bytes | None = None,
+        found: bool = False,
+        timeout: float | None = None,
     ) -> Group:
         """As `aspen.Node.open_group`; the machine's methods are ordinary functions, called on this event loop."""
-        return await open_group(self, number, machine, found, timeout)
+        return await open_group(self, number, key, machine, found, timeout)
 
     async def close(self) -> None:
         """As `aspen.Node.close`."""

@@ -464,7 +464,13 @@ class Node(Collections, Coordination, Messaging):
         return run(_keeping.backup(self, target, stale, timeout))
 
     def open_group(
-        self, number: int, machine: StateMachine, *, found: bool = False, timeout: float | None = None
+        self,
+        number: int | str,
+        machine: StateMachine,
+        *,
+        key: Bytes | None = None,
+        found: bool = False,
+        timeout: float | None = None,
     ) -> Group:
         # asyncio doc: As `aspen.Node.open_group`; the machine's methods are ordinary functions, called on this event loop.
         """Takes part in the group `number`, whose members carry out the same commands with a `machine` each.
@@ -474,8 +480,11 @@ class Node(Collections, Coordination, Messaging):
         Returns when this node is a voter of the group. `timeout` is in seconds (10 when None). Errors: InvalidArgument
         (the number, or a machine that has served before), AlreadyExists (it is open here), Unsupported (a client),
         DeadlineExceeded (nobody has founded it yet, or no majority is there).
+
+        With a name instead of the number, and a shared `key` of 16 to 1,024 bytes, any node takes part; a client needs
+        a `key_file`. A wrong key raises PermissionDenied.
         """
-        return open_group(self, number, machine, found, timeout)
+        return open_group(self, number, key, machine, found, timeout)
 
     def close(self) -> None:
         """Leaves: hands leadership on, ends all operations with Shutdown, flushes. Safe to call again."""

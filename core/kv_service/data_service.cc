@@ -1,0 +1,63 @@
+#include "core/kv_service/data_service.h"
+
+namespace aspen::node {
+
+// To one after the other, because any of them may be down.
+Response DataService::send_on() {
+  std::vector<raft::Member> holders = member_.roster().config.members;
+  std::erase_if(holders, [](const raft::Member& one) { return !takes_part(one); });
+  Response response{
+      std::unexpected(Error(Code::NOT_LEADER, Applied::NO, "a data member does not hold the default store")),
+      std::nullopt};
+  if (holders.empty()) return response;
+  const raft::Member& next = holders[sent_on_++ % holders.size()];
+  response.leader = LeaderHint{next.node, next.address};
+  return response;
+}
+
+Result<> DataService::check_caller(const Caller& caller, const Request& request) const {
+  ASPEN_CHECK(authorize(schema_, caller, request));
+  if (request.kind == RequestKind::join || request.kind == RequestKind::group_command) return {};
+  return check_not_removed(member_.roster().config, caller.node, request);
+}
+
+void DataService::handle(const Caller& caller, const Request& request, GroupResponder respond) {
+  if (request.kind == RequestKind::status) return respond({status_(), std::nullopt});
+  const Result<raft::GroupId> group = group_of(request);
+  if (!group) return respond({std::unexpected(group.error()), std::nullopt});
+  if (*group == kStoreGroup) return respond(send_on());
+  if (const Result<> allowed = check_caller(caller, request); !allowed)
+    return respond({std::unexpected(allowed.error()), std::nullopt});
+  serve_group_request(groups_, caller.node, request, std::move(respond));
+}
+
+void DataService::accept(net::Stream& stream) {
+  const NodeId peer = stream.connection().peer();
+  if (streams_[peer] >= limits::kRequestStreamsPerPeerMax) {
+    return stream.reset(Code::OVERLOADED, fmt::format("at most {} streams of a node carry requests",
+                                                      limits::kRequestStreamsPerPeerMax));
+  }
+  ++streams_[peer];
+  const auto open = std::make_shared<net::Stream*>(&stream);  // null once it has closed
+  stream.on_close([this, open, peer](const Error&) {
+    *open = nullptr;
+    if (--streams_[peer] == 0) streams_.erase(peer);
+  });
+  const auto send = [open](uint64_t id, const Response& response) {
+    if (*open == nullptr) return;
+    if (const Result<> sent = (*open)->send(encode_response(id, response)); !sent)
+      (*open)->reset(sent.error().code, "the caller does not take its replies");
+  };
+  const Caller caller = Caller::peer(peer, stream.connection().membership());
+  stream.on_frame([this, &stream, send, caller](Bytes frame) {
+    const Result<IdentifiedRequest> asked = decode_request(frame);
+    if (!asked) return stream.reset(Code::PROTOCOL, asked.error().message);
+    Result<ShareHold> hold =
+        stream.connection().requests.take(frame.size() + limits::kRequestOverheadBytes, "request bytes");
+    if (!hold) return send(asked->id, {std::unexpected(hold.error()), std::nullopt});
+    handle(caller, asked->request,
+           [send, id = asked->id, held = *std::move(hold)](const Response& response) { send(id, response); });
+  });
+}
+
+}  // namespace aspen::node

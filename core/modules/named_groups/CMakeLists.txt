@@ -1,0 +1,1 @@
+aspen_module(named_groups aspen_module aspen_group aspen_mesh TEST_LINKS aspen_node)

@@ -1,0 +1,123 @@
+// Groups by name and key, on real nodes.
+#include "core/modules/named_groups/named_groups.h"
+
+#include <list>
+
+#include "core/modules/named_groups/group_key.h"
+#include "core/node/test_cluster.h"
+
+namespace aspen::node {
+namespace {
+
+constexpr const char* kName = "team/notes";
+constexpr const char* kKey = "sixteen bytes or more";
+const raft::GroupId kNumber = named_groups::number_of(kName);
+
+// A program whose state is all its commands, one after the other.
+class Notes {
+ public:
+  ~Notes() {
+    queue->end(Error(Code::SHUTDOWN, "the test is over"));
+    thread_.join();
+  }
+  const std::shared_ptr<JobQueue> queue = std::make_shared<JobQueue>();
+
+ private:
+  void run() {
+    for (Bytes text;;) {
+      std::promise<Result<std::vector<Job>>> next;
+      queue->next([&next](Result<std::vector<Job>> jobs) { next.set_value(std::move(jobs)); });
+      const Result<std::vector<Job>> jobs = next.get_future().get();
+      if (!jobs) return;
+      for (const Job& job : *jobs) {
+        if (job.kind == Job::Kind::load) text = job.data;
+        if (job.kind == Job::Kind::apply) text += job.data;
+        queue->answer(job.number, text);
+      }
+    }
+  }
+  std::thread thread_{[this] { run(); }};
+};
+
+class NamedGroupTest : public ClusterTest {
+ protected:
+  void SetUp() override {
+    member_ = open(options(Mode::found, "member"));
+    ticket_ = member_.ticket({.scope = "elsewhere/"}).value();
+  }
+  TestNode client(const std::string& name) {
+    NodeOptions wanted = options(Mode::client, "", ticket_);
+    wanted.key_file = root_.path(name + ".key");
+    return open(wanted);
+  }
+  Result<> open_group(TestNode& node, bool found, Bytes key = kKey, DurationNs timeout = 3 * kCallTimeout) {
+    ProgramGroup group{kNumber, programs_.emplace_back().queue, found, 4, kName, std::move(key)};
+    return wait_for<void>(
+        [&](auto done) { node.node->open_group(std::move(group), timeout, std::move(done)); });
+  }
+  static std::string propose(TestNode& node, Bytes command) {
+    const auto reply = wait_for<Bytes>([&](auto done) {
+      node.node->propose(kNumber, std::move(command), 3 * kCallTimeout, std::move(done));
+    });
+    return reply ? *reply : reply.error().to_string();
+  }
+  static std::string query(TestNode& node) {
+    const auto reply = wait_for<Bytes>(
+        [&](auto done) { node.node->query(kNumber, Bytes(), 3 * kCallTimeout, std::move(done)); });
+    return reply ? *reply : reply.error().to_string();
+  }
+
+  std::list<Notes> programs_;
+  TestNode member_;
+};
+
+TEST_F(NamedGroupTest, RestrictedClientsAndAMemberShareOneAndComeBackAtNewAddresses) {
+  TestNode first = client("first"), second = client("second");
+  ASSERT_TRUE(open_group(first, true));
+  for (const char letter : std::string("abcdefghijkl"))
+    propose(first, {letter});             // the others need a snapshot
+  ASSERT_TRUE(open_group(second, true));  // it exists, so it is joined
+  ASSERT_TRUE(open_group(member_, false));
+  EXPECT_EQ(propose(second, "m"), "abcdefghijklm");
+  EXPECT_EQ(query(member_), "abcdefghijklm");
+  EXPECT_EQ(first.put("k", "v").error().code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(member_.status()["members"].size(), 1u);
+
+  ASSERT_TRUE(
+      wait_for<void>([&](auto done) { member_.node->leave_group(kNumber, kCallTimeout, std::move(done)); }));
+  for (TestNode* one : {&first, &second}) one->close();
+  first = client("first");
+  second = client("second");
+  EXPECT_EQ(open_group(first, true, "another key than before").error().code, Code::PERMISSION_DENIED);
+  for (TestNode* one : {&first, &second}) ASSERT_TRUE(open_group(*one, false));
+  EXPECT_EQ(query(second), "abcdefghijklm");
+  EXPECT_EQ(propose(first, "n"), "abcdefghijklmn");
+}
+
+TEST_F(NamedGroupTest, AWrongKeyAndOtherBadInputAreRefused) {
+  TestNode other = client("other"), plain = open(options(Mode::client, "", ticket_));
+  EXPECT_EQ(open_group(other, false, kKey, 300 * kMillisecond).error().code, Code::DEADLINE_EXCEEDED);
+  ASSERT_TRUE(open_group(member_, true));
+  for (const bool found : {false, true})
+    EXPECT_EQ(open_group(other, found, "not the key of the group").error().code, Code::PERMISSION_DENIED);
+  EXPECT_EQ(open_group(other, false, "short").error().code, Code::INVALID_ARGUMENT);
+  EXPECT_EQ(open_group(plain, false).error().code, Code::UNSUPPORTED);
+  EXPECT_EQ(open_group(member_, true).error().code, Code::ALREADY_EXISTS);
+  ASSERT_TRUE(open_group(other, false));
+  EXPECT_EQ(propose(other, "a"), "a");
+}
+
+TEST(GroupKey, AProofHoldsOnlyForItsGroupItsNodesAndItsDirection) {
+  NodeId network, a, b, c;
+  a.key[0] = 1, b.key[0] = 2, c.key[0] = 3;
+  const named_groups::GroupKey key(network, kName, kKey);
+  const Bytes proof = key.proof(a, b);
+  EXPECT_TRUE(key.accepts(proof, a, b));
+  EXPECT_FALSE(key.accepts(proof, b, a) || key.accepts(proof, c, b) || key.accepts(proof, a, c));
+  EXPECT_FALSE(key.accepts("", a, b));
+  EXPECT_FALSE(named_groups::GroupKey(network, "other", kKey).accepts(proof, a, b));
+  EXPECT_FALSE(named_groups::GroupKey(c, kName, kKey).accepts(proof, a, b));
+}
+
+}  // namespace
+}  // namespace aspen::node

@@ -1,0 +1,61 @@
+// The messages and limits of programs' groups that have a name and a key ("Named groups" in docs/wire.md).
+#pragma once
+
+#include "core/base/limits.h"
+#include "core/module/codec.h"
+#include "core/module/module.h"
+
+namespace aspen::named_groups {
+
+inline constexpr size_t kKeyBytesMin = 16;  // a node that is sent a proof can try keys against it
+inline constexpr size_t kKeyBytesMax = 1024;
+inline constexpr size_t kGroupsMax = 64;  // that a node opens while it runs; each has two worker threads
+inline constexpr size_t kCallsMax = 256;  // of a node at a time; further ones wait
+
+inline constexpr module::SubprotocolId kCallSubprotocol{24};  // one Call and its Answer
+inline constexpr module::SubprotocolId kLinkSubprotocol{25};  // a Link, and then Raft messages or a snapshot
+
+inline constexpr codec::Bounds kProofBounds{.max = 32};
+
+struct Call {
+  static constexpr uint64_t kKind = 1;
+  uint64_t group = 0;
+  Bytes proof;
+  Bytes request = {};  // a node::Request about the group; empty: only whether the node holds it
+
+  static void fields(auto& self, auto& field) {
+    field("group", self.group);
+    field("proof", self.proof, kProofBounds);
+    field("request", self.request, {.max = limits::kFrameBytesMax});
+  }
+};
+
+struct Answer {
+  static constexpr uint64_t kKind = 2;
+  bool holds = false;  // the group is open there, and has members
+  Bytes proof = {};    // empty unless the caller's was right
+  Bytes response = {};
+
+  static void fields(auto& self, auto& field) {
+    field("holds", self.holds);
+    field("proof", self.proof, kProofBounds);
+    field("response", self.response, {.max = limits::kFrameBytesMax});
+  }
+};
+
+struct Link {
+  static constexpr uint64_t kKind = 3;
+  uint64_t group = 0;
+  Bytes proof;
+  bool snapshot = false;
+
+  static void fields(auto& self, auto& field) {
+    field("group", self.group);
+    field("proof", self.proof, kProofBounds);
+    field("snapshot", self.snapshot);
+  }
+};
+
+using Frame = std::variant<Call, Answer, Link>;
+
+}  // namespace aspen::named_groups
