@@ -11,6 +11,7 @@
 
 #include "core/lab/exploration/cancel_injection.h"
 #include "core/lab/operations/operator.h"
+#include "core/lab/operations/scaling.h"
 #include "core/lab/oracles/kv_check.h"
 #include "core/lab/workloads/actor_load.h"
 #include "core/lab/workloads/backup_drill.h"
@@ -68,6 +69,7 @@ struct Scenario {
   std::function<std::unique_ptr<Load>(World&, Cluster&)> load = {};
   // An operator takes as long as the steps need, with faults for `duration` of it (operations/operator.h).
   bool operates = false;
+  bool scales = false;  // likewise (operations/scaling.h)
   // Instead of clients and faults: one cancel, at the point the seed chooses (cancel_injection.h).
   bool injects_cancel = false;
   // At the end, of what is left and what was recorded.
@@ -481,6 +483,13 @@ const std::vector<Scenario>& table() {
        .pause_mean = 500 * kMillisecond,
        .script = writer,
        .operates = true},
+      {.info = {"scaling", "a cluster with named stores grows to twelve members and shrinks again"},
+       .clients = 1,
+       .duration = 12 * kSecond,
+       .cluster = {.clients_fail = true, .log_entries_max = 100},
+       .pause_mean = 500 * kMillisecond,
+       .script = writer,
+       .scales = true},
       {.info = {"cancel-injection", "a client's work, cancelled at the suspension point that the seed says"},
        .faults = FaultSet::none(),
        .injects_cancel = true},
@@ -616,12 +625,16 @@ uint64_t run(World& world, Cluster& cluster, const Scenario& scenario, const Run
                  world.now() + duration, [&](Random& random) { drill.begin(random); });
   }
   std::optional<operations::Operator> op;
-  scenario.operates ? op.emplace(world, cluster, injector).run(duration) : world.run_for(duration);
+  std::optional<operations::Scaling> scaling;
+  if (scenario.operates) op.emplace(world, cluster, injector).run(duration);
+  if (scenario.scales) scaling.emplace(world, cluster, injector).run(duration);
+  if (!op && !scaling) world.run_for(duration);
   injector.stop();
   if (load) load->stop();
   if (!world.violation() && cluster.settle()) {
     if (load) load->finish();
     if (op) op->audit();
+    if (scaling) scaling->audit();
     read_everything(world, cluster);
     drill.collect();
     check_history(world, cluster.history());

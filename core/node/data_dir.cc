@@ -212,7 +212,6 @@ Result<std::vector<uint64_t>> DataDir::stores() {
   const std::string folder = path_ + "/stores";
   std::vector<uint64_t> ids;
   std::error_code error;
-  fs::remove_all(folder + "/erased", error);
   for (const fs::directory_entry& entry : fs::directory_iterator(folder, error)) {
     if (const uint64_t id = std::strtoull(entry.path().filename().c_str(), nullptr, 10)) ids.push_back(id);
   }

@@ -169,6 +169,23 @@ Result<> check_blobs(const std::string& path, Json& found, Problems& problems,
   return {};
 }
 
+Result<> check_named_stores(DataDir& dir, Problems& problems, Json& found, const std::function<bool()>& stop) {
+  ASPEN_TRY(const std::vector<uint64_t> ids, dir.stores());
+  const auto check = [&](uint64_t id) -> Result<> {
+    ASPEN_TRY(auto rows, store::check_rocksdb(fmt::format("{}/stores/{}", dir.path(), id)));
+    ASPEN_TRY(const kv::StoreContents contents, kv::scan_store(std::move(rows), stop));
+    for (const Error& problem : contents.problems) problems.add(problem);
+    return {};
+  };
+  for (const uint64_t id : ids) {
+    // One that was being created has no state yet.
+    if (const Result<> checked = check(id); checked || checked.error().code != Code::NOT_FOUND)
+      ASPEN_CHECK(problems.passed(checked));
+  }
+  if (!ids.empty()) found["named_stores"] = ids.size();
+  return {};
+}
+
 Result<VerifyReport> verify_node(const std::string& path, Json head, const std::function<bool()>& stop) {
   Problems problems;
   Json found = Json::object();
@@ -209,6 +226,7 @@ Result<VerifyReport> verify_node(const std::string& path, Json head, const std::
   }
   ASPEN_CHECK(problems.passed(check_blobs(path + "/" + blob::kDirectoryName, found, problems, stop)));
   ASPEN_CHECK(problems.passed(check_event_logs(path, problems, found, stop)));
+  ASPEN_CHECK(problems.passed(check_named_stores(**dir, problems, found, stop)));
   if (log) found["log"] = log->json;
   if (state) found["state"] = describe(state->state);
   if (state) {

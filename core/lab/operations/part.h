@@ -32,10 +32,10 @@ struct Part {
 };
 
 extern const Part kKeysPart, kBlobsPart, kLogPart, kCursorPart, kFoldPart, kQueuePart, kJobsPart,
-    kWorkflowsPart, kDaemonPart, kActorPart, kMachinePart, kPinnedKeyPart;
+    kWorkflowsPart, kDaemonPart, kActorPart, kMachinePart, kPinnedKeyPart, kStorePart;
 inline constexpr std::array kParts{&kKeysPart,   &kBlobsPart,   &kLogPart,       &kCursorPart,
                                    &kFoldPart,   &kQueuePart,   &kJobsPart,      &kWorkflowsPart,
-                                   &kDaemonPart, &kMachinePart, &kPinnedKeyPart, &kActorPart};
+                                   &kDaemonPart, &kMachinePart, &kPinnedKeyPart, &kActorPart, &kStorePart};
 
 // Of each log and blob. With one copy, only an orderly removal keeps a member's data.
 inline uint32_t replicas_of(const World& world) {
@@ -68,6 +68,11 @@ Result<> check_voters(Cluster& cluster, raft::GroupId group, size_t wanted);
 // All keys under `prefix`, which is below kLoadPrefix.
 rt::Task<Result<std::vector<kv::KeyRecord>>> read_keys(rt::Cx& cx, Visit at, Bytes prefix);
 rt::Task<Result<>> put_key(rt::Cx& cx, Visit at, Bytes key, Bytes value);
+
+// It may exist already.
+rt::Task<Result<>> create_store(rt::Cx& cx, Visit at, std::string name, uint32_t replicas);
+// Valid while the visit lasts, unless the store is deleted.
+rt::Task<Result<node::StoreClient>> open_store(rt::Cx& cx, Visit at, std::string name);
 
 // Bytes that no other `name` has.
 Bytes blob_content(const std::string& name, size_t size);
