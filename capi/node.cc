@@ -16,6 +16,7 @@
 #include "core/base/limits.h"
 #include "core/modules/fleet/fleet.h"
 #include "core/modules/stores/stores.h"
+#include "core/node/forming_protocol.h"
 
 using aspen::Code;
 using aspen::Error;
@@ -68,7 +69,7 @@ Result<> check_mode(const NodeOptions& options, int32_t mode) {
       ASPEN_CHECK(forbid(options.restore_from, "restore_from", "JOIN"));
       return require(options.listen, "listen", "JOIN");
     case ASPEN_MODE_CLIENT:
-      ASPEN_CHECK(require(options.ticket, "ticket", "CLIENT"));
+      if (options.secret.empty()) ASPEN_CHECK(require(options.ticket, "ticket", "CLIENT"));
       ASPEN_CHECK(forbid(options.restore_from, "restore_from", "CLIENT"));
       return forbid(options.dir, "dir", "CLIENT");
     default:
@@ -153,6 +154,31 @@ Result<> convert_mesh_options(const aspen_node_options_t& in, NodeOptions& optio
                      "only a client takes `key_file`; other nodes keep their key in `dir`");
 }
 
+Result<> convert_secret(const aspen_node_options_t& in, NodeOptions& options) {
+  aspen::capi::Arguments arguments;
+  options.peers = arguments.text_list("peers", in.peers, in.peers_count);
+  options.expect = in.expect;
+  if (arguments.error()) return std::unexpected(*arguments.error());
+  const std::string path = text_or_empty(in.secret_file);
+  if (path.empty() && options.peers.empty() && in.expect == 0) return {};
+  if (path.empty()) return aspen::fail(Code::INVALID_ARGUMENT, "`expect` and `peers` need `secret_file`");
+  if (!options.ticket.empty() || (in.mode != ASPEN_MODE_JOIN && in.mode != ASPEN_MODE_CLIENT))
+    return aspen::fail(Code::INVALID_ARGUMENT,
+                       "`secret_file` takes the place of the ticket of JOIN or CLIENT");
+  std::ifstream file(path, std::ios::binary);
+  std::string text(2 * aspen::node::forming::kSecretBytesMax, '\0');
+  file.read(text.data(), static_cast<std::streamsize>(text.size()));
+  if (file.bad() || !file.is_open())
+    return aspen::fail(Code::IO, "cannot read the secret file {}: {}", path, std::strerror(errno));
+  text.resize(static_cast<size_t>(file.gcount()));
+  // Editors and shells differ in what they put around it.
+  if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
+  text.erase(text.find_last_not_of(" \t\r\n") + 1);
+  options.secret = text.erase(0, text.find_first_not_of(" \t\r\n"));
+  if (options.secret.empty()) return aspen::fail(Code::INVALID_ARGUMENT, "the secret file {} is empty", path);
+  return {};
+}
+
 Result<NodeOptions> convert(const aspen_node_options_t& in) {
   NodeOptions options;
   options.mode = static_cast<aspen::node::Mode>(in.mode);
@@ -161,6 +187,7 @@ Result<NodeOptions> convert(const aspen_node_options_t& in) {
   options.advertise = text_or_empty(in.advertise);
   options.ticket = text_or_empty(in.ticket);
   options.restore_from = text_or_empty(in.restore_from);
+  ASPEN_CHECK(convert_secret(in, options));
   ASPEN_CHECK(check_mode(options, in.mode));
   if (in.open_timeout_ns < 0 || in.heartbeat_ns < 0 || in.election_ns < 0) {
     return aspen::fail(Code::INVALID_ARGUMENT, "times must not be negative");

@@ -50,6 +50,12 @@ Result<> Engine::join_by_ticket(crypto::Ticket ticket, crypto::Roles roles) {
   return {};
 }
 
+Result<std::optional<crypto::Ticket>> Engine::given_ticket() const {
+  if (!options_.secret.empty()) return ticket_of_secret(options_);
+  if (options_.ticket.empty() && options_.mode != Mode::client) return std::nullopt;
+  return crypto::parse_ticket(options_.ticket, env_.wall_now());
+}
+
 // In memory: it is saved when nothing stands in the node's way any more.
 Result<> Engine::create_identity() {
   if (!options_.key_file.empty()) {
@@ -60,7 +66,8 @@ Result<> Engine::create_identity() {
   identity_->node_seed = key_->seed();
   identity_->data_only = options_.data_only;
   if (options_.mode == Mode::join || options_.mode == Mode::client) {
-    ASPEN_TRY(crypto::Ticket ticket, crypto::parse_ticket(options_.ticket, env_.wall_now()));
+    ASPEN_TRY(std::optional<crypto::Ticket> given, given_ticket());
+    crypto::Ticket ticket = std::move(given).value();
     // A client may do what its ticket lets it: change who the members are, too.
     const crypto::Roles granted = ticket.chain.empty() ? 0 : ticket.chain.back().roles & crypto::kRolesAll;
     return join_by_ticket(std::move(ticket), is_member() ? crypto::kRolesAll : granted | crypto::kRoleClient);
@@ -75,10 +82,7 @@ Result<> Engine::create_identity() {
 }
 
 Result<> Engine::identify_by_dir() {
-  std::optional<crypto::Ticket> ticket;
-  if (!options_.ticket.empty()) {
-    ASPEN_TRY(ticket, crypto::parse_ticket(options_.ticket, env_.wall_now()));
-  }
+  ASPEN_TRY(std::optional<crypto::Ticket> ticket, given_ticket());
   ASPEN_TRY(home_, platform_.open_home(options_.dir));
   ASPEN_CHECK(settle_kind());
   const bool restores = !options_.restore_from.empty();
@@ -102,9 +106,11 @@ Result<> Engine::identify_by_dir() {
   if (!ticket) return {};
   if (ticket->network != identity_->network) {
     const char* advice = identity_->has_log ? "" : "; it never joined that one: remove the directory";
-    return fail(Code::WRONG_NODE, "{} belongs to network {}, the ticket is of network {}{}", options_.dir,
-                identity_->network.to_string(), ticket->network.to_string(), advice);
+    return fail(Code::WRONG_NODE, "{} belongs to network {}, the {} is of network {}{}", options_.dir,
+                identity_->network.to_string(), options_.secret.empty() ? "ticket" : "secret",
+                ticket->network.to_string(), advice);
   }
+  if (!options_.secret.empty()) return {};  // it keeps the ticket that it made for itself
   identity_->invitation = std::move(ticket);
   return renew_membership();
 }
@@ -184,6 +190,8 @@ std::function<void(net::Stream&)> Engine::when_up(std::function<void(net::Stream
 }
 
 std::vector<crypto::TicketPeer> Engine::members() const {
+  // The mesh spreads its records through these, so without a cluster the nodes in reach stand in.
+  if (!is_member() && forming_ && router_->known() == 0) return forming_->met();
   if ((!replica_ && !data_member_) || failure()) return router_->members();
   std::vector<crypto::TicketPeer> all;
   for (const raft::Member& member : roster().members) {
@@ -251,6 +259,7 @@ Result<> Engine::open_endpoint() {
     options.subprotocols = {store, watch, backup, system_watch};
   }
   std::ranges::move(modules_->subprotocols(), std::back_inserter(options.subprotocols));
+  if (forming_) options.subprotocols.push_back(forming_->subprotocol());
   options.admit = std::bind_front(&module::Gate::admit, gate_);
   options.on_connected = [this](net::Connection& connection) {
     if (!modules_->connection_began(connection)) return;
@@ -369,6 +378,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
         std::make_unique<WatchClient>(*router_, key_->id(), keyspace, [this] { return check_grant(); });
   }
   ASPEN_CO_CHECK(make_modules());
+  make_forming();
   ASPEN_CO_CHECK(open_endpoint());
   const std::vector<crypto::TicketPeer> ticket_peers = identity_->invitation.value_or(crypto::Ticket()).peers;
   for (const auto& one : modules_->all())
@@ -428,6 +438,7 @@ rt::Task<Result<NodeFacts>> Engine::open(rt::Cx& cx) {
   }
   ASPEN_CO_CHECK(co_await serve(cx));
   ASPEN_CO_CHECK(co_await modules_->start(cx));
+  if (has_formed_) ASPEN_CO_CHECK(co_await await_voters(cx));
   serving_ = true;
   co_return NodeFacts{key_->id().to_string(), address_};
 }
@@ -439,6 +450,8 @@ Result<> Engine::check_grant() const {
 }
 
 rt::Task<Result<>> Engine::serve(rt::Cx& cx) {
+  if (forming_) ASPEN_CO_CHECK(co_await form(cx));
+  if (forming_ && !is_member() && router_->known() == 0) co_return Result<>();
   if (data_member_) co_return co_await enter_as_data_member(cx);
   if (!replica_) {
     // A client serves when a member has answered it.
@@ -530,6 +543,7 @@ rt::Task<Result<>> Engine::close(rt::Cx& cx) {
     (void)co_await closed.recv(cx);
   }
   endpoint_.reset();
+  forming_.reset();
   modules_.reset();
   module_disk_.reset();
   system_store_.reset();

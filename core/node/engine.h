@@ -32,6 +32,7 @@
 #include "core/module/roles.h"
 #include "core/module/wiring.h"
 #include "core/modules/named_groups/named_groups.h"
+#include "core/node/forming.h"
 #include "core/node/node.h"
 #include "core/rt/cached_allocator.h"
 
@@ -112,6 +113,7 @@ class Engine final : public module::Host {
   Result<> identify();
   Result<> identify_by_dir();
   Result<> renew_membership();
+  Result<std::optional<crypto::Ticket>> given_ticket() const;
   Result<> create_identity();
   Result<> join_by_ticket(crypto::Ticket ticket, crypto::Roles roles);
   Result<> begin_replica();
@@ -137,6 +139,10 @@ class Engine final : public module::Host {
   rt::Task<Result<>> enter_as_data_member(rt::Cx& cx);
   void learn_members(const raft::Config& members);
   std::vector<crypto::TicketPeer> data_members() const;
+  // engine_forming.cc
+  void make_forming();
+  rt::Task<Result<>> form(rt::Cx& cx);
+  rt::Task<Result<>> await_voters(rt::Cx& cx);
   // engine_status.cc
   // Of the default store's group, as far as this member knows.
   raft::Status store_status() const;
@@ -185,6 +191,8 @@ class Engine final : public module::Host {
   std::unique_ptr<module::ModuleSet> modules_;
   module::Gate* gate_ = nullptr;                       // one of modules_
   named_groups::NamedGroups* named_groups_ = nullptr;  // likewise
+  std::unique_ptr<Forming> forming_;                   // with a secret
+  bool has_formed_ = false;                            // as the founder, in this run
   std::unique_ptr<net::Endpoint> endpoint_;
 };
 

@@ -169,7 +169,8 @@ Result<> check_blobs(const std::string& path, Json& found, Problems& problems,
   return {};
 }
 
-Result<> check_named_stores(DataDir& dir, Problems& problems, Json& found, const std::function<bool()>& stop) {
+Result<> check_named_stores(DataDir& dir, Problems& problems, Json& found,
+                            const std::function<bool()>& stop) {
   ASPEN_TRY(const std::vector<uint64_t> ids, dir.stores());
   const auto check = [&](uint64_t id) -> Result<> {
     ASPEN_TRY(auto rows, store::check_rocksdb(fmt::format("{}/stores/{}", dir.path(), id)));

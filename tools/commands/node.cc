@@ -36,6 +36,7 @@ Examples:
   aspen node --dir /var/lib/b --listen 127.0.0.1:7002 --join @cluster.ticket
   aspen node --dir /var/lib/d --listen 127.0.0.1:7004 --join @cluster.ticket --data-only
   aspen node --dir /var/lib/a --listen 127.0.0.1:7001              restart
+  aspen node --dir /var/lib/a --listen a:7001 --secret-file secret --expect 3 --peer a:7001 b:7001 c:7001
   aspen node --config /etc/aspen/aspen.toml --metrics-listen 127.0.0.1:9464
   aspen node --dir /var/lib/n --listen 127.0.0.1:7001 --restore-from /backup/monday --timeout 10m
   aspen node --dir /var/lib/c --listen 0.0.0.0:7003 --advertise c.example.net:7003 --join @cluster.ticket)";
@@ -58,7 +59,10 @@ Result<NodeOptions> node_options(const Common& common, const NodeArguments& argu
   options.advertise = arguments.advertise;
   options.timeout_ns = common.timeout_ns;
   options.restore_from = arguments.restore_from;
-  if (!arguments.join.empty()) {
+  if (options.timeout_ns == 0 && !options.secret_file.empty()) options.timeout_ns = INT64_MAX / 2;
+  if (!options.secret_file.empty()) {
+    options.mode = ASPEN_MODE_JOIN;
+  } else if (!arguments.join.empty()) {
     options.mode = ASPEN_MODE_JOIN;
     TOOLS_TRY(options.ticket, read_ticket(arguments.join));
   } else if (!arguments.bootstrap && arguments.restore_from.empty() && !holds_node(arguments.dir)) {
@@ -266,6 +270,20 @@ Result<int> configure_and_run(Program& program, const Common& common, const Node
   return kExitOk;
 }
 
+void add_forming_options(CLI::App* command, NodeOptions& options) {
+  command
+      ->add_option("--secret-file", options.secret_file,
+                   "form or join the cluster of the nodes with this secret")
+      ->option_text("FILE")
+      ->excludes("--join", "--bootstrap");
+  command->add_option("--expect", options.expect, "with --secret-file: how many members must meet to form it")
+      ->option_text("N");
+  command
+      ->add_option("--peer", options.peers, "with --secret-file: one of the first members; may be repeated")
+      ->option_text("ADDRESS")
+      ->delimiter(',');
+}
+
 void add_network_options(CLI::App* command, NodeOptions& options) {
   command->add_flag("--relay", options.relay, "forward packets between nodes that cannot dial each other");
   command
@@ -292,7 +310,7 @@ void add_network_options(CLI::App* command, NodeOptions& options) {
 void add_node(Program& program) {
   auto arguments = std::make_shared<NodeArguments>();
   auto common = std::make_shared<Common>();
-  common->timeout_ns = 30'000'000'000;
+  common->timeout_ns = 0;
   CLI::App* command = program.command(
       program.root(), "node", "run one node of a network", kExamples,
       [&program, common, arguments] { return configure_and_run(program, *common, *arguments); });
@@ -316,13 +334,14 @@ void add_node(Program& program) {
   command->add_option("--join", arguments->join, "join the network of this ticket (or @FILE)")
       ->option_text("TICKET")
       ->excludes(bootstrap);
+  add_forming_options(command, arguments->options);
   command->add_flag("--data-only", arguments->options.data_only,
                     "join to hold logs, blobs and named stores, but not the default store");
   command
       ->add_option("--restore-from", arguments->restore_from,
                    "create a new network from this backup; --dir must be new")
       ->option_text("DIR")
-      ->excludes("--join");
+      ->excludes("--join", "--secret-file");
   command
       ->add_option("--ticket-file", arguments->ticket_file, "also write the ticket to this file, mode 0600")
       ->option_text("FILE");
@@ -367,7 +386,8 @@ void add_node(Program& program) {
       ->add_option("--metrics-listen", arguments->metrics_listen,
                    "serve /metrics, /healthz and /readyz over HTTP, without authentication")
       ->option_text("ADDRESS");
-  program.add_timeout(command, common->timeout_ns, "startup time limit (default: 30s)");
+  program.add_timeout(command, common->timeout_ns,
+                      "startup time limit (default: 30s; none with --secret-file)");
   program.add_log(command);
   program.add_output(command);
 }

@@ -52,6 +52,12 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.dht_bootstrap = dht_bootstrap.data();
     options.dht_bootstrap_count = dht_bootstrap.size();
     options.peers_file = one.peers_file.c_str();
+    std::vector<const char*> peers(one.peers.size());
+    std::ranges::transform(one.peers, peers.begin(), &std::string::c_str);
+    options.secret_file = one.secret_file.c_str();
+    options.expect = one.expect;
+    options.peers = peers.data();
+    options.peers_count = peers.size();
     options.advertise = one.advertise.empty() ? nullptr : one.advertise.c_str();
     options.ticket = one.ticket.empty() ? nullptr : one.ticket.c_str();
     options.restore_from = one.restore_from.empty() ? nullptr : one.restore_from.c_str();

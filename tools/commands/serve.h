@@ -41,6 +41,9 @@ struct NodeOptions {
   bool mdns = false;
   std::vector<std::string> dht_bootstrap = {};
   std::string peers_file = {};
+  std::string secret_file = {};  // instead of a ticket
+  uint32_t expect = 0;
+  std::vector<std::string> peers = {};
 };
 
 // True when a node was made in `dir` before.

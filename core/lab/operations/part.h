@@ -33,9 +33,9 @@ struct Part {
 
 extern const Part kKeysPart, kBlobsPart, kLogPart, kCursorPart, kFoldPart, kQueuePart, kJobsPart,
     kWorkflowsPart, kDaemonPart, kActorPart, kMachinePart, kPinnedKeyPart, kStorePart;
-inline constexpr std::array kParts{&kKeysPart,   &kBlobsPart,   &kLogPart,       &kCursorPart,
-                                   &kFoldPart,   &kQueuePart,   &kJobsPart,      &kWorkflowsPart,
-                                   &kDaemonPart, &kMachinePart, &kPinnedKeyPart, &kActorPart, &kStorePart};
+inline constexpr std::array kParts{&kKeysPart,      &kBlobsPart, &kLogPart,       &kCursorPart, &kFoldPart,
+                                   &kQueuePart,     &kJobsPart,  &kWorkflowsPart, &kDaemonPart, &kMachinePart,
+                                   &kPinnedKeyPart, &kActorPart, &kStorePart};
 
 // Of each log and blob. With one copy, only an orderly removal keeps a member's data.
 inline uint32_t replicas_of(const World& world) {

@@ -25,7 +25,8 @@ void Scaling::run(DurationNs faulty) {
   const size_t added = kScaledMembers - voters;
   console_.faults_mean = faulty / static_cast<DurationNs>(added + (added / kMembersPerStep));
   for (size_t i = 0; i < kScaledStores; ++i) {
-    const Store& store = stores_.emplace_back(fmt::format("store-{}", i), mixed_script(i, kScaledKeys), History());
+    const Store& store =
+        stores_.emplace_back(fmt::format("store-{}", i), mixed_script(i, kScaledKeys), History());
     const auto create = [name = store.name](rt::Cx& cx, Visit at) { return create_store(cx, at, name, 3); };
     if (!console_.insist("liveness", "store create", create)) return;
   }
@@ -42,7 +43,8 @@ void Scaling::run(DurationNs faulty) {
   }
   if (!await_health() || !await_spread(voters)) return;
   while (cluster.size() > voters && await_health()) {
-    if (!remove_member(console_, cluster.member(voters + console_.random.below(cluster.size() - voters)))) return;
+    if (!remove_member(console_, cluster.member(voters + console_.random.below(cluster.size() - voters))))
+      return;
   }
   open_ = false;
   await_health();
@@ -56,13 +58,15 @@ bool Scaling::await_health() {
 }
 
 bool Scaling::await_spread(size_t voters) {
-  return console_.insist("members change", "store list", [voters](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
-    ASPEN_CO_TRY(const auto all, co_await module_at<stores::Stores>(at).list(cx));
-    std::set<std::string> holders;
-    for (const stores::StoreInfo& store : all) holders.insert(store.nodes.begin(), store.nodes.end());
-    if (holders.size() > 2 * voters) co_return Result<>();
-    co_return fail(Code::UNAVAILABLE, "only {} members hold a store", holders.size());
-  });
+  return console_.insist("members change", "store list",
+                         [voters](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
+                           ASPEN_CO_TRY(const auto all, co_await module_at<stores::Stores>(at).list(cx));
+                           std::set<std::string> holders;
+                           for (const stores::StoreInfo& store : all)
+                             holders.insert(store.nodes.begin(), store.nodes.end());
+                           if (holders.size() > 2 * voters) co_return Result<>();
+                           co_return fail(Code::UNAVAILABLE, "only {} members hold a store", holders.size());
+                         });
 }
 
 void Scaling::send_users() {
@@ -74,7 +78,9 @@ void Scaling::send_users() {
           [this, &store](rt::Cx& cx, Visit at) { return watch(cx, at, store, UINT64_MAX); });
   } else {
     visit(console_.world, console_.cluster, random, "user",
-          [this, &store, call = store.script->next(random)](rt::Cx& cx, Visit at) { return use(cx, at, store, call); });
+          [this, &store, call = store.script->next(random)](rt::Cx& cx, Visit at) {
+            return use(cx, at, store, call);
+          });
   }
   console_.world.events().after(random.exponential(kStoreUserPeriod), [this] { send_users(); });
 }
@@ -93,7 +99,8 @@ rt::Task<Result<>> Scaling::use(rt::Cx& cx, Visit at, Store& store, Operation::C
     store.script->done(store.history.at(number));
     return reply ? Result<>() : std::unexpected(reply.error());
   };
-  if (const auto* write = std::get_if<WriteCall>(&call)) co_return record(co_await client.router->write(cx, write->command()));
+  if (const auto* write = std::get_if<WriteCall>(&call))
+    co_return record(co_await client.router->write(cx, write->command()));
   if (const auto* get = std::get_if<GetCall>(&call))
     co_return record(co_await client.router->get(cx, {get->key}, get->freshness));
   const auto& range = std::get<RangeCall>(call);
@@ -136,11 +143,13 @@ rt::Task<Result<>> Scaling::watch(rt::Cx& cx, Visit at, Store& store, uint64_t u
     if (!batch || !counts()) break;
     for (const node::WatchItem& item : batch->items) {
       if (item.revision <= store.watched)
-        at.world->violate(kWatchesResume, fmt::format("{}: revision {} is told again", store.name, item.revision));
+        at.world->violate(kWatchesResume,
+                          fmt::format("{}: revision {} is told again", store.name, item.revision));
       store.watched = item.revision;
       store.told[item.revision] = item.events;
       for (const kv::Event& event : item.events)
-        event.record ? void(store.state[event.key] = event.record->value) : void(store.state.erase(event.key));
+        event.record ? void(store.state[event.key] = event.record->value)
+                     : void(store.state.erase(event.key));
     }
     store.watched = std::max(store.watched, batch->revision);
   }
@@ -166,7 +175,8 @@ void Scaling::audit() {
         revision = got.reply.revision;
       }
       ASPEN_CO_CHECK(co_await watch(cx, at, store, revision));
-      if (store.state != state) world.violate(kWatchesResume, store.name + ": the watch ends with another state");
+      if (store.state != state)
+        world.violate(kWatchesResume, store.name + ": the watch ends with another state");
       co_return Result<>();
     };
     if (!console_.insist("liveness", "the last reads", read_all, &console_.cluster.member(0))) return;
@@ -181,13 +191,19 @@ void Scaling::check_watch(const Store& store) {
     const WriteCall* write = operation.write();
     if (write == nullptr || !operation.ok() || !write->reply.succeeded) continue;
     const uint64_t revision = write->reply.revision;
-    const auto covers = [revision](const auto& span) { return span.first < revision && revision <= span.second; };
+    const auto covers = [revision](const auto& span) {
+      return span.first < revision && revision <= span.second;
+    };
     if (std::ranges::any_of(store.missed, covers)) continue;
     const auto told = store.told.find(revision);
     for (const kv::Op& op : write->ops) {
-      const auto tells = [&op](const kv::Event& event) { return event.record && event.record->value == op.value; };
-      if (op.kind == kv::Op::Kind::put && (told == store.told.end() || std::ranges::none_of(told->second, tells)))
-        console_.world.violate(kWatchesResume, fmt::format("{}: not told {}", store.name, describe(operation)));
+      const auto tells = [&op](const kv::Event& event) {
+        return event.record && event.record->value == op.value;
+      };
+      if (op.kind == kv::Op::Kind::put &&
+          (told == store.told.end() || std::ranges::none_of(told->second, tells)))
+        console_.world.violate(kWatchesResume,
+                               fmt::format("{}: not told {}", store.name, describe(operation)));
     }
   }
 }

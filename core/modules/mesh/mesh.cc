@@ -331,7 +331,7 @@ rt::Task<Result<>> MeshDriver::run_rounds(rt::Cx& cx) {
                         member.short_string());
     }
     // Until its first answer a storeless node knows no subscriber, and would discard what it publishes.
-    answered_once_ |= answered;
+    answered_once_ |= answered || members.empty();  // or it is the first node of a mesh without members
     if (!is_member_ && !answered_once_ && supported_) {
       ASPEN_CO_CHECK(co_await cx.sleep(kTickPeriod));
       rounds_wanted_ = rounds_started_ + 1;
