@@ -73,6 +73,9 @@ class PageReader final : public Json::json_sax_t {
       fail("etcd counted " + std::to_string(dump_.expected_) + " keys, but the dump has " +
            std::to_string(dump_.seen_) + "; a page is missing or repeated");
     }
+    // A page counts the keys from its first to the end of the range.
+    if (count_ + dump_.seen_ != dump_.expected_ + entries_)
+      fail("this page does not continue the one before; a page is missing, repeated or out of order");
   }
 
   bool start_object(size_t) override { return enter(); }
@@ -83,6 +86,7 @@ class PageReader final : public Json::json_sax_t {
     if (path_.size() != 2 || path_[0] != "kvs") return true;
     Record record = std::exchange(record_, {});
     if (record.key.empty()) fail("an entry has no key");
+    ++entries_;
     if (record.key == dump_.last_key_) return true;
     dump_.last_key_ = record.key;
     ++dump_.seen_;
@@ -158,7 +162,7 @@ class PageReader final : public Json::json_sax_t {
   const bool continues_;
   std::vector<std::string> path_;  // the member's name at each level; empty in an array
   Record record_;
-  uint64_t revision_ = 0, cluster_ = 0, count_ = 0, newest_ = 0;
+  uint64_t revision_ = 0, cluster_ = 0, count_ = 0, entries_ = 0, newest_ = 0;
   bool more_ = false;
 };
 

@@ -57,6 +57,7 @@ class Import(Case):
             (page([a, b])[:-20], "cut short"),
             (page([a], count=2, more=True), "cut short"),
             (page([a], count=3, more=True) + page([b]), "a page is missing"),
+            (page([a, b], count=5, more=True) * 2 + page([(b"bad/e", b"5")]), "does not continue"),
             (page([a], count=2, more=True) + page([b], revision=10), "not of revision 9"),
             (page([a]) + page([b], header={"cluster_id": 1, "revision": 9}), "different etcd clusters"),
             (page([a]).replace("MQ==", "M*"), "not base64"),
