@@ -70,18 +70,30 @@ class RecordCursor : public Cursor {
     if (extent_.leader.empty())
       throw Error(Code::kUnavailable, "cannot read " + source_ + ": it has no leader; see `aspen health`");
     const auto first = static_cast<int64_t>(extent_.first);
-    if (first > 0 && (offsets_.low != INT64_MIN ? offsets_.low : offsets_.high) < first) {
-      throw Error(Code::kCompacted, "cannot read " + source_ + ": it was trimmed, and now begins at offset " +
-                                        std::to_string(first));
-    }
+    if (first > 0 && (offsets_.low != INT64_MIN ? offsets_.low : offsets_.high) < first)
+      fail_trimmed(extent_.first);
     begin_ = static_cast<uint64_t>(std::max(offsets_.low, first));
     end_ = std::min(extent_.end, static_cast<uint64_t>(offsets_.high) + 1);
     if (slice_ != nullptr) begin_ = std::max(begin_, slice_->from.offset);
-    if (times_.low > 0 && begin_ < end_) begin_ = std::max(begin_, offset_at(times_.low));
+    if (times_.low > 0 && begin_ < end_) skip_to(times_.low);
     if (times_.high != INT64_MAX && begin_ < end_) end_ = std::min(end_, offset_at(times_.high + 1));
     size_ = first_size_;
     reader_.reset();
     return true;
+  }
+
+  [[noreturn]] void fail_trimmed(uint64_t first) const {
+    throw Error(Code::kCompacted, "cannot read " + source_ + ": it was trimmed, and now begins at offset " +
+                                      std::to_string(first));
+  }
+
+  // A search by time also passes over the records that were trimmed since the extent was pinned.
+  void skip_to(int64_t time_ms) {
+    const uint64_t found = offset_at(time_ms);
+    if (found <= begin_) return;
+    const uint64_t first = query_.wait(query_.node.event_log_get(name_), source_).first;
+    if (first >= found) fail_trimmed(first);
+    begin_ = found;
   }
 
   aspen::LogReader open(aspen::EventLogReadOptions options) {

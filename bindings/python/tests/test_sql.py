@@ -179,10 +179,15 @@ def test_a_query_sees_one_revision_or_fails(embedded):
     assert [row[0] for row in keys] == [row[0] for row in terms] == list(range(40_000))
     assert sum(1 for _ in records) == 16_000
 
-    keys = node.sql(wide.format(*sources[0]))
-    node.kv.compact(node.kv.put("k/39992", "{}"))
-    with pytest.raises(aspen.Compacted, match="cannot read the store"):
+    # The query cannot keep 10,000 earlier values in 1 MiB, however soon it begins to watch.
+    keys = node.sql(wide.format(*sources[0]), memory_max=1 << 20)
+    node.kv.delete_range(prefix="k/2")
+    revision = node.kv.put("k/39992", "{}")
+    node.kv.compact(revision)
+    with pytest.raises(aspen.Compacted, match="the store"):
         list(keys)
+    with pytest.raises(aspen.Compacted, match="cannot read the store"):
+        list(node.sql("select * from kv", revision=revision - 1))
     records = node.sql("select offset, printf('%.20000c', 'x') from records")
     node.event_log("log").trim(16_000)
     with pytest.raises(aspen.Compacted, match="the log `log`"):

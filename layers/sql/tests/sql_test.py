@@ -85,7 +85,7 @@ class Queries(Case):
                 200,
                 400,
             ),
-            "select * from kv b cross join kv a on a.value = b.value where b.key glob 'b/*'": (
+            "select * from kv b cross join kv a on a.value = b.value where b.key glob 'b/*' and a.key < 'c'": (
                 400,
                 3500,
             ),
@@ -401,7 +401,8 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
             outputs.append(self.enterContext(os.fdopen(os.dup(programs[-1].process.stdout.fileno()))))
         until(lambda: watches() >= before + 2)
         for value in b"{}", b"[]":
-            oracle.put_all(self.cluster, {b"long/%05d%s" % (n, end): value for n in range(0, 6000, 7) for end in (b"", b"x")})
+            keys = [b"long/%05d%s" % (n, end) for n in range(0, 6000, 7) for end in (b"", b"x")]
+            oracle.put_all(self.cluster, dict.fromkeys(keys, value))
         for number in 1, 3000, 5999:
             revision = self.cluster.json("kv", "remove", f"long/{number:05}")["revision"]
         self.cluster.ok("kv", "compact", revision)
@@ -424,7 +425,7 @@ print(*db.execute({query!r}).fetchone(), sep="|")"""
     def test_a_search_by_time_notices_a_trim_during_the_query(self):
         for log in "timed/1", "timed/2":
             self.cluster.ok("log", "append", log, stdin=b"x\n" * 200)
-        query = "select printf('%60000d', 1) from records where log glob 'timed/*' and time_ms > 1"
+        query = "select printf('%30000d', 1) from records where log glob 'timed/*' and time_ms > 1"
         program = self.cluster.start("sql", query, "-o", "csv")
         program.line()
         self.cluster.ok("log", "trim", "timed/2", 190)
