@@ -104,7 +104,7 @@ class Events(unittest.TestCase):
         again.ok("key", "create", "v/k")
         again.fails("was not made by", "decrypt", "v/k", sealed)
         self.assertEqual(again.keeper.end(), 0)
-        again.fails("`v`", "get", "v/marked", "--timeout", "2s")
+        again.fails("`v` has no keeper", "get", "v/marked")
 
     def test_a_full_disk_refuses_reads_and_allows_what_frees_space(self):
         cluster = self.enterContext(Cluster(1, small_disk=True))
