@@ -21,7 +21,9 @@ class Secrets {
    */
   constructor(plugins, vault, options) {
     this.#plugins = plugins;
-    this.#vault = { vault: text(vault, 'vault'), fingerprint: knownOptions(options, 'fingerprint').fingerprint ?? '' };
+    /** @type {(aspen.SecretsOptions & aspen.CallOptions) | undefined} */
+    const given = options;
+    this.#vault = { vault: text(vault, 'vault'), fingerprint: knownOptions(given, 'fingerprint').fingerprint ?? '' };
   }
 
   /** @type {aspen.Secrets['call']} */
