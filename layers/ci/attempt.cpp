@@ -7,6 +7,7 @@
 #include <set>
 
 #include "layers/ci/executor.hpp"
+#include "layers/ci/forge.hpp"
 #include "layers/ci/runner.hpp"
 
 namespace ci {
@@ -122,6 +123,7 @@ class Attempt {
     if (step.network && !options_.host.network)
       throw Error(Code::kPermissionDenied, "the step asks for the network; give the runner --network");
     folder_ = patient([&] { return checkouts.take(run_, stop_.get_token()); });
+    if (run_.trusted && !run_.patch.empty()) run_.trusted = patient([&] { return is_still_reviewed(); });
     for (const string& name : state_.needs) {
       for (const Artifact& artifact : run_.step(name).artifacts) patient([&] { download(artifact); });
     }
@@ -132,6 +134,15 @@ class Attempt {
     if (step.executor == "vm") run_vm(execution);
     for (const string& path : artifact_paths(step))
       artifacts_.push_back(patient([&] { return upload(path); }));
+  }
+
+  bool is_still_reviewed() const {
+    try {
+      return Forge(ledger_.node, run_, stop_.get_token()).is_reviewed();
+    } catch (const Error& error) {
+      if (error.code != Code::kNotFound) throw;
+      return false;  // the patch has been deleted
+    }
   }
 
   void download(const Artifact& artifact) const {
@@ -188,6 +199,7 @@ class Attempt {
       const std::optional<aspen::Entry> claim = txn.get(ledger_.claim(run.run, state_.name)).get();
       if (!claim || claim->lease != lease_) return log_.disown();
       log_.commit(txn);
+      run.trusted = run.trusted && run_.trusted;
       StepState& step = run.step(state_.name);
       size_t count = artifacts_.size();
       for (const StepState& other : run.steps) count += other.artifacts.size();

@@ -18,6 +18,10 @@ class Forge {
   }
   Json reply(const aspen::Op<aspen::PluginBody>& call) const { return Json::parse(await(call, stop_).data); }
   Json call(const string& method, Json request) const { return reply(start(method, std::move(request))); }
+  // For the run of a patch: whether its commit has a maintainer's approval now.
+  bool is_reviewed() const {
+    return call("reviewed", {{"patch", run_.patch}, {"commit", run_.commit}}).at("reviewed");
+  }
 
  private:
   const aspen::Node node_;

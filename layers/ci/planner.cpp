@@ -40,19 +40,29 @@ Json document_of(const PipelineFile& file, const Run& run, const Forge& forge, c
   return evaluate_nickel(Sandbox(folder), folder, file.name, options.host, stop);
 }
 
+// Whether the ref's history has the commit's files. `refs` is the first of those that start with its name.
+bool is_on_its_ref(const Run& run, const Json& refs, const Forge& forge) {
+  if (refs.empty() || refs[0].at("name") != run.ref) return false;
+  const Json& tip = refs[0].at("id");
+  return tip == run.commit || forge.call("diff", {{"base", tip}, {"rev", run.commit}}).at("files").empty();
+}
+
 // Whoever can open a patch can also push a branch, so an ordinary branch earns no more trust than a patch.
-bool is_trusted(const Json& push, const Run& run, const Json& repo, const Forge& forge,
+// The repository decides, not the event: all repositories share the queue, so other teams can write to it.
+bool is_trusted(const Run& run, const Json& repo, const Json& refs, const Forge& forge,
                 const RunnerOptions& options) {
-  if (!run.patch.empty())
-    return forge.call("reviewed", {{"patch", run.patch}, {"commit", run.commit}}).at("reviewed");
-  return layers::field(push, "protected", false) || ref_matches(options.trusted_refs, run.ref) ||
-         run.ref == "refs/heads/" + repo.at("default_branch").get<string>();
+  if (!run.patch.empty()) return run.ref == "refs/patches/" + run.patch && forge.is_reviewed();
+  Strings patterns = options.trusted_refs;
+  for (const Json& branch : repo.at("protected")) patterns.push_back("refs/heads/" + branch.get<string>());
+  patterns.push_back("refs/heads/" + repo.at("default_branch").get<string>());
+  return ref_matches(patterns, run.ref) && is_on_its_ref(run, refs.at("refs"), forge);
 }
 
 // Fills in the run. False if there is nothing to run.
-bool plan(const Json& push, Run& run, Json& document, const Forge& forge, const RunnerOptions& options,
+bool plan(Run& run, Json& document, const Forge& forge, const RunnerOptions& options,
           const std::stop_token& stop) {
-  const auto repo = forge.start("repo"), log = forge.start("log", {{"rev", run.commit}, {"limit", 1}});
+  const auto repo = forge.start("repo"), log = forge.start("log", {{"rev", run.commit}, {"limit", 1}}),
+             refs = forge.start("refs", {{"prefix", run.ref}, {"limit", 1}});
   try {
     const std::optional<PipelineFile> file = find_pipeline(forge, run);
     if (!file) return false;
@@ -64,7 +74,7 @@ bool plan(const Json& push, Run& run, Json& document, const Forge& forge, const 
                            .needs = step.needs,
                            .retries = step.retries});
     if (run.steps.empty()) return false;
-    run.trusted = is_trusted(push, run, forge.reply(repo), forge, options);
+    run.trusted = is_trusted(run, forge.reply(repo), forge.reply(refs), forge, options);
   } catch (const PipelineError& error) {
     run.error = error.what();
   } catch (const Error& error) {
@@ -93,7 +103,7 @@ void plan_push(const aspen::Node& node, const RunnerOptions& options, const aspe
   Json document;
   bool wanted = false;
   try {
-    wanted = !run.commit.empty() && plan(push, run, document, Forge(node, run, stop), options, stop);
+    wanted = !run.commit.empty() && plan(run, document, Forge(node, run, stop), options, stop);
   } catch (const Error& error) {
     if (error.code != Code::kNotFound) throw;  // the repository or the commit is gone
   }

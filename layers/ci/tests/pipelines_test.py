@@ -23,7 +23,7 @@ class Pipelines(unittest.TestCase):
         cluster.ok("secret", "init", "v", "--key-file", key)
         cluster.start("secret", "serve", "v", "--key-file", key).line()
         options = ("--read", f"{cls.shared}:/shared", "--vault=v", "--nickel", NICKEL, "--kernel", cls.shared)
-        start_runner(cluster, *options, "--slots=4")
+        start_runner(cluster, *options, "--slots=4", "--trust=refs/tags/v*")
 
     def repo(self):
         return Repo(self.cluster, self._testMethodName[5:25])
@@ -153,6 +153,33 @@ class Pipelines(unittest.TestCase):
         until(lambda: "run 4 passed" in cluster.ok("patch", "show", patch, "--repo", repo.name))
         cluster.ok("patch", "update", patch, "--commit", repo.push(ref="refs/heads/idea"), *signed)
         self.assertEqual([repo.wait(run)["trusted"] for run in (5, 6)], [False, False])
+
+        commit = repo.push(steps(a={"run": 'echo "size ${#KEY}"; false', "secrets": ["KEY"]}), "refs/heads/idea")
+        cluster.ok("patch", "update", patch, "--commit", commit, *signed)
+        cluster.ok("patch", "review", patch, "--approve", "--commit", commit, *signed)
+        self.assertTrue(repo.wait(9, "failed")["trusted"])
+        cluster.ok("patch", "review", patch, "--reject", "--commit", commit, *signed)
+        repo.ci("retry", 9)
+        self.assertFalse(repo.wait(9, "failed")["trusted"])
+        self.assertRegex(repo.log(9, "a"), "secrets are withheld.*\nsize 0\n")
+
+    def test_trust_follows_the_repository_and_not_the_event(self):
+        repo, cluster = self.repo(), self.cluster
+        cluster.ok("repo", "protect", repo.name, "release/*")
+        repo.push(steps(a="true"))
+        repo.git("tag", "-am", "one", "v1")
+        others = "HEAD:refs/heads/release/1", "HEAD:refs/tags/main", "HEAD:refs/heads/refs/tags/v2"
+        repo.git("push", "-q", f"aspen://{repo.name}", "v1", *others)
+        trusted = {run["ref"] for run in map(repo.wait, range(1, 6)) if run["trusted"]}
+        self.assertEqual(trusted, {"refs/heads/main", "refs/heads/release/1", "refs/tags/v1"})
+
+        commit = repo.push(steps(a="echo unreviewed"), "refs/heads/idea")
+        repo_id = repo.wait(6)["repo_id"]
+        other_team = cluster.restricted("coordinate:forge/.pushes")
+        for run, ref in enumerate(("refs/heads/main", "refs/heads/idea", "refs/tags/v2"), 7):
+            event = {"repo": repo.name, "repo_id": repo_id, "ref": ref, "commit": commit, "protected": True}
+            cluster.ok("queue", "put", "forge/.pushes", json.dumps(event), ticket=other_team)
+            self.assertFalse(repo.wait(run)["trusted"], ref)
 
     def test_nickel_and_mistakes(self):
         repo = self.repo()
