@@ -98,6 +98,15 @@ class Dns(unittest.TestCase):
         self.assertEqual(server.ask("www.outer.test A").values, ["web.service.sub.outer.test."])
         self.assertEqual(server.ask("outer.test MX").additional, [])
 
+    def test_a_zone_has_no_cname_at_its_own_name(self):
+        self.dns("set", "known.test", "SOA", "ns.known.test me.known.test 1 1 1 1 1")
+        self.refused("both a CNAME and other", "set", "known.test", "CNAME", "b.test")
+        server = Server(self.cluster, "bare.test")
+        self.addCleanup(server.program.kill)
+        self.dns("set", "bare.test", "CNAME", "b.test")
+        until(lambda: "own name cannot have a CNAME" in server.program.errors())
+        self.assertEqual(server.ask("bare.test A").answer, [])
+
     def test_a_leased_record_ends_with_its_lease(self):
         lease = self.cluster.ok("lease", "grant", "10m").split()[0]
         self.dns("set", "job.example.test", "TXT", 'a; "b"', "--lease", lease)
