@@ -1,0 +1,20 @@
+# Writes licenses.txt for the packages, from `crates`: a line "NAME vVERSION | LICENCE | REPOSITORY" for each.
+string(REGEX MATCHALL "[^\n]+" crates "${crates}")
+list(FILTER crates EXCLUDE REGEX "^aspen_automerge ")
+list(REMOVE_DUPLICATES crates)
+list(SORT crates)
+set(notice "aspen-docs.so includes Rust's standard library (MIT OR Apache-2.0), and these crates.\n")
+foreach(crate ${crates})
+  string(APPEND notice "\n======== ${crate}\n\n")
+  string(REGEX REPLACE "^([^ ]+) v([^ ]+) .*" "\\1-\\2" folder ${crate})
+  file(GLOB texts ${cargo_home}/registry/src/*/${folder}/LICEN[CS]E*)
+  if(NOT texts AND folder MATCHES "^(automerge|hexane)-")  # their archives have no licence file
+    string(APPEND notice "Copyright (c) 2019-2021 the Automerge contributors\n\n"
+      "Under the MIT licence, whose permission notice this file has in full for other crates.\n")
+  endif()
+  foreach(path ${texts})
+    file(READ ${path} text)
+    string(APPEND notice "${text}\n")
+  endforeach()
+endforeach()
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/licenses.txt "${notice}")
