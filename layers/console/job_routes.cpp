@@ -41,38 +41,45 @@ std::vector<std::pair<std::string, uint64_t>> kinds_in_state(const Request& r, c
 }
 
 // The newest of a kind's `count` jobs in a state. The engine has no index by state, and scans until it has
-// enough. Behind a backlog, the jobs that have started are the oldest ones, so a few are sought from both
-// ends.
+// enough. Behind a backlog, the jobs that have started are the oldest ones, so those are read meanwhile.
+// Their number is limited, or a search for scattered jobs would read the kind twice.
 class StateScan {
  public:
   StateScan(const Request& r, const std::string& kind, const std::string& state, uint64_t count,
             aspen::JobsFindOptions options)
-      : limit_(static_cast<uint32_t>(std::min<uint64_t>(options.limit, count))) {
+      : state_(state),
+        count_(count),
+        limit_(static_cast<uint32_t>(std::min<uint64_t>(options.limit, count))) {
     options.limit = limit_;
-    from_newest_ = r.node.jobs_find(kind, state, "", options);
-    if (count > kFewJobs) return;
-    options.limit = static_cast<uint32_t>(count), options.order = "oldest";
-    from_oldest_ = r.node.jobs_find(kind, state, "", options);
+    newest_ = r.node.jobs_find(kind, state, "", options);
+    if (count > kOldestJobs) return;
+    options.limit = kOldestJobs, options.order = "oldest";
+    oldest_ = r.node.jobs_find(kind, "", "", options);
   }
 
   std::vector<aspen::JobsInfo> finish(const Request& r) const {
-    while (from_oldest_ && !r.stop.stop_requested() && !from_newest_->wait_for(1ms)) {
-      if (!from_oldest_->done()) continue;
-      from_newest_->cancel();
-      std::vector<aspen::JobsInfo> jobs = from_oldest_->get();
+    while (oldest_ && !r.stop.stop_requested() && !newest_->wait_for(1ms)) {
+      if (!oldest_->done()) continue;
+      std::vector<aspen::JobsInfo> jobs = oldest_->get();
+      const bool whole_kind = jobs.size() < kOldestJobs;
+      std::erase_if(jobs, [this](const aspen::JobsInfo& job) { return job.state != state_; });
+      if (!whole_kind && jobs.size() < count_) break;
+      newest_->cancel();
       std::ranges::reverse(jobs);
       jobs.resize(std::min<size_t>(jobs.size(), limit_));
       return jobs;
     }
-    if (from_oldest_) from_oldest_->cancel();
-    return r.wait(*from_newest_);
+    if (oldest_) oldest_->cancel();
+    return r.wait(*newest_);
   }
 
  private:
-  static constexpr uint64_t kFewJobs = 2000;
+  static constexpr uint32_t kOldestJobs = 5000;
 
+  std::string state_;
+  uint64_t count_;
   uint32_t limit_;
-  std::optional<aspen::Op<std::vector<aspen::JobsInfo>>> from_newest_, from_oldest_;
+  std::optional<aspen::Op<std::vector<aspen::JobsInfo>>> newest_, oldest_;
 };
 
 std::vector<aspen::JobsInfo> newest_jobs(const Request& r, aspen::JobsFindOptions options) {

@@ -172,17 +172,18 @@ class Api(unittest.TestCase):
         self.assertEqual([job["id"] for job in console.all("jobs/list", **query, after=after)], older[1:])
 
     def test_a_rare_state_is_listed_wherever_its_jobs_are(self):
-        numbers = {"old": range(1, 13), "new": range(2990, 3001), "spread": (1, 2, 1500, 3000)}
+        numbers = {"old": range(1, 13), "new": range(11990, 12001), "spread": (1, 2, 5001, 12000)}
         program = f"""import aspen
 with aspen.connect() as n:
     for kind, numbers in {numbers}.items():
-        jobs = [job for _ in range(3) for job in n.jobs.submit_many(kind, range(1000), timeout=100)]
+        jobs = [job for _ in range(12) for job in n.jobs.submit_many(kind, range(1000), timeout=100)]
         for number in numbers: jobs[number - 1].cancel()"""
         with Cluster(1) as cluster:
             subprocess.run([PYTHON, "-c", program], env=cluster.environment(), check=True)
             console = Console(cluster)
             newest = {kind: [f"{kind}/{n}" for n in reversed(numbers[kind])] for kind in reversed(numbers)}
-            for kind, jobs in {**newest, "": [job for jobs in newest.values() for job in jobs]}.items():
+            newest[""] = [job for jobs in newest.values() for job in jobs]
+            for kind, jobs in newest.items():
                 listed = console.all("jobs/list", kind=kind, state="cancelled", limit=5)
                 self.assertEqual([job["id"] for job in listed], jobs)
 
