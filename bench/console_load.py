@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import aspen
 
 FAILED = 20
+CANCELLED = 20
 
 
 class Idle(aspen.Daemon):
@@ -34,8 +35,13 @@ def main() -> None:
             for job in one.jobs.submit_many("resize", range(FAILED)):
                 with contextlib.suppress(aspen.RemoteError):
                     job.result()
-        for first in range(FAILED, jobs, 1000):
-            one.jobs.submit_many("resize", range(first, min(first + 1000, jobs)), timeout=120)
+        ready = [
+            job
+            for first in range(FAILED, jobs, 1000)
+            for job in one.jobs.submit_many("resize", range(first, min(first + 1000, jobs)), timeout=120)
+        ]
+        for job in ready[:: len(ready) // CANCELLED]:
+            job.cancel()
         hosts = one, other
         for host in hosts:
             host.daemons.register("idle", Idle)

@@ -1,4 +1,5 @@
 // For bench/console: loads each view from each cluster in turn, and prints the milliseconds to its first screen.
+import children from 'node:child_process';
 import { launch } from '../layers/console/tests/browser.mjs';
 
 /** @type {{ url: string, host: string }[]} */
@@ -12,6 +13,7 @@ const VIEWS = Object.entries({
   jobs: ['/jobs', ...jobs(50)],
   'ready jobs': ['/jobs?state=ready', ...jobs(50)],
   'failed jobs': ['/jobs?state=failed', ...jobs(20)],
+  'scattered jobs': ['/jobs?state=cancelled', ...jobs(20)],
   'a job': ['/job?id=resize/1', 'details', '.facts'],
   daemons: ['/daemons', ...daemons],
   'daemons of a host': ['/daemons?host=HOST', ...daemons],
@@ -24,6 +26,13 @@ const WATCH = `globalThis.firstScreen = new Promise((resolve) => {
   requestAnimationFrame(look);
 })`;
 
+// Playwright would give Chromium a session of its own, which Linux schedules apart from the clusters. On a busy machine
+// the browser's wait for a core would then hide the clusters' times.
+const { spawn } = children;
+Object.assign(children, {
+  spawn: (/** @type {string} */ program, /** @type {string[]} */ words, /** @type {object} */ options) =>
+    spawn(program, words, { ...options, detached: false }),
+});
 const browser = await launch();
 const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
 page.setDefaultTimeout(180_000);
@@ -33,7 +42,10 @@ for (const { url } of clusters) await page.goto(url);
 const times = Object.fromEntries(VIEWS.map(([name]) => [name, clusters.map(() => [])]));
 for (let round = 0; round < rounds; round++) {
   for (const [name, [path, ...selectors]] of VIEWS) {
-    for (const [i, { url, host }] of clusters.entries()) {
+    // A load also pays for closing the view before it, so a plain text comes between, and the order alternates.
+    for (const i of round % 2 ? [1, 0] : [0, 1]) {
+      const { url, host } = clusters[i];
+      await page.goto(new URL('/licenses.txt', url).href);
       await page.goto(`${new URL(path.replace('HOST', host), url)}#${encodeURIComponent(JSON.stringify(selectors))}`);
       times[name][i].push(await page.evaluate('firstScreen'));
     }
