@@ -60,5 +60,7 @@ class Bundle:
         debian = Path("/usr/share/doc").glob("librust-blake3-dev/copyright")
         for licence in [*RELEASE.glob("blake3/blake3-*/LICENSE_CC0"), *debian][:1]:
             shutil.copy(licence, folder / "blake3")
+        if any(layer.name == "aspen-console.so" for layer in self.layers):  # its page holds npm packages
+            shutil.copy(RELEASE / "layers/console/licenses.txt", folder / "console-page")
         row = "${Package;-32} apt-get source ${source:Package}=${source:Version}\n"
         (folder / "README").write_text(NOTICE + run("dpkg-query", "--show", "-f", row, *self.packages) + "\n")

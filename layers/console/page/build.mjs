@@ -39,8 +39,8 @@ const page = readFileSync(join(here, 'index.html'), 'utf8').replace(
   /\{(\.\w+)\}/g,
   (_, suffix) => outputFiles.find((file) => file.path.endsWith(suffix))?.path ?? '',
 );
-const licences = Object.keys(JSON.parse(readFileSync(join(here, 'package.json'), 'utf8')).dependencies)
-  .map((name) => `==== ${name} ====\n\n${readFileSync(join(modules, name, 'LICENSE'), 'utf8')}`)
+const licences = Object.entries(JSON.parse(readFileSync(join(here, 'package.json'), 'utf8')).dependencies)
+  .map(([name, version]) => `==== ${name} ${version} ====\n\n${readFileSync(join(modules, name, 'LICENSE'), 'utf8')}`)
   .join('\n\n');
 writeFileSync(join(dirname(process.argv[3]), 'licenses.txt'), licences);
 const files = [
