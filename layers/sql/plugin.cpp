@@ -11,7 +11,8 @@ using layers::field;
 using namespace std::chrono_literals;
 
 constexpr size_t kPartBytes = 128 << 10, kReplyBytesMax = 16 << 20, kIdleConnectionsMax = 8;
-constexpr size_t kQuickRowsMax = 100, kQuickChecksMax = 400, kKeptDataBytesMax = 4096;
+constexpr size_t kQuickRowsMax = 100, kQuickChecksMax = 400, kQuickRequestBytesMax = 512;
+constexpr size_t kSummaryBytes = 192, kKeptDataBytesMax = 4096;
 constexpr uint32_t kTasksMax = 8;
 
 // A query that was tried for a single reply turned out to need a stream.
@@ -26,6 +27,7 @@ class Reply : public Sink {
       : call_(call), query_(query), shape_(shape) {}
 
   void begin(const Strings& columns) {
+    part_.reserve(2 * kSummaryBytes);
     part_ = R"({"columns":[)";
     for (const std::string& name : columns) append_json(part_, name), part_ += ',';
     part_.back() = ']';
@@ -56,11 +58,16 @@ class Reply : public Sink {
 
   void finish(const Tally& tally) {
     const auto& revision = query_.snapshot.revision;
-    send(R"(,"summary":{"revision":)" + (revision ? std::to_string(*revision) : "null") + R"(,"rows":)" +
-         std::to_string(rows_) + R"(,"rows_read":)" + std::to_string(query_.rows_read) + R"(,"cached":)" +
-         (tally.cached ? "true" : "false") + R"(,"servers":)" +
-         (tally.servers.empty() ? "[]" : Json(tally.servers).dump()) + R"(,"slices":)" +
-         std::to_string(tally.slices) + R"(,"bytes_received":)" + std::to_string(tally.bytes_received) + "}");
+    std::string summary;
+    summary.reserve(kSummaryBytes);
+    summary.append(R"(,"summary":{"revision":)").append(revision ? std::to_string(*revision) : "null");
+    summary.append(R"(,"rows":)").append(std::to_string(rows_));
+    summary.append(R"(,"rows_read":)").append(std::to_string(query_.rows_read));
+    summary.append(R"(,"cached":)").append(tally.cached ? "true" : "false");
+    summary.append(R"(,"servers":)").append(tally.servers.empty() ? "[]" : Json(tally.servers).dump());
+    summary.append(R"(,"slices":)").append(std::to_string(tally.slices));
+    summary.append(R"(,"bytes_received":)").append(std::to_string(tally.bytes_received));
+    send(summary += '}');
   }
 
  private:
@@ -92,6 +99,12 @@ bool take_explain(std::string& text) {
       more.size() == 3 && more[1].text == "query" && more[2].text == "plan" ? more[2].end : more[0].end;
   for (char& c : std::span(text).first(end)) c = c == '\n' ? c : ' ';
   return true;
+}
+
+// Parses a short request once, where request_of() checks it in a pass of its own. It cannot be nested deeply.
+Json quick_request_of(const aspen::PluginCall& call) {
+  Json request = call.data.size() <= kQuickRequestBytesMax ? Json::parse(call.data, nullptr, false) : Json();
+  return request.is_object() ? std::move(request) : layers::request_of(call);
 }
 
 Federate federate_of(const std::string& word) {
@@ -216,7 +229,7 @@ class Layer {
   }
 
   void answer(aspen::PluginCall& call, Reply::Shape shape) {
-    const Json request = layers::request_of(call);
+    Json request = shape == Reply::Shape::kQuick ? quick_request_of(call) : layers::request_of(call);
     auto text = field<std::string>(request, "query");
     const bool explains = take_explain(text), caches = field(request, "cache", true);
     const Federate federate = federate_of(field<std::string>(request, "federate", "auto"));
@@ -239,7 +252,7 @@ class Layer {
     Reply reply(call, query, shape);
     if (explains) return explain(*connection, *statement, !find_servers().empty(), reply);
 
-    const Parameters parameters = statement->parameters_of(field<Json>(request, "params", nullptr));
+    const Parameters parameters = statement->parameters_of(request["params"]);
     reply.begin(statement->columns);
     query.on_check = [&] { reply.check(); };
     Tally tally;

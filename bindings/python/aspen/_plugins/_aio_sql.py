@@ -66,7 +66,7 @@ class Sql(NodeBase):
     ) -> SqlRows:
         """As `aspen.Node.sql`."""
         request = _sql_calls.request(query, params, revision, rows_max, memory_max, federate, cache)
-        if reply := (await run(_plugin_calls.call(self, "sql.quick", request, True, timeout))):
+        if reply := (await run(_sql_calls.quick(self._native, request, timeout))):
             return _Answered(reply)
         header: Part = {}
         source = _sql_calls.streamed(

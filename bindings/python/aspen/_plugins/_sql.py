@@ -78,7 +78,7 @@ class Sql(NodeBase):
         request = _sql_calls.request(
             query, params, revision, rows_max, memory_max, federate, cache
         )
-        if reply := run(_plugin_calls.call(self, "sql.quick", request, True, timeout)):
+        if reply := run(_sql_calls.quick(self._native, request, timeout)):
             return _Answered(reply)
         header: Part = {}
         source = _sql_calls.streamed(

@@ -7,10 +7,14 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from json.encoder import encode_basestring
 from typing import Any
 
 from .. import _native
+from .._base._calls import Call, to_nanoseconds
 from .._base._reader import Source
+from .._payload._codec import parse
+from .._payload._encoder import to_json
 
 Row = tuple[Any, ...]
 Parameters = Sequence[object] | Mapping[str, object]
@@ -67,23 +71,34 @@ def request(
     memory_max: int | None,
     federate: str | None,
     cache: bool | None,
-) -> Part:
+) -> bytes:
+    plain = revision is None and rows_max is None and memory_max is None and federate is None and cache is None
+    if plain and type(params) in (list, tuple):
+        try:  # a lookup by key has only text, and would spend much of its time in the general encoder
+            texts = ",".join(map(encode_basestring, params))  # type: ignore[arg-type]
+            return f'{{"query":{encode_basestring(query)},"params":[{texts}]}}'.encode()
+        except (TypeError, UnicodeEncodeError):
+            pass
     given: Part = {"query": query}
-    if type(params) not in (list, tuple) and isinstance(params, Mapping):
+    if isinstance(params, Mapping):
         given["params"] = {name: _tag(value) for name, value in params.items()}
     elif isinstance(params, (str, bytes)):
         raise TypeError("params must be a list, a tuple or a dict, such as [value]")
     else:
         given["params"] = list(map(_tag, params))
-    if (revision, rows_max, memory_max, federate, cache) != (None,) * 5:
-        given.update(
-            revision=revision,
-            rows_max=rows_max,
-            memory_max=memory_max,
-            federate=federate,
-            cache=cache,
-        )
-    return given
+    if not plain:
+        given.update(revision=revision, rows_max=rows_max, memory_max=memory_max, federate=federate, cache=cache)
+    return to_json(given, "request")
+
+
+def _read_quick(op: _native.Op) -> Any:
+    return parse(_native.read_plugin_body(op)[0])
+
+
+def quick(node: _native.Node, body: bytes, timeout: float | None) -> Call[Part | None]:
+    """The whole result of a small lookup, and None for any other query."""
+    submit = partial(_native.plugin_call, node, "sql.quick", body, True, True, 0, to_nanoseconds(timeout))
+    return Call(submit, _read_quick)
 
 
 def take_rows(part: Part) -> Iterator[Row]:
