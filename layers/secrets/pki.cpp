@@ -1,7 +1,9 @@
 // Certificate authorities, roles, issuing and revocation.
 //
-//   ca/NAME                 {id, key, common_name, csr or serial}; once signed, certificate, chain, expires,
-//   signs_cas role/NAME               role.hpp, and the id of its CA issued/CA_ID#SERIAL     {common_name}
+//   ca/NAME                 {id, key, common_name, csr or serial}
+//                           once signed, also {certificate, chain, expires, signs_cas}, and perhaps {revoked}
+//   role/NAME               role.hpp, and the id of its CA
+//   issued/CA_ID#SERIAL     {common_name}
 //   revoked/CA_ID#SERIAL    the time
 //
 // A serial number starts with the certificate's expiry. So rows sort by expiry: a CRL is the range from now
@@ -183,6 +185,10 @@ Json issue_certificate(Request& request) {
   const Row ca = certified_ca(request, role->at("ca"));
   if (ca->at("id") != role->at("ca_id"))
     fail(Code::kNotFound, "the role's CA was removed and created again; put the role again");
+  if (ca->contains("revoked")) {
+    fail(Code::kInvalidArgument,
+         ca_title(request, role->at("ca")) + " is revoked; create another, and put the role with it");
+  }
   const int64_t ttl = lifetime_field(request.body, "ttl", role->at("ttl")), ttl_max = role->at("ttl_max");
   if (ttl > ttl_max)
     fail(Code::kPermissionDenied, "the role allows a lifetime of at most " + std::to_string(ttl_max) + " s");
@@ -219,6 +225,19 @@ string checked_serial(const string& text) {
   return serial;
 }
 
+// In their own rows, because the parent's records end when it is removed. Requires: `serials` is sorted.
+void mark_revoked_intermediates(View& view, const Json& parent, const aspen::Strings& serials) {
+  if (!parent.at("signs_cas").get<bool>()) return;
+  view.scan("ca/", end_of("ca/"), [&](const string& key, const Json& ca) {
+    if (!std::ranges::binary_search(serials, ca.value("serial", "")) ||
+        ca.at("chain") != ca.at("certificate").get<string>() + parent.at("chain").get<string>())
+      return;
+    Json marked = *view.get(key);  // so that the commit compares the row
+    marked["revoked"] = true;
+    view.put(key, marked);
+  });
+}
+
 Json revoke_certificates(Request& request) {
   const Row ca = certified_ca(request, request.name);
   const string issued = rows_of("issued/", *ca), revoked = rows_of("revoked/", *ca);
@@ -240,6 +259,7 @@ Json revoke_certificates(Request& request) {
     }
     request.view.put_uncached(revoked + serial, unix_seconds());
   }
+  mark_revoked_intermediates(request.view, *ca, serials);
   request.note("serial", serials[0]);
   request.note("count", serials.size());
   return Json::object();

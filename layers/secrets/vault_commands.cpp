@@ -70,12 +70,24 @@ string key_file_text(const Shell& shell, const string& holder, const Json& key) 
 }
 
 void create_vault(Shell& shell) {
-  PrivateFile file(shell.take<string>("key_file"));
+  const auto path = shell.take<string>("key_file");
+  PrivateFile file(path);
   Json reply = shell.call("init", {{"vault", shell.vault()}});
-  file.write(key_file_text(shell, "keeper", reply["key"]));
-  reply.erase("key");
-  if (isatty(STDOUT_FILENO) != 0) std::cerr << "This recovery key is shown only once. Keep it offline.\n";
-  shell.print(reply, reply["recovery_key"]);
+  try {
+    file.write(key_file_text(shell, "keeper", reply["key"]));
+    reply.erase("key");
+    if (isatty(STDOUT_FILENO) != 0) std::cerr << "This recovery key is shown only once. Keep it offline.\n";
+    shell.print(reply, reply["recovery_key"]);
+  } catch (const aspen::Error& error) {
+    const string cause = error.what();
+    try {
+      shell.call("drop", {{"vault", shell.vault()}});
+    } catch (const aspen::Error&) {
+      fail(Code::kIo, cause + "; nobody has the new vault's recovery key, so run `aspen secret drop`");
+    }
+    unlink(path.c_str());
+    fail(Code::kIo, cause + "; the new vault was dropped, because nobody has its recovery key");
+  }
 }
 
 void serve_vault(Shell& shell) {

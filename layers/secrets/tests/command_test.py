@@ -47,6 +47,13 @@ class Command(VaultCase):
         v.fails("checksum", "serve", "v", "--key-file", "-", stdin=v.recovery.read_bytes()[:-3])
         v.fails("expected fingerprint", "get", "v/x", "--fingerprint", "00" * 20)
 
+    def test_init_leaves_no_vault_whose_recovery_key_was_not_written(self):
+        v = self.vault
+        for output in ">/dev/full", ">&-":
+            done = v.tool("sh", "-c", f"aspen secret init lost --timeout 1m --key-file lost.key {output}")
+            self.assertIn(b"the new vault was dropped", done.stderr)
+            self.assertEqual((done.returncode, v.ok("vaults"), (v.folder / "lost.key").exists()), (1, "v\n", False))
+
     def test_a_terminal_does_not_show_the_value(self):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
@@ -177,8 +184,6 @@ class Command(VaultCase):
         second = v.ok("issue", "v/web", "--csr", "-", stdin=self.csr("/CN=a.example.test", *greedy))
         self.assertEqual(self.verify(root, cas, second, *everything, names[0], "b.example.test"), "leaf.pem: OK\n")
         self.assertIn(b"CA:FALSE", v.tool_ok("openssl", "x509", "-in", "leaf.pem", "-noout", "-text"))
-        v.ok("revoke", "v/root", v.json("ca", "info", "v/issuing")["serial"])
-        self.assertIn("certificate revoked", self.verify(root, cas, second, *everything))
 
         foreign = self.csr("/CN=a.example.test", "-addext", "subjectAltName=DNS:other.test", key="ed25519")
         v.fails("does not allow `other.test`", "issue", "v/web", "--csr", "-", stdin=foreign)
@@ -187,6 +192,16 @@ class Command(VaultCase):
         v.fails("at most 2592000 s", "issue", "v/web", "example.test", "--ttl", "31d", "-o", "json")
         roles = v.ticket("--manage-roles", "")
         v.fails("ca/root", "role", "put", "v/mine", "--ca", "root", "--domain", "test", ticket=roles)
+
+        # Only its parent revokes an intermediate, which then issues nothing, even once the parent is gone.
+        serial = v.json("ca", "info", "v/issuing")["serial"]
+        v.ok("ca", "create", "v/stranger", "--common-name", "Société Root")
+        v.ok("revoke", "v/stranger", serial, "--force")
+        v.json("issue", "v/web", "example.test")
+        v.ok("revoke", "v/root", serial)
+        self.assertIn("certificate revoked", self.verify(root, cas, second, *everything))
+        v.ok("ca", "remove", "v/root", "--yes")
+        v.fails("`v/issuing` is revoked", "issue", "v/web", "example.test", "-o", "json")
 
     def handshake(self):
         folder = self.vault.folder
