@@ -1,0 +1,3 @@
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(mirror_libraries REQUIRED IMPORTED_TARGET libsodium)
+aspen_layer(FAST PkgConfig::mirror_libraries)

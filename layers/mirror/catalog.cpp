@@ -1,0 +1,104 @@
+#include "layers/mirror/catalog.hpp"
+
+namespace mirror {
+namespace {
+
+Definition definition_of(const aspen::Entry& row) {
+  auto definition = layers::parse_json(row.value).get<Definition>();
+  definition.revision = row.mod_revision;
+  return definition;
+}
+
+string literal_start(const string& pattern) {
+  return pattern.substr(0, pattern.find_first_of("*>"));
+}
+
+}  // namespace
+
+std::vector<Definition> Catalog::definitions() const {
+  std::vector<Definition> all;
+  for (const aspen::Entry& row :
+       wait(node.kv_range({.prefix = definition_key(""), .limit = kMirrorsMax})).entries)
+    all.push_back(definition_of(row));
+  return all;
+}
+
+Definition Catalog::definition(const string& name) const {
+  if (const std::optional<aspen::Entry> row = get(definition_key(name))) return definition_of(*row);
+  throw Error(Code::kNotFound, "there is no mirror " + ticked(name) + "; see `aspen mirror list`");
+}
+
+Status Catalog::status(const string& name) const {
+  const std::optional<aspen::Entry> row = get(status_key(name));
+  return row ? layers::parse_json(row->value).get<Status>() : Status{};
+}
+
+string Catalog::standing(const string& id) const {
+  const std::optional<aspen::Entry> row = get(cluster_key(id));
+  return row ? row->value : "";
+}
+
+string Catalog::network() const {
+  return text(Json::parse(wait(node.status())), "network_id");
+}
+
+Identity Catalog::identity(bool renew) const {
+  const string key = prefix + "secret/key";
+  if (const std::optional<aspen::Entry> row = get(key); row && !renew) return {row->value, network()};
+  const string seed = random_bytes(32);
+  aspen::Batch batch;
+  if (!renew) batch.check(key, aspen::If::absent());
+  wait(node.kv_apply(batch.put(key, seed).put(prefix + "config/id", Identity(seed, "").id())));
+  return identity();
+}
+
+Permissions Catalog::to_read(const Subject& subject) const {
+  Permissions all;
+  if (subject.has_keys()) all.emplace_back("kv-read", subject.name);
+  if (subject.has_pins()) all.emplace_back("blob-read", subject.name);
+  if (subject.kind == "log") all.emplace_back("log-read", subject.name);
+  if (subject.kind == "docs") all.emplace_back("kv-read", docs_prefix + subject.name);
+  if (subject.kind == "channel") all.emplace_back("subscribe", literal_start(subject.name));
+  if (subject.kind == "service") all.emplace_back("call", subject.name);
+  return all;
+}
+
+Permissions Catalog::to_write(const Subject& subject) const {
+  if (subject.kind == "channel") return {{"publish", literal_start(subject.name)}};
+  if (subject.kind == "service") return {{"serve", subject.name}};
+  Permissions all = to_read(subject);
+  for (const auto& [permission, name] : to_read(subject))
+    all.emplace_back(permission.substr(0, permission.find('-')) + "-write", name);
+  return all;
+}
+
+void Catalog::require(const Permissions& permissions) const {
+  for (const auto& needed : permissions) {
+    const auto covers = [&](const aspen::AllowedPrefix& own) {
+      return needed.second.starts_with(own.prefix);
+    };
+    if (std::ranges::none_of(wait(node.ticket_prefixes(needed.first)), covers))
+      throw Error(Code::kPermissionDenied, "the ticket lacks " + ticked(needed.first + ":" + needed.second));
+  }
+}
+
+void Catalog::check(const Subject& subject) const {
+  const auto refuse = [](const string& why) { throw Error(Code::kInvalidArgument, why); };
+  if (to_read(subject).empty()) {
+    refuse("there is no kind " + ticked(subject.kind) +
+           "; use keys, log, blobs, bundle, repo, ci, docs, channel or service");
+  }
+  const bool spaces = subject.kind == "keys" || subject.kind == "docs";
+  const auto odd = [&](char each) { return static_cast<unsigned char>(each) < (spaces ? ' ' : '!'); };
+  if (subject.name.empty() || subject.name.size() > 200 || !layers::is_utf8(subject.name) ||
+      std::ranges::any_of(subject.name, odd)) {
+    refuse(ticked(subject.name) + " must be 1 to 200 bytes of UTF-8, without control characters" +
+           (spaces ? "" : " or spaces"));
+  }
+  if (subject.has_keys() && overlap(subject.name, prefix))
+    refuse(ticked(subject.name) + " overlaps " + ticked(prefix) + ", which holds the cluster's secret key");
+  if (subject.kind == "service" && subject.name == service())
+    refuse(ticked(subject.name) + " is the mirrors' own service");
+}
+
+}  // namespace mirror

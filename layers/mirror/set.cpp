@@ -1,0 +1,47 @@
+#include "layers/mirror/set.hpp"
+
+namespace mirror {
+
+std::vector<Area> areas_of(const Catalog& catalog, const Definition& definition) {
+  const Subject subject = definition.subject(definition.into);
+  std::vector<Area> areas;
+  if (subject.has_pins()) areas.push_back({kPinTag, catalog.state_key(definition.name, "pins/")});
+  if (subject.has_keys()) areas.push_back({kKeyTag, definition.into});
+  return areas;
+}
+
+uint64_t current_revision(const Catalog& catalog) {
+  return catalog.wait(catalog.node.kv_range({.prefix = catalog.prefix + ".plugin", .keys_only = true}))
+      .revision;
+}
+
+void scan_area(const Catalog& catalog, const Area& area, uint64_t revision, Snapshot& into) {
+  for (const aspen::Entry& row : catalog.node.kv_scan({.prefix = area.prefix, .revision = revision})) {
+    check_stop(catalog.stop);
+    into.add(area.entry_key(row.key), row.value);
+  }
+}
+
+std::set<string> list_pins(const Catalog& catalog, const string& prefix) {
+  std::set<string> pins;
+  for (string after;;) {
+    const std::vector<aspen::BlobInfo> page = catalog.wait(catalog.node.blob_list(after));
+    if (page.empty()) return pins;
+    for (const aspen::BlobInfo& blob : page) {
+      for (const string& pin : blob.pins) {
+        if (pin.starts_with(prefix)) pins.insert(kPinTag + blob.digest + pin.substr(prefix.size()));
+      }
+    }
+    after = page.back().digest;
+  }
+}
+
+std::vector<aspen::WatchEvent> Tail::take(Duration patience) {
+  if (!next_.wait_for(patience)) return {};
+  aspen::WatchBatch batch = next_.get();
+  next_ = watch_.next();
+  revision_ = std::max(revision_, batch.revision);
+  return std::move(batch.events);
+}
+
+}  // namespace mirror

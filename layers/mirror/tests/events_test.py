@@ -1,0 +1,49 @@
+"""One mirror through revocation, a full disk, a restore and a recreation of its source."""
+
+import unittest
+
+from layer_case import until
+from sites import Site
+
+
+class Events(unittest.TestCase):
+    def test_the_source_revokes_is_restored_and_is_recreated(self):
+        a, b = self.enterContext(Site()), self.enterContext(Site())
+        a.runner(), b.runner()
+        a.write({f"k/{n}": "v" * 1000 for n in range(100)})
+        ticket = b.mirror("m", a, "--prefix", "k/")
+        until(lambda: b.report("m")["position"])
+        backup = a.folder / "backup"
+        a.ok("backup", backup)
+
+        a.revoke(ticket)
+        b.until("m", "stopped", "the source has revoked the ticket")
+        self.assertIn(b"revoked", b.run("mirror", "health").stdout)
+        a.write({"k/after": "the backup"})
+        self.assertEqual(len(b.keys("k/")), 100)
+        b.ok("mirror", "resume", "m", "--from", a.export("--prefix", "k/"))
+        until(lambda: "after" in b.keys("k/"))
+
+        restored = self.enterContext(Site(restore_from=backup))
+        a.members[0].kill()
+        restored.members[0].kill()
+        restored.members[0].listen = a.members[0].listen
+        restored.ticket = restored.members[0].start()
+        restored.runner()
+        b.until("m", "stopped", "recreated or restored")
+        b.ok("mirror", "resume", "m", "--from", restored.export("--prefix", "k/"))
+        b.until("m", "stopped", "the origin was restored from a backup")
+        self.assertIn("after", b.keys("k/"))
+        b.ok("mirror", "resume", "m", "--resync")
+        until(lambda: b.keys("k/") == restored.keys("k/"))
+        self.assertLess(b.report("m")["received_bytes"], 150_000)
+
+        empty = self.enterContext(Site())
+        empty.runner()
+        b.ok("mirror", "resume", "m", "--from", empty.export("--prefix", "k/"))
+        b.until("m", "stopped", "the origin was recreated")
+        self.assertEqual(len(b.keys("k/")), 100)
+
+
+if __name__ == "__main__":
+    unittest.main()
