@@ -272,7 +272,27 @@ void Launcher::roll_forward(const Rollout& rollout) {
   }
 }
 
+// For a host that got its release in another way: it was replaced, or the rollout comes from a backup.
+std::string Launcher::adopt(const Rollout& rollout) {
+  if (member_) {
+    return memory().running != rollout.release.digest ? ""
+                                                      : "it did not get its release from this rollout, so it "
+                                                        "has no way back; start the older release";
+  }
+  if (std::string refusal = prepare(rollout.previous, rollout.limits); !refusal.empty()) return refusal;
+  state_.remember([&](Memory& next) {
+    next.previous = rollout.previous.digest;
+    next.token = rollout.token;
+    next.limits = rollout.limits;
+    next.phase = Phase::kSettled;
+  });
+  return "";
+}
+
 void Launcher::roll_back(const Rollout& rollout) {
+  if (memory().token != rollout.token && rollout.previous && memory().running != rollout.previous.digest) {
+    if (const std::string refusal = adopt(rollout); !refusal.empty()) return abandon(rollout, refusal);
+  }
   if (memory().token != rollout.token || memory().phase == Phase::kReturned) {
     mark(rollout, Stage::kReverted);
   } else if (memory().phase == Phase::kStranded && memory().rollout == rollout.id) {

@@ -48,6 +48,7 @@ class Launcher {
   // Returns why the release is refused, or nothing. Throws if trying again may help.
   std::string prepare(const Release& release, const Limits& limits);
   void roll_forward(const Rollout& rollout);
+  std::string adopt(const Rollout& rollout);
   void roll_back(const Rollout& rollout);
   void catch_up(const Rollout& rollout);
 

@@ -4,6 +4,7 @@ import hashlib
 import io
 import json
 import os
+import shutil
 import signal
 import tarfile
 import unittest
@@ -126,6 +127,18 @@ class Programs(ProgramsCase):
         rollout = shop.deploy(shop.release("b", "echo cannot bind >&2; exit 9"), state="reverted")
         self.assertEqual(rollout["cause"], "b: the new release exited with status 9: cannot bind")
         self.assertEqual(shop.digests(), {sha256(first)})
+
+    def test_a_revert_takes_back_a_host_that_was_replaced(self):
+        shop = self.shop("a")
+        old, new = shop.release(), shop.release()
+        shop.deploy(old)
+        shop.deploy(new)
+        shop.launchers["a"].end()
+        shutil.rmtree(shop.folder / "a")
+        shop.launch("a")
+        until(lambda: shop.digests() == {sha256(new)})
+        self.cluster.ok("deploy", "revert", shop.name)
+        self.assertEqual(shop.digests(), {sha256(old)})
 
     def test_a_revert_that_fails_is_not_repeated(self):
         shop = self.shop("a")
