@@ -7,10 +7,16 @@ namespace layers::docs {
 namespace {
 
 constexpr uint64_t kListedMax = 1000;
+constexpr size_t kRequestBytesMax = (kInputBytesMax / 3 * 4) + 4096;  // as base64, with a name
+
+// Checks the size first, because parsing takes long.
+Json bounded_request(const aspen::PluginCall& call) {
+  if (call.data.size() > kRequestBytesMax)
+    throw aspen::Error(aspen::Code::kLimitExceeded, "the data has more than 32 MiB; send it in parts");
+  return request_of(call);
+}
 
 std::string decoded_bytes(const std::string& base64) {
-  if (base64.size() > (kInputBytesMax + 2) / 3 * 4)
-    throw aspen::Error(aspen::Code::kLimitExceeded, "the data has more than 32 MiB; send it in parts");
   std::optional<std::string> bytes = from_base64(base64);
   if (!bytes) throw aspen::BadRequest("changes and sync messages must be base64", aspen::Applied::kNo);
   return *std::move(bytes);
@@ -19,7 +25,7 @@ std::string decoded_bytes(const std::string& base64) {
 // A request about one document.
 struct Request {
   explicit Request(const aspen::PluginCall& call)
-      : members(request_of(call)),
+      : members(bounded_request(call)),
         name(field<std::string>(members, "name")),
         id(field<std::string>(members, "id", "")),
         since(field<Heads>(members, "since", {})) {}

@@ -9,7 +9,7 @@ constexpr size_t kNameBytesMax = 512;
 
 bool is_name(std::string_view name) {
   const auto forbidden = [](unsigned char byte) { return byte < ' ' || byte == 0x7f || byte == '#'; };
-  return !name.empty() && name.size() <= kNameBytesMax && is_utf8(name) &&
+  return !name.empty() && name.size() <= kNameBytesMax && !name.ends_with('/') && is_utf8(name) &&
          std::ranges::none_of(name, forbidden);
 }
 
@@ -57,8 +57,9 @@ Json Record::info(const std::string& name) const {
 
 Keys::Keys(const std::string& prefix, const std::string& name) : stem_(prefix + name) {
   if (!is_name(name)) {
-    throw aspen::Error(aspen::Code::kInvalidArgument,
-                       "a document's name must be 1 to 512 bytes of UTF-8, without # or control characters");
+    throw aspen::Error(
+        aspen::Code::kInvalidArgument,
+        "a document's name must be 1 to 512 bytes of UTF-8, without #, control characters or a final /");
   }
 }
 

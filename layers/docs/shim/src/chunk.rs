@@ -87,6 +87,8 @@ pub fn too_many_operations() -> Failure {
 pub struct Budget {
     rows: u64,
     bytes: u64,
+    /// Whether an operation begins or ends a mark.
+    pub has_marks: bool,
 }
 
 impl Budget {
@@ -111,6 +113,8 @@ impl Budget {
         const BOOLEAN: u64 = 4;
         const STRING: u64 = 5;
         const RAW: u64 = 7;
+        const ACTION_COLUMN: u64 = 0x42;
+        const MARK: u64 = 7;
         let (kind, mut column, mut rows) = (specification & 7, Reader(data), 0u64);
         while kind != RAW && !column.0.is_empty() {
             let run = if kind == BOOLEAN { 0 } else { column.signed()? };
@@ -120,6 +124,7 @@ impl Budget {
             }
             for _ in 0..values {
                 let value = column.number()?;
+                self.has_marks |= specification == ACTION_COLUMN && value == MARK;
                 if kind == STRING {
                     column.take(value)?;
                     self.spend(value.saturating_mul(repeats))?;

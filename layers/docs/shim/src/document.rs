@@ -60,7 +60,11 @@ impl Document {
             let current = addition.base.as_ref().unwrap_or(&self.inner);
             let mut changes = match kind {
                 Kind::Change => vec![Change::try_from(bytes)?],
-                Kind::Bundle => Bundle::try_from(bytes)?.to_changes()?,
+                Kind::Bundle => {
+                    // The crate checks a bundle's operations less than those of a single change.
+                    let unchecked = Bundle::try_from(bytes)?.to_changes()?;
+                    unchecked.iter().map(|change| Change::try_from(change.raw_bytes())).collect::<Result<_, _>>()?
+                }
                 Kind::Document => {
                     let other = Automerge::load(bytes)?;
                     if current.is_empty() && self.waiting.is_empty() && seen.is_empty() && !other.is_empty() {
@@ -130,9 +134,10 @@ impl Document {
     }
 
     /// The crate applies some changes that make no sense, and then cannot load what it saves. A load rebuilds each
-    /// change from the document and checks it, so the same is done here for the new ones.
+    /// change from the document and checks it, so the same is done here for the new ones. The order of marks is
+    /// checked only by a whole load.
     fn check_since(&self, before: &[ChangeHash]) -> Outcome<()> {
-        let mut last_operation = HashMap::new();
+        let (mut last_operation, mut has_marks) = (HashMap::new(), false);
         for change in self.inner.get_changes(before) {
             let previous = last_operation.insert(change.actor_id().clone(), change.max_op()).unwrap_or(0);
             let follows = |hash| {
@@ -146,8 +151,11 @@ impl Document {
             {
                 return refused("a change does not fit the changes that it depends on");
             }
+            let mut columns = Budget::default();
+            chunk::next(&mut Reader(change.raw_bytes()), &mut columns)?;
+            has_marks |= columns.has_marks;
         }
-        Ok(())
+        if has_marks { self.snapshot().map(drop) } else { Ok(()) }
     }
 
     /// The one change that a local edit has made, if it is one that `load` accepts.
