@@ -23,7 +23,7 @@ say "a clean environment in build/python/venv ($("$python" --version))"
 rm -rf "$venv"
 "$python" -m venv "$venv"
 "$venv/bin/pip" install --quiet 'pytest>=7' 'mypy>=1.8' uvicorn==0.54.0 gunicorn==27.0.1 gevent==26.9.0 pydantic==2.14.3
-"$venv/bin/pip" install --quiet opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2
+"$venv/bin/pip" install --quiet opentelemetry-api==1.45.2 opentelemetry-sdk==1.45.2 automerge==1.0.0rc1
 
 say "pip install ."
 log="$root/build/python/install.log"

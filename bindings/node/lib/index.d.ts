@@ -30,6 +30,7 @@ import type { Daemons } from './types/daemon.js';
 import type { EventLogMethods } from './types/event_log.js';
 import type * as collections from './types/collections.js';
 import type { Blobs } from './types/blob.js';
+import type { Docs } from './types/docs.js';
 import type { Plugins } from './types/plugin.js';
 import type { SecretsMethods } from './types/secrets.js';
 import type { SqlMethods } from './types/sql.js';
@@ -72,6 +73,7 @@ export * from './types/scope.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/blob.js';
+export * from './types/docs.js';
 export * from './types/plugin.js';
 export * from './types/secrets.js';
 export * from './types/sql.js';
@@ -473,6 +475,8 @@ export interface Node
   readonly wasm: Wasm;
   /** Shared libraries that run in this node. */
   readonly plugins: Plugins;
+  /** Automerge documents, which the cluster checks and merges. */
+  readonly docs: Docs;
   readonly mesh: Mesh;
   readonly registry: Registry;
   map(name: string): collections.ReplicatedMap;

@@ -33,6 +33,7 @@ const { Jobs } = require('./jobs.js');
 const { openScope } = require('./scope.js');
 const { Queue, QueueItem, itemDetails, listQueues } = require('./queue.js');
 const { Plugins } = require('./plugin.js');
+const { Docs } = require('./docs.js');
 const { Secrets } = require('./secrets.js');
 const { sql } = require('./sql.js');
 const { Wasm } = require('./wasm.js');
@@ -72,6 +73,7 @@ class Node {
       blobs: { value: new Blobs(this.#owner) },
       wasm: { value: new Wasm(this.#owner) },
       plugins: { value: new Plugins(this.#owner) },
+      docs: { value: new Docs(new Plugins(this.#owner)) },
       registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
       admin: { value: new Admin(this.#owner) },

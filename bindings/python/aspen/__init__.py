@@ -88,6 +88,8 @@ from ._event_log._model_calls import Memory, ModelChange, ModelQuery, Task
 from ._monitor._monitor import Finding, Health
 from ._mesh._paths import NatStatus, Ping
 from ._channels._pubsub import Consumer, Producer, Subscription
+from ._plugins._doc_values import DocumentInfo, DocumentUpdate
+from ._plugins._docs import Docs, Document, DocumentWatch
 from ._plugins._plugin_calls import PluginInfo
 from ._plugins._plugins import Plugins, PluginStream
 from ._plugins._secret_values import Certificate
@@ -305,6 +307,11 @@ __all__ = [
     "DeleteRangeResult",
     "DeleteResult",
     "Directory",
+    "Docs",
+    "Document",
+    "DocumentInfo",
+    "DocumentUpdate",
+    "DocumentWatch",
     "Duplex",
     "Election",
     "Endpoint",

@@ -47,6 +47,7 @@ from ._actors._aio_actors import ActorRegistration, Actors
 from ._daemons._aio_daemon_node import DaemonHandle, Daemons, Registration
 from ._mesh._aio_mesh_node import ConnectionWatch, Mesh, MeshWatch
 from ._channels._aio_pubsub import Consumer, Producer, Subscription
+from ._plugins._aio_docs import Docs, Document, DocumentWatch
 from ._plugins._aio_plugins import Plugins, PluginStream
 from ._plugins._aio_secrets import Secrets
 from ._plugins._aio_sql import SqlRows
@@ -82,6 +83,9 @@ __all__ = [
     "DaemonGroup",
     "DaemonHandle",
     "Daemons",
+    "Docs",
+    "Document",
+    "DocumentWatch",
     "Duplex",
     "Election",
     "EventLog",

@@ -18,6 +18,7 @@ from .._mesh._aio_mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
+from .._plugins._aio_docs import Docs
 from .._plugins._aio_plugins import Plugins
 from .._plugins._aio_secrets import Secrets
 from .._plugins._aio_sql import Sql
@@ -55,6 +56,11 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    @property
+    def docs(self) -> Docs:
+        """Automerge documents, which the cluster checks and merges."""
+        return Docs(self)
 
     def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
         """As `aspen.Node.secrets`."""

@@ -20,6 +20,7 @@ from .._mesh._mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
+from .._plugins._docs import Docs
 from .._plugins._plugins import Plugins
 from .._plugins._secrets import Secrets
 from .._plugins._sql import Sql
@@ -58,6 +59,11 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
     def plugins(self) -> Plugins:
         """Shared libraries that run in this node."""
         return Plugins(self)
+
+    @property
+    def docs(self) -> Docs:
+        """Automerge documents, which the cluster checks and merges."""
+        return Docs(self)
 
     def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
         """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""

@@ -1,0 +1,138 @@
+// The cluster as a peer of a Repo. The documents layer answers its sync messages, and a watch tells when to send more.
+'use strict';
+
+const { Adapter } = require('./automerge_network.js');
+
+/** @import * as aspen from './index.js' */
+/** @import { AdapterOptions } from './automerge.js' */
+/** @import { RepoMessage } from './automerge_network.js' */
+/**
+ * @typedef {object} Exchange The state of one document.
+ * @property {RepoMessage[]} inbox From the Repo, and not yet passed on.
+ * @property {string[]} heads Of the last message to the Repo.
+ * @property {string[] | undefined} announced The heads that the watch gave last, until they are looked at.
+ * @property {boolean} busy
+ * @property {boolean} refused Its later changes would depend on the refused one, so none is passed on.
+ */
+
+// Failures that concern one document, and that a new connection would not cure.
+const REFUSALS = ['BAD_REQUEST', 'LIMIT_EXCEEDED', 'PERMISSION_DENIED', 'INVALID_ARGUMENT', 'CORRUPT'];
+const CALLS_MAX = 16;
+const CALL_MS = 60_000;
+
+class SyncLink {
+  #adapter;
+  #stop;
+  #peerId;
+  #announced = false;
+  /** @type {Map<string, Exchange>} */
+  #exchanges = new Map();
+  /** @type {Set<string>} The documents with something to do. */
+  #due = new Set();
+  #calls = 0;
+
+  /**
+   * @param {Adapter} adapter
+   * @param {AbortController} stop
+   */
+  constructor(adapter, stop) {
+    [this.#adapter, this.#stop] = [adapter, stop];
+    this.#peerId = `aspen:${adapter.node.id}:${adapter.prefix}`;
+  }
+
+  async run() {
+    const { node, prefix } = this.#adapter;
+    const options = { load: true, signal: this.#stop.signal };
+    /** @type {AsyncIterable<any>} */
+    const events = node.plugins.callStream('docs.watch_all', { prefix, existing: false }, options);
+    for await (const { synced, name, heads } of events) {
+      if (this.#stop.signal.aborted) return;
+      if (synced) {
+        this.#announced = true;
+        this.#adapter.emit('peer-candidate', { peerId: this.#peerId, peerMetadata: { isEphemeral: true } });
+        this.#adapter.markReady();
+      } else if (heads) {
+        this.#update(name.slice(prefix.length), (exchange) => { exchange.announced = heads; });
+      }
+    }
+  }
+
+  /** @param {RepoMessage} message */
+  send(message) {
+    const { type, documentId: id } = message;
+    if (!id || (type !== 'sync' && type !== 'request')) return;
+    if (!this.#exchanges.has(id)) {
+      this.#exchanges.set(id, { inbox: [], heads: [], announced: undefined, busy: false, refused: false });
+    }
+    this.#update(id, (exchange) => exchange.refused || exchange.inbox.push(message));
+  }
+
+  close() {
+    if (this.#announced) this.#adapter.emit('peer-disconnected', { peerId: this.#peerId });
+  }
+
+  /** @type {(id: string, change: (exchange: Exchange) => unknown) => void} */
+  #update(id, change) {
+    const exchange = this.#exchanges.get(id);
+    if (!exchange) return;
+    change(exchange);
+    if (!exchange.busy) this.#due.add(id);
+    this.#startCalls();
+  }
+
+  #startCalls() {
+    for (const id of this.#due) {
+      if (this.#calls === CALLS_MAX || this.#stop.signal.aborted) return;
+      const exchange = /** @type {Exchange} */ (this.#exchanges.get(id));
+      this.#due.delete(id);
+      this.#calls++;
+      exchange.busy = true;
+      this.#exchange(id, exchange).catch((error) => this.#stop.abort(error)).finally(() => {
+        this.#calls--;
+        exchange.busy = false;
+        if (exchange.inbox.length > 0 || exchange.announced) this.#due.add(id);
+        this.#startCalls();
+      });
+    }
+  }
+
+  /** @type {(id: string, exchange: Exchange) => Promise<void>} */
+  async #exchange(id, exchange) {
+    const [inbox, { announced, heads: since }] = [exchange.inbox.splice(0), exchange];
+    exchange.announced = undefined;
+    if (inbox.length === 0 && String(announced ?? since) === String(since)) return;
+    const { node, prefix } = this.#adapter;
+    const messages = inbox.map(({ data }) => Buffer.from(data ?? []).toString('base64'));
+    const requested = inbox.at(-1)?.type === 'request';
+    /** @type {any} */
+    let reply;
+    try {
+      reply = await node.plugins.call('docs.sync', { name: prefix + id, messages, since }, { timeoutMs: CALL_MS });
+    } catch (cause) {
+      const error = /** @type {aspen.AspenError} */ (cause);
+      if (!REFUSALS.includes(error.code)) throw error;
+      Object.assign(exchange, { refused: true, inbox: [] });
+      this.#adapter.report(error);
+    }
+    if (this.#stop.signal.aborted) return;
+    const addressed = { senderId: this.#peerId, targetId: this.#adapter.peerId, documentId: id };
+    if (requested && !reply?.heads.length) {
+      this.#adapter.emit('message', { ...addressed, type: 'doc-unavailable' });
+    } else if (reply) {
+      exchange.heads = reply.heads;
+      this.#adapter.emit('message', { ...addressed, type: 'sync', data: Buffer.from(reply.message, 'base64') });
+    }
+  }
+}
+
+class AspenSyncAdapter extends Adapter {
+  /**
+   * @param {aspen.Node} node
+   * @param {AdapterOptions} [options]
+   */
+  constructor(node, options) {
+    super(node, options, (adapter, stop) => new SyncLink(adapter, stop));
+  }
+}
+
+module.exports = { AspenSyncAdapter };
