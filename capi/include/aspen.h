@@ -4679,6 +4679,58 @@ ASPEN_API int32_t aspen_rate_limiter_try(aspen_node_t* node, const char* name, i
                                          uint32_t count, const aspen_rate_limiter_options_t* options,
                                          aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
+/* ---- Placement -------------------------------------------------------------------------------------- */
+
+/* Where the replicas and leaders of named stores and event logs are, and pinning them. `kind` is "store"
+ * or "log". */
+
+/* Where a store or a log is. */
+typedef struct aspen_placement {
+  const char* name;
+  uint32_t replicas;        /* that it should have */
+  const char* const* nodes; /* node ids; that should hold a replica */
+  size_t nodes_count;
+  const char* leader;        /* a node id; empty: no member says that it leads */
+  const char* const* adding; /* node ids; of `nodes`, those whose replica is being copied */
+  size_t adding_count;
+  const char* const* removing; /* node ids; that hold a replica until the move ends */
+  size_t removing_count;
+  const char* const* pinned_nodes; /* node ids */
+  size_t pinned_nodes_count;
+  const char* pinned_leader; /* a node id; empty: none */
+} aspen_placement_t;
+ASPEN_API const aspen_placement_t* const* aspen_op_placement_list(const aspen_op_t* op, size_t* count);
+
+typedef struct aspen_placement_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+} aspen_placement_options_t;
+ASPEN_API void aspen_placement_options_init(aspen_placement_options_t* options, size_t struct_size);
+
+/* Lists the stores or logs that the node may use, by name, with their nodes, leaders, moves and pins.
+ * Pass an empty `after` for the first page, then the last name received; an empty page is the end.
+ * Result: aspen_op_placement_list. Errors: INVALID_ARGUMENT, UNSUPPORTED. */
+ASPEN_API int32_t aspen_placement_list(aspen_node_t* node, const char* kind, const char* after,
+                                       const aspen_placement_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_placement_move_options {
+  uint32_t struct_size;
+  int64_t timeout_ns;    /* 0: the default */
+  const char* const* to; /* node ids that replace the pinned nodes; at most one for each replica */
+  size_t to_count;
+  const char* leader; /* a node id; replaces the pinned leader, which also holds a replica */
+  uint8_t unpin;      /* first removes all pins */
+} aspen_placement_move_options_t;
+ASPEN_API void aspen_placement_move_options_init(aspen_placement_move_options_t* options, size_t struct_size);
+
+/* Pins the replicas or the leader of a store or a log to members, or removes its pins. It returns when
+ * the pins are stored, and the moves follow. It needs the admin permission, and is audited. Errors:
+ * INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_placement_move(aspen_node_t* node, const char* kind, const char* name,
+                                       const aspen_placement_move_options_t* options, aspen_cq_t* queue,
+                                       uint64_t tag, aspen_op_t** op);
+
 /* ---- Plug-ins --------------------------------------------------------------------------------------- */
 
 /* Shared libraries that run in this process with this node's ticket; aspen_plugin.h is their side. A

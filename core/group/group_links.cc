@@ -10,6 +10,18 @@
 
 namespace aspen::node {
 
+void GroupLinks::limit_moves(uint64_t bytes_per_second) {
+  move_bytes_per_second_ = bytes_per_second > 0 ? bytes_per_second : kMoveBytesPerSecond;
+}
+
+// A chunk is paid for afterwards, so it may be of any size, and a cancelled transfer leaves no debt.
+rt::Task<Result<>> GroupLinks::pace_move(rt::Cx& cx, size_t bytes) {
+  constexpr DurationNs kBurst = 100 * kMillisecond;
+  while (cx.now() < move_at_) ASPEN_CO_CHECK(co_await cx.sleep_until(move_at_));
+  move_at_ = std::max(move_at_, cx.now() - kBurst) + static_cast<DurationNs>(bytes * kSecond / move_bytes_per_second_);
+  co_return Result<>();
+}
+
 void GroupLinks::add(raft::GroupId group, RaftTransport& transport) {
   ASPEN_ASSERT(find(group) == nullptr);
   groups_.emplace(std::ranges::lower_bound(groups_, group, {}, &Place::first), group, &transport);

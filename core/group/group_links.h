@@ -32,6 +32,12 @@ class GroupLinks {
   void attach(net::Endpoint* endpoint) { endpoint_ = endpoint; }
   net::Endpoint* endpoint() { return endpoint_; }
 
+  // Of the snapshots that this node sends for groups other than the default store's. 0: the default.
+  static constexpr uint64_t kMoveBytesPerSecond = 128u << 20;
+  void limit_moves(uint64_t bytes_per_second);
+  // Waits until that rate allows a chunk of this size.
+  rt::Task<Result<>> pace_move(rt::Cx& cx, size_t bytes);
+
   // Requires: the group is not there. It outlives its place here.
   void add(raft::GroupId group, RaftTransport& transport);
   void remove(raft::GroupId group);
@@ -54,6 +60,8 @@ class GroupLinks {
 
   using Place = std::pair<raft::GroupId, RaftTransport*>;
   rt::Region& region_;
+  uint64_t move_bytes_per_second_ = kMoveBytesPerSecond;
+  TimeNs move_at_ = 0;  // when the chunks so far are paid for
   net::Endpoint* endpoint_ = nullptr;
   std::vector<Place> groups_;  // by id
   std::unordered_map<NodeId, net::Stream*> streams_;

@@ -284,6 +284,7 @@ Result<> Engine::open_endpoint() {
 Result<> Engine::open_replica() {
   if (!has_replica()) return {};
   links_ = std::make_unique<GroupLinks>(background_);
+  links_->limit_moves(options_.move_bytes_per_second);
   GroupOptions group;
   group.node = key_->id();
   group.address = address_;

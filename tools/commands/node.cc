@@ -263,6 +263,11 @@ Result<int> configure_and_run(Program& program, const Common& common, const Node
 }
 
 void add_network_options(CLI::App* command, NodeOptions& options) {
+  command
+      ->add_option("--move-rate", options.move_bytes_per_second,
+                   "bytes per second for copying logs and named stores (default: 128 MiB)")
+      ->option_text("SIZE")
+      ->transform(Program::byte_size());
   command->add_flag("--relay", options.relay, "forward packets between nodes that cannot dial each other");
   command
       ->add_option("--relay-rate", options.relay_bytes_per_second,

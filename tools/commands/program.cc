@@ -103,6 +103,7 @@ Program::Program(void (*add_sim_command)(Program&))
   add_top(*this);
   add_member(*this);
   add_group(*this);
+  add_store(*this);
   add_peers(*this);
   add_find(*this);
   add_subnet(*this);

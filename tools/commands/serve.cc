@@ -63,6 +63,7 @@ Result<std::vector<Node>> open_nodes(std::span<const NodeOptions> all, aspen_cq_
     options.election_ns = one.election_ns;
     options.cache_bytes = one.cache_bytes;
     options.object_capacity_bytes = one.object_capacity_bytes;
+    options.move_bytes_per_second = one.move_bytes_per_second;
     options.lease_reads = one.lease_reads;
     options.member_reads = one.member_reads;
     aspen_op_t* op = nullptr;

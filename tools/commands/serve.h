@@ -26,6 +26,7 @@ struct NodeOptions {
   int64_t election_ns = 0;
   uint64_t cache_bytes = 0;
   uint64_t object_capacity_bytes = 0;
+  uint64_t move_bytes_per_second = 0;
   uint64_t blob_capacity_bytes = 0;
   int64_t blob_repair_after_ns = 0;
   bool lease_reads = false;

@@ -72,6 +72,7 @@ void add_top(Program& program);
 void add_member(Program& program);
 void add_member_list(Program& program, CLI::App* member);
 void add_group(Program& program);
+void add_store(Program& program);
 void add_ticket(Program& program);
 void add_peers(Program& program);
 void add_find(Program& program);

@@ -2526,6 +2526,36 @@ export function rateLimiterTry(
   node: NodeHandle, tag: number, timeoutNs: number, name: string, intervalNs: number, count: number, burst: number,
 ): Promise<RateDecision>;
 
+/** Where a store or a log is. */
+export interface Placement {
+  name: string;
+  /** that it should have */
+  replicas: number;
+  /** that should hold a replica */
+  nodes: string[];
+  /** empty: no member says that it leads */
+  leader: string;
+  /** of `nodes`, those whose replica is being copied */
+  adding: string[];
+  /** that hold a replica until the move ends */
+  removing: string[];
+  pinnedNodes: string[];
+  /** empty: none */
+  pinnedLeader: string;
+}
+
+/** Lists the stores or logs that the node may use, by name, with their nodes, leaders, moves and pins.
+ * Pass an empty `after` for the first page, then the last name received; an empty page is the end. */
+export function placementList(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, after: string,
+): Promise<Placement[]>;
+
+/** Pins the replicas or the leader of a store or a log to members, or removes its pins. It returns when
+ * the pins are stored, and the moves follow. It needs the admin permission, and is audited. */
+export function placementMove(
+  node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string, to: readonly string[], leader: string, unpin: boolean,
+): Promise<void>;
+
 /** A reply that comes in parts. Closing it cancels the call. */
 export interface PluginStreamHandle { readonly opaque: 'plugin_stream' }
 export function pluginStreamClose(handle: PluginStreamHandle): void;

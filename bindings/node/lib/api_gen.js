@@ -1799,6 +1799,28 @@ exports.rateLimiterAcquire = native.rateLimiterAcquire;
 exports.rateLimiterTry = (...args) => native.rateLimiterTry(...args).then(readRateDecision);
 
 /** @param {unknown[]} flat */
+function readPlacementList(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 8) {
+    records.push({
+      name: flat[at + 0],
+      replicas: flat[at + 1],
+      nodes: flat[at + 2],
+      leader: flat[at + 3],
+      adding: flat[at + 4],
+      removing: flat[at + 5],
+      pinnedNodes: flat[at + 6],
+      pinnedLeader: flat[at + 7],
+    });
+  }
+  return records;
+}
+
+/** @param {unknown[]} args */
+exports.placementList = (...args) => native.placementList(...args).then(readPlacementList);
+exports.placementMove = native.placementMove;
+
+/** @param {unknown[]} flat */
 function readPluginInfo(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 5) {

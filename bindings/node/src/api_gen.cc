@@ -5067,6 +5067,59 @@ Napi::Value rate_limiter_try(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_rate_decision, flatten_rate_decision>, start);
 }
 
+void flatten_placement(FlatArray& to, const aspen_placement_t& from) {
+  to.add(from.name);
+  to.add(from.replicas);
+  to.add(from.nodes, from.nodes_count);
+  to.add(from.leader);
+  to.add(from.adding, from.adding_count);
+  to.add(from.removing, from.removing_count);
+  to.add(from.pinned_nodes, from.pinned_nodes_count);
+  to.add(from.pinned_leader);
+}
+
+Napi::Value placement_list(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_after = in.text("after");
+  if (!in.valid()) return in.throw_error();
+  aspen_placement_options_t options;
+  aspen_placement_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_placement_list(node, c_kind, c_after, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_records<aspen_op_placement_list, flatten_placement>, start);
+}
+
+Napi::Value placement_move(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_kind = in.text("kind");
+  const auto c_name = in.text("name");
+  const auto c_to = in.text_list("to");
+  const auto c_leader = in.text("leader");
+  const auto c_unpin = in.flag("unpin");
+  if (!in.valid()) return in.throw_error();
+  aspen_placement_move_options_t options;
+  aspen_placement_move_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.to = c_to.data();
+  options.to_count = c_to.size();
+  options.leader = c_leader;
+  options.unpin = c_unpin;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_placement_move(node, c_kind, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_plugin_info(FlatArray& to, const aspen_plugin_info_t& from) {
   to.add(from.name);
   to.add(from.version);
@@ -7019,6 +7072,8 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "sequenceReserve", sequence_reserve);
   add_function(exports, "rateLimiterAcquire", rate_limiter_acquire);
   add_function(exports, "rateLimiterTry", rate_limiter_try);
+  add_function(exports, "placementList", placement_list);
+  add_function(exports, "placementMove", placement_move);
   add_function(exports, "pluginLoad", plugin_load);
   add_function(exports, "pluginUnload", plugin_unload);
   add_function(exports, "pluginCall", plugin_call);

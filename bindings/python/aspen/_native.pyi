@@ -2223,6 +2223,22 @@ def rate_limiter_try(
 ) -> Op:
     """Takes `count` tokens if the bucket has them now. Result: read_rate_decision."""
 
+def read_placement_list(op: Op, /) -> list[tuple[str, int, list[str], str, list[str], list[str], list[str], str]]:
+    """(name, replicas, nodes, leader, adding, removing, pinned_nodes, pinned_leader)"""
+
+def placement_list(
+    node: Node, kind: str, after: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Lists the stores or logs that the node may use, by name, with their nodes, leaders, moves and pins.
+    Pass an empty `after` for the first page, then the last name received; an empty page is the end.
+    Result: read_placement_list."""
+
+def placement_move(
+    node: Node, kind: str, name: str, to: list[str], leader: str, unpin: bool, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Pins the replicas or the leader of a store or a log to members, or removes its pins. It returns
+    when the pins are stored, and the moves follow. It needs the admin permission, and is audited."""
+
 class PluginStream:
     """A reply that comes in parts. Closing it cancels the call."""
 

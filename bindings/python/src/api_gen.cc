@@ -3936,6 +3936,49 @@ Op rate_limiter_try(Node& node, const py::str& name, int64_t interval_ns, uint32
   return made(status, op, "aspen_rate_limiter_try");
 }
 
+py::tuple placement_tuple(const aspen_placement_t& from) {
+  return py::make_tuple(to_python(from.name), to_python(from.replicas),
+                        to_python(from.nodes, from.nodes_count), to_python(from.leader),
+                        to_python(from.adding, from.adding_count),
+                        to_python(from.removing, from.removing_count),
+                        to_python(from.pinned_nodes, from.pinned_nodes_count), to_python(from.pinned_leader));
+}
+
+Op placement_list(Node& node, const py::str& kind, const py::str& after, int64_t timeout_ns, Queue* queue,
+                  uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_after = c_text("after", after);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_placement_options_t options;
+  aspen_placement_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_placement_list(node.handle(), c_kind, c_after, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_placement_list");
+}
+
+Op placement_move(Node& node, const py::str& kind, const py::str& name, const std::vector<py::str>& to,
+                  const py::str& leader, bool unpin, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_kind = c_text("kind", kind);
+  const auto c_name = c_text("name", name);
+  const auto c_to = c_text_list("to", to);
+  const auto c_leader = c_text("leader", leader);
+  const auto c_unpin = static_cast<uint8_t>(unpin);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_placement_move_options_t options;
+  aspen_placement_move_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.to = c_to.data();
+  options.to_count = c_to.size();
+  options.leader = c_leader;
+  options.unpin = c_unpin;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_placement_move(node.handle(), c_kind, c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_placement_move");
+}
+
 using PluginStream = Handle<aspen_plugin_stream_t, aspen_plugin_stream_free>;
 
 py::tuple plugin_info_tuple(const aspen_plugin_info_t& from) {
@@ -5750,6 +5793,9 @@ void bind_api(py::module_& module) {
   module.def("sequence_reserve", &sequence_reserve);
   module.def("rate_limiter_acquire", &rate_limiter_acquire);
   module.def("rate_limiter_try", &rate_limiter_try);
+  module.def("read_placement_list", &read_records<aspen_op_placement_list, placement_tuple>);
+  module.def("placement_list", &placement_list);
+  module.def("placement_move", &placement_move);
   bind_handle<PluginStream, aspen_op_take_plugin_stream, aspen_plugin_stream_close>(module, "PluginStream",
                                                                                     "take_plugin_stream");
   module.def("read_plugin_info", &read_record<aspen_op_plugin_info, plugin_info_tuple>);

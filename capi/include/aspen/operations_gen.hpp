@@ -3015,6 +3015,63 @@ inline aspen_rate_limiter_options_t rate_limiter_options(Arguments&, const RateL
 }
 }  // namespace detail
 
+// Where a store or a log is.
+struct Placement {
+  std::string name{};
+  uint32_t replicas{};   // that it should have
+  Strings nodes{};       // that should hold a replica
+  std::string leader{};  // empty: no member says that it leads
+  Strings adding{};      // of `nodes`, those whose replica is being copied
+  Strings removing{};    // that hold a replica until the move ends
+  Strings pinned_nodes{};
+  std::string pinned_leader{};  // empty: none
+};
+
+template <>
+struct detail::From<Placement> {
+  static Placement convert(const aspen_placement_t& c) {
+    return {c.name,
+            c.replicas,
+            to_text_list(c.nodes, c.nodes_count),
+            c.leader,
+            to_text_list(c.adding, c.adding_count),
+            to_text_list(c.removing, c.removing_count),
+            to_text_list(c.pinned_nodes, c.pinned_nodes_count),
+            c.pinned_leader};
+  }
+  static constexpr auto list = aspen_op_placement_list;
+};
+
+namespace detail {
+inline aspen_placement_options_t placement_options(Arguments&, const Options& options) {
+  aspen_placement_options_t c;
+  aspen_placement_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
+struct PlacementMoveOptions {
+  Duration timeout{};    // 0: the default
+  Strings to{};          // node ids that replace the pinned nodes; at most one for each replica
+  std::string leader{};  // replaces the pinned leader, which also holds a replica
+  bool unpin{};          // first removes all pins
+};
+
+namespace detail {
+inline aspen_placement_move_options_t placement_move_options(Arguments& in,
+                                                             const PlacementMoveOptions& options) {
+  aspen_placement_move_options_t c;
+  aspen_placement_move_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.to = in.text_list(options.to);
+  c.to_count = options.to.size();
+  c.leader = in.optional_text(options.leader);
+  c.unpin = options.unpin;
+  return c;
+}
+}  // namespace detail
+
 // A loaded plug-in.
 struct PluginInfo {
   std::string name{};  // in targets: the alias, if it has one
@@ -6617,6 +6674,28 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::rate_limiter_options(in, options);
       return aspen_rate_limiter_try(handle(), in.text(name), interval.count(), count, &c, nullptr, 0, op);
+    });
+  }
+
+  // Lists the stores or logs that the node may use, by name, with their nodes, leaders, moves and pins.
+  // Pass an empty `after` for the first page, then the last name received; an empty page is the end.
+  // Errors: INVALID_ARGUMENT, UNSUPPORTED.
+  Op<std::vector<Placement>> placement_list(std::string_view kind, std::string_view after = {},
+                                            const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::placement_options(in, options);
+      return aspen_placement_list(handle(), in.text(kind), in.text(after), &c, nullptr, 0, op);
+    });
+  }
+
+  // Pins the replicas or the leader of a store or a log to members, or removes its pins. It returns when
+  // the pins are stored, and the moves follow. It needs the admin permission, and is audited. Errors:
+  // INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
+  Op<> placement_move(std::string_view kind, std::string_view name,
+                      const PlacementMoveOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::placement_move_options(in, options);
+      return aspen_placement_move(handle(), in.text(kind), in.text(name), &c, nullptr, 0, op);
     });
   }
 

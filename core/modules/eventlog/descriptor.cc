@@ -1,4 +1,5 @@
 #include "core/kv_service/replica.h"
+#include "core/module/placed.h"
 #include "core/module/wiring.h"
 #include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/backup.h"
@@ -55,7 +56,8 @@ module::Made make_module(const module::Wiring& wiring) {
   const size_t segment_bytes = node.options().journal_segment_bytes;
   return make_event_logs(
       wiring.context,
-      {.groups = [&node]() -> node::Groups& { return *node.groups(); },
+      {.placer = [&node]() -> module::Placer& { return node.modules().get<module::Placer>(); },
+       .groups = [&node]() -> node::Groups& { return *node.groups(); },
        .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
        .members = [&node]() -> const raft::Config& { return node.roster(); },
        .incarnation = [&node] { return node.incarnation(); },

@@ -1,7 +1,6 @@
 #include "core/modules/eventlog/host.h"
 
 #include "core/base/log.h"
-#include "core/module/peer_table.h"
 #include "core/rt/timeout.h"
 
 namespace aspen::eventlog {
@@ -65,6 +64,7 @@ Host::Host(const module::Context& context, const Hosting& hosting, rt::Region& r
       writes(context.disk->open_lane()),
       region_(region),
       had_logs_(std::ranges::any_of(hosting.journal_groups(), is_log_group)) {
+  placer.offer(placed_logs_);
   region_.spawn("log catalog rows", [this](rt::Cx& cx) { return mirror_.run(cx); });
   region_.spawn("log catalog", [this](rt::Cx& cx) { return follow_catalog(cx); });
 }
@@ -98,10 +98,6 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
                                      const Request& request) {
   ASPEN_CO_CHECK(authorize(caller.ticket, name, request));
   if (const auto* wanted = std::get_if<List>(&request)) co_return co_await list(cx, caller, name, *wanted);
-  if (const auto* space = std::get_if<Space>(&request)) {
-    ASPEN_CO_CHECK(context.disk->check_space(space->bytes));
-    co_return Data{};
-  }
   const uint64_t id = id_in(request);
   const auto* erasure = std::get_if<Erase>(&request);
   const auto erase_entry = [&](rt::Cx& task) { return erase(task, name, id); };
@@ -167,12 +163,11 @@ rt::Task<Result<Rows>> Host::create(rt::Cx& cx, const module::Caller& caller, st
   ASPEN_CO_TRY(const Admission::Names creating, admission.begin_creating(caller.ticket, name));
   ASPEN_CO_TRY(const Rows all, co_await catalog.list(cx, false));
   ASPEN_CO_CHECK(Admission::check_new_log(caller.ticket, all, creating));
-  count_load(all);
   Entry entry{.name = std::move(name),
               .geometry = hosting.small_files ? kSmallGeometry : Geometry(),
               .settings = Settings::of_new_log(options)};
   entry.geometry.id = new_id(cx.env());
-  std::vector<NodeId> nodes = choose({}, entry.settings.replicas);
+  std::vector<NodeId> nodes = placer.choose(placed_logs_, entry.name, entry.settings.replicas);
   if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
   co_return co_await replace(cx, 0, new_group(std::move(entry), std::move(nodes)));
 }
@@ -181,14 +176,14 @@ rt::Task<Result<>> Host::found_again(rt::Cx& cx, Row row) {
   std::vector<NodeId> nodes{self()};
   if (row.entry.settings.durability == Durability::memory) {
     row.entry.geometry.id = new_id(cx.env());
-    nodes = choose({}, row.entry.settings.replicas);
+    nodes = placer.choose(placed_logs_, row.entry.name, row.entry.settings.replicas);
     log(LogLevel::info, "{} was in memory only, and begins empty", title(row.entry.name));
   }
   if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
   co_return co_await publish(cx, row.revision, new_group(std::move(row.entry), std::move(nodes)));
 }
 
-// Requires: `nodes` are members.
+// The first of `nodes` campaigns at once. Requires: they are members.
 Entry Host::new_group(Entry entry, std::vector<NodeId> nodes) const {
   raft::Config founders;
   for (const NodeId& node : nodes) {
@@ -196,8 +191,6 @@ Entry Host::new_group(Entry entry, std::vector<NodeId> nodes) const {
     founders.members.back().role = raft::MemberRole::voter;
   }
   std::ranges::sort(founders.members, {}, &raft::Member::peer);
-  // The first one campaigns at once.
-  std::ranges::partition(nodes, [this](const NodeId& node) { return node == self(); });
   entry.network = context.identity.network;
   entry.founders = raft::encode(founders);
   entry.first_settings = entry.settings;
@@ -214,39 +207,6 @@ bool Host::was_removed(const NodeId& node) const {
   const raft::Config& members = hosting.members();
   return members.find(node) == nullptr &&
          std::ranges::count(members.removed, node, &raft::RemovedMember::node) > 0;
-}
-
-std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count,
-                                 const std::set<NodeId>& full) const {
-  const auto rank = [this](const NodeId& node) {
-    const auto load = load_.find(node);
-    return std::tuple(context.peers.find(node) == nullptr, load != load_.end() ? load->second : 0,
-                      node != self(), node);
-  };
-  std::erase_if(nodes, [this](const NodeId& node) { return was_removed(node); });
-  const auto leaves = [this](const NodeId& node) { return hosting.groups().is_leaving(node); };
-  const std::vector<NodeId> before = nodes;
-  std::erase_if(nodes, leaves);
-  if (nodes.size() > count) {
-    std::ranges::sort(nodes, {}, [&](const NodeId& node) { return std::pair(node != self(), rank(node)); });
-    nodes.resize(count);
-  }
-  std::vector<NodeId> others;
-  for (const raft::Member& member : hosting.members().members) {
-    if (member.role == raft::MemberRole::voter && !leaves(member.node) && !full.contains(member.node) &&
-        std::ranges::count(nodes, member.node) == 0)
-      others.push_back(member.node);
-  }
-  std::ranges::sort(others, {}, rank);
-  for (size_t i = 0; i < others.size() && nodes.size() < count; ++i) nodes.push_back(others[i]);
-  return nodes.empty() ? before : nodes;
-}
-
-void Host::count_load(const Rows& all) {
-  load_.clear();
-  for (const Row& row : all.rows) {
-    for (const NodeId& node : row.entry.nodes) ++load_[node];
-  }
 }
 
 rt::Task<Result<Rows>> Host::replace(rt::Cx& cx, uint64_t revision, Entry entry) {
@@ -352,7 +312,6 @@ rt::Task<Result<>> Host::compare_catalog(rt::Cx& cx) {
   ASPEN_CO_TRY(const Rows local, rows_of(mirror_));
   // A node that has never had a log gets no folder for them.
   if (had_logs_ || !local.rows.empty()) ASPEN_CO_CHECK(co_await open_folder(cx));
-  count_load(local);
   const bool agrees = reopen_replicas(local);
   count_missing(local);
   if (agrees) co_return Result<>();

@@ -10,6 +10,7 @@
 #include "core/module/disk.h"
 #include "core/modules/eventlog/admission.h"
 #include "core/modules/eventlog/custody.h"
+#include "core/modules/eventlog/placed_logs.h"
 #include "core/modules/eventlog/replica.h"
 
 namespace aspen::eventlog {
@@ -34,11 +35,8 @@ class Host {
   // The rest is for replicas.
   const NodeId& self() const { return context.identity.id(); }
   bool was_removed(const NodeId& node) const;
-  // `nodes` without members that are removed or leaving, then shortened or filled up to `count`, but not
-  // with `full` ones. Leaving members stay if no other is left.
-  std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count,
-                             const std::set<NodeId>& full = {}) const;
   const std::map<std::string, std::shared_ptr<Replica>>& replicas() const { return replicas_; }
+  PlacedLogs& placed_logs() { return placed_logs_; }
   // Catalog::replace, after which this member and the entry's nodes act on the outcome.
   rt::Task<Result<>> publish(rt::Cx& cx, uint64_t revision, Entry entry);
   // Gives the log a new group: a log in memory begins empty, another from this member's files.
@@ -56,6 +54,7 @@ class Host {
   Catalog catalog;
   Custody custody{*this};
   Admission admission{*this};
+  module::Placer& placer = hosting.placer();
   const std::unique_ptr<rt::Lane> reads;
   const std::unique_ptr<rt::Lane> writes;
   struct {
@@ -80,7 +79,6 @@ class Host {
                                 LogOptions options);
   rt::Task<Result<Rows>> replace(rt::Cx& cx, uint64_t revision, Entry entry);
   Entry new_group(Entry entry, std::vector<NodeId> nodes) const;
-  void count_load(const Rows& all);
   bool is_to_take_over(const Entry& entry) const;
 
   // `row` is null if there was none at `revision`, which is that of a linearizable read.
@@ -94,11 +92,11 @@ class Host {
 
   rt::Region& region_;
   module::Mirror mirror_{*context.store, all_logs(), {.local = true}};
+  PlacedLogs placed_logs_{*this, mirror_};
   const bool had_logs_;  // when the node started
   std::map<std::string, std::shared_ptr<Replica>> replicas_;
   std::map<uint64_t, Stored> stored_;
   std::map<uint64_t, std::weak_ptr<const void>> kept_;
-  std::map<NodeId, size_t> load_;  // replicas per member
   std::optional<size_t> missing_;  // replicas that belong here and are not started; none: not known yet
   bool folder_open_ = false;
   bool scrubbing_ = false;

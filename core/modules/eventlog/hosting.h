@@ -5,6 +5,10 @@
 #include "core/modules/eventlog/event_logs.h"
 #include "core/raft/types.h"
 
+namespace aspen::module {
+class Placer;
+}
+
 namespace aspen::node {
 class Groups;
 }
@@ -13,6 +17,7 @@ namespace aspen::eventlog {
 
 // The functions work from Module::start() on, and are not called on a client.
 struct Hosting {
+  std::function<module::Placer&()> placer;
   std::function<node::Groups&()> groups;
   std::function<std::vector<raft::GroupId>()> journal_groups;  // with a Raft log here; waits for the journal
   std::function<const raft::Config&()> members;                // of the store

@@ -71,7 +71,6 @@ rt::Task<Result<Reply>> Links::ask(rt::Cx& cx, NodeId node, const std::string& n
   if (link.version() < kGuardedWriteVersion) {
     if (const auto* guarded = std::get_if<GuardedWrite>(&request))
       co_return co_await check_and_write(cx, node, name, *guarded, patience);
-    if (std::holds_alternative<Space>(request)) co_return Data{};
   }
   rt::Oneshot<Result<Reply>> reply;
   const auto encode = [&](uint64_t number) { return codec::encode(CallView{number, name, request}); };

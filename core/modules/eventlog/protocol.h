@@ -8,7 +8,7 @@ namespace aspen::eventlog {
 // Programs choose their own group numbers, so logs take random ones from a range where none is likely.
 inline constexpr uint64_t kFirstLogGroup = uint64_t{1} << 61;
 
-// The version of the subprotocol that added GuardedWrite and Space.
+// The version of the subprotocol that added GuardedWrite.
 inline constexpr uint32_t kGuardedWriteVersion = 2;
 
 inline constexpr codec::Bounds kNodesBounds{.count = 64};
@@ -172,15 +172,7 @@ struct GuardedWrite {
   }
 };
 
-// Asks a member whether its disk has space for a new replica of this size.
-struct Space {
-  static constexpr uint64_t kKind = 12;
-  uint64_t bytes = 0;
-  static void fields(auto& self, auto& field) { field("bytes", self.bytes); }
-};
-
-using Request = std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel,
-                             GuardedWrite, Space>;
+using Request = std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel, GuardedWrite>;
 
 // Null unless the request is a write of either kind.
 const Write* write_in(const Request& request);

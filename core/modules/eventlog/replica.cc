@@ -340,8 +340,9 @@ void Replica::report(module::Counters& counters) {
     const auto progress = status.progress.find(member->peer);
     return progress == status.progress.end() || progress->second.active;
   };
-  const std::vector<NodeId> wanted = host_.choose(row_.entry.nodes, row_.entry.settings.replicas);
-  if (!std::ranges::all_of(wanted, is_current)) ++counters["under_replicated"];
+  const std::vector<NodeId>& nodes = row_.entry.nodes;
+  const bool few = nodes.size() < row_.entry.settings.replicas && nodes.size() < host_.placer.candidates();
+  if (few || !std::ranges::all_of(nodes, is_current)) ++counters["under_replicated"];
 }
 
 }  // namespace aspen::eventlog

@@ -13,6 +13,7 @@
 #include <atomic>
 
 #include "core/group/groups.h"
+#include "core/module/placed.h"
 #include "core/modules/eventlog/catalog.h"
 #include "core/modules/eventlog/hosting.h"
 #include "core/modules/eventlog/machine.h"
@@ -51,6 +52,8 @@ class Replica {
   // At most kChunkPages, also after the replica has closed. Damaged ones are repaired first.
   rt::Task<Result<Pages>> read_pages(rt::Cx& cx, StoragePtr storage, uint64_t page, uint64_t end_page);
 
+  // Nothing while it is not open.
+  std::optional<module::PlacedGroups::Held> held();
   // Of its records, with those that it has proposed.
   uint64_t size();
   std::optional<uint64_t> reported_size;  // to the store, by this leader (admission.h)
@@ -87,8 +90,6 @@ class Replica {
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
   rt::Task<Result<>> place(rt::Cx& cx);
-  // Of the nodes that `entry` adds. One that lacks the space is avoided for a while.
-  rt::Task<Result<bool>> have_space(rt::Cx& cx, const Entry& entry);
   // Goes on checking and repairing all pages here. True at the end.
   rt::Task<Result<bool>> verify_pages(rt::Cx& cx);
   rt::Task<Result<bool>> is_lost(rt::Cx& cx);
@@ -134,7 +135,6 @@ class Replica {
   uint64_t scrub_page_ = 0;
   uint64_t verify_page_ = 0;
   std::set<uint64_t> beyond_repair_;
-  std::map<NodeId, TimeNs> full_until_;
   WallNs oldest_time_ = 0;  // no record that is kept is older
   Storage::Pin export_pin_;
   TimeNs export_until_ = 0;

@@ -1,6 +1,4 @@
 // What a replica does in the background and needs other nodes for: repair, retention and placement.
-#include <ranges>
-
 #include "core/base/log.h"
 #include "core/base/mutant.h"
 #include "core/modules/eventlog/host.h"
@@ -14,7 +12,6 @@ constexpr DurationNs kOpeningPeriod = 10 * kMillisecond;
 constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
-constexpr DurationNs kFullTime = 2 * kSecond;  // for which a member without space is not asked again
 
 bool votes(const raft::Config& config, const NodeId& node) {
   const raft::Member* member = config.find(node);
@@ -118,8 +115,7 @@ rt::Task<Result<>> Replica::apply_retention(rt::Cx& cx) {
   co_return Result<>();
 }
 
-// Brings the entry in line with the log's settings and the store's members, and then the group with the
-// entry.
+// Brings the entry in line with the log's settings, and then the group with the entry.
 rt::Task<Result<>> Replica::place(rt::Cx& cx) {
   ASPEN_CO_TRY(node::Group * open, leading());
   const Row row = row_;
@@ -128,12 +124,8 @@ rt::Task<Result<>> Replica::place(rt::Cx& cx) {
   };
   Entry entry = row.entry;
   entry.settings = settings();
-  std::erase_if(full_until_, [&](const auto& one) { return one.second <= cx.now(); });
-  const auto full = std::views::keys(full_until_);
-  entry.nodes = host_.choose(entry.nodes, entry.settings.replicas, {full.begin(), full.end()});
+  entry.nodes = host_.placer.repair_unserved(host_.placed_logs(), placed(entry, row.revision));
   if (entry.nodes != row.entry.nodes || entry.settings != row.entry.settings) {
-    ASPEN_CO_TRY(const bool fits, co_await have_space(cx, entry));
-    if (!fits) co_return Result<>();
     ASPEN_CO_CHECK(co_await confirm(cx));
     if (entry.settings != settings()) co_return Result<>();
     co_return co_await host_.publish(cx, row.revision, std::move(entry));
@@ -156,18 +148,12 @@ rt::Task<Result<>> Replica::place(rt::Cx& cx) {
   co_return Result<>();
 }
 
-rt::Task<Result<bool>> Replica::have_space(rt::Cx& cx, const Entry& entry) {
-  if (durability() == Durability::memory) co_return true;
-  const Request space = Space{
-      storage_->inspect([](const State& state) { return state.tail.end.position - state.base.position; })};
-  for (const NodeId& node : entry.nodes) {
-    if (node == host_.self() || row_.entry.places_on(node)) continue;
-    const Result<Reply> reply = co_await host_.links.ask(cx, node, entry.name, space, kPeerTime);
-    if (reply || !module::is_disk_full(reply.error())) continue;
-    full_until_[node] = cx.after(kFullTime);
-    co_return false;
-  }
-  co_return true;
+std::optional<module::PlacedGroups::Held> Replica::held() {
+  node::Group* open = group();
+  if (open == nullptr || retired_) return std::nullopt;
+  if (!open->leads() || durability() == Durability::memory) return {{open, 0}};
+  const auto size = [](const State& state) { return state.tail.end.position - state.base.position; };
+  return {{open, storage_->inspect(size)}};
 }
 
 rt::Task<Result<bool>> Replica::verify_pages(rt::Cx& cx) {

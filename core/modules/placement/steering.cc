@@ -1,0 +1,135 @@
+#include "core/modules/placement/steering.h"
+
+#include "core/module/mirror.h"
+#include "core/module/roles.h"
+#include "core/rt/oneshot.h"
+
+namespace aspen::placement {
+namespace {
+
+Result<module::PlacedGroups*> find_kind(const Cluster& cluster, const std::string& name) {
+  for (module::PlacedGroups* kind : cluster.kinds) {
+    if (kind->kind() == name) return kind;
+  }
+  return fail(Code::UNSUPPORTED, "this member has no groups of the kind '{}'; upgrade it", name);
+}
+
+// Without nodes that are no longer members.
+Pins pins_of(const Cluster& cluster, const kv::Record* row, uint64_t group) {
+  Pins pins = row != nullptr ? codec::decode<Pins>(row->value, "pins").value_or(Pins()) : Pins();
+  if (pins.group != group) return {group};
+  const auto is_gone = [&](const NodeId& node) { return cluster.standing(node) == Standing::removed; };
+  std::erase_if(pins.nodes, is_gone);
+  if (pins.leader && is_gone(*pins.leader)) pins.leader.reset();
+  return pins;
+}
+
+std::vector<NodeId> without(std::vector<NodeId> nodes, const std::vector<NodeId>& others) {
+  std::erase_if(nodes, [&](const NodeId& node) { return std::ranges::count(others, node) > 0; });
+  return nodes;
+}
+
+Result<> check_candidate(const Cluster& cluster, const NodeId& node) {
+  const Standing standing = cluster.standing(node);
+  if (standing == Standing::candidate) return {};
+  return fail(Code::INVALID_ARGUMENT, "node {} can hold no replica, because it {}; see `aspen member list`",
+              node.short_string(),
+              standing == Standing::removed   ? "is no member"
+              : standing == Standing::leaving ? "is being removed"
+                                              : "has not caught up");
+}
+
+Result<Pins> changed(const Cluster& cluster, Pins pins, const module::Placed& entry, const Pin& request) {
+  if (request.unpin) pins = {entry.group};
+  if (!request.nodes.empty()) pins.nodes = request.nodes;
+  if (request.leader) pins.leader = request.leader;
+  for (const NodeId& node : request.nodes) ASPEN_CHECK(check_candidate(cluster, node));
+  if (request.leader) ASPEN_CHECK(check_candidate(cluster, *request.leader));
+  std::set<NodeId> all(pins.nodes.begin(), pins.nodes.end());
+  if (pins.leader) all.insert(*pins.leader);
+  if (all.size() <= entry.replicas) return pins;
+  return fail(Code::INVALID_ARGUMENT,
+              "{} '{}' has {} replicas, but {} nodes would be pinned{}; name fewer, or unpin it as well",
+              request.kind, entry.name, entry.replicas, all.size(), pins.leader ? " with its leader" : "");
+}
+
+rt::Task<Result<>> audit(rt::Cx& cx, Cluster& cluster, const module::Caller& caller, const Pin& request,
+                         const Pins& pins) {
+  std::string detail;
+  for (const NodeId& node : pins.nodes) detail += (detail.empty() ? "nodes " : " ") + node.short_string();
+  if (pins.leader) detail += (detail.empty() ? "leader " : ", leader ") + pins.leader->short_string();
+  module::AuditEvent event{request.kind + (detail.empty() ? "-unpin" : "-pin"), request.name, detail};
+  const auto noted = std::make_shared<rt::Oneshot<bool>>();
+  cluster.node.modules().get<module::Audit>().note(caller, std::move(event), [noted] { noted->set(true); });
+  ASPEN_CO_CHECK(co_await noted->recv(cx));
+  co_return Result<>();
+}
+
+// A leader of an earlier release refuses the area, in which there is nothing then.
+bool is_from_old_leader(const Error& error) {
+  return error.code == Code::PERMISSION_DENIED;
+}
+
+}  // namespace
+
+rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller caller, List request) {
+  ASPEN_CO_TRY(module::PlacedGroups * kind, find_kind(cluster, request.kind));
+  ASPEN_CO_TRY(std::vector<module::Placed> entries, co_await kind->read(cx));
+  const bool admin = caller.ticket.allows(crypto::Permission::admin, {});
+  std::erase_if(entries, [&](const module::Placed& entry) {
+    return entry.name <= request.after || !(admin || kind->shows(caller.ticket, entry.name));
+  });
+  if (entries.empty()) co_return Page{};
+  if (entries.size() > kListPage) entries.resize(kListPage);
+  const module::Span span{pins_key(request.kind, entries.front().name),
+                          pins_key(request.kind, entries.back().name) + '\0'};
+  Result<kv::RangeReply> rows = co_await module::read_span(cx, *cluster.context.store, span);
+  if (!rows && is_from_old_leader(rows.error())) rows = kv::RangeReply();
+  ASPEN_CO_CHECK(rows);
+  ASPEN_CO_CHECK(co_await cluster.survey(cx));
+  const Sightings sightings = cluster.sightings();
+  Page page;
+  for (module::Placed& entry : entries) {
+    const Bytes key = pins_key(request.kind, entry.name);
+    const auto row = std::ranges::lower_bound(rows->entries, key, {}, &kv::KeyRecord::key);
+    Pins pins = pins_of(cluster, row != rows->entries.end() && row->key == key ? &row->record : nullptr, entry.group);
+    Info info{.name = std::move(entry.name),
+              .replicas = entry.replicas,
+              .nodes = std::move(entry.nodes),
+              .pinned_nodes = std::move(pins.nodes),
+              .pinned_leader = pins.leader};
+    if (const auto seen = sightings.find(entry.group); seen != sightings.end() && seen->second.led != nullptr) {
+      info.leader = seen->second.leader;
+      info.adding = without(info.nodes, seen->second.led->voters);
+      info.removing = without(seen->second.led->voters, info.nodes);
+    }
+    page.groups.push_back({std::move(info)});
+  }
+  co_return std::move(page);
+}
+
+rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller caller, Pin request) {
+  ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
+  ASPEN_CO_TRY(module::PlacedGroups * kind, find_kind(cluster, request.kind));
+  ASPEN_CO_TRY(const std::vector<module::Placed> entries, co_await kind->read(cx));
+  const auto entry = std::ranges::find(entries, request.name, &module::Placed::name);
+  if (entry == entries.end()) co_return fail(Code::NOT_FOUND, "there is no {} '{}'", request.kind, request.name);
+  const Bytes key = pins_key(request.kind, request.name);
+  for (;;) {
+    const Result<kv::GetReply> row = co_await cluster.context.store->get(cx, {key});
+    if (!row && is_from_old_leader(row.error()))
+      co_return fail(Code::UNSUPPORTED, "the leader runs a release without placement; upgrade all members");
+    ASPEN_CO_CHECK(row);
+    const kv::Record* before = row->record ? &*row->record : nullptr;
+    ASPEN_CO_TRY(const Pins pins, changed(cluster, pins_of(cluster, before, entry->group), *entry, request));
+    kv::Transaction change{.compares = {kv::mod_revision_is(key, before != nullptr ? before->mod_revision : 0)},
+                           .then = {{.key = key, .value = codec::encode(pins)}}};
+    if (pins.nodes.empty() && !pins.leader) change.then = {{.kind = kv::Op::Kind::erase, .key = key}};
+    ASPEN_CO_TRY(const kv::WriteReply reply, co_await cluster.context.store->write(cx, std::move(change)));
+    if (!reply.succeeded) continue;
+    ASPEN_CO_CHECK(co_await audit(cx, cluster, caller, request, pins));
+    co_return Done{};
+  }
+}
+
+}  // namespace aspen::placement

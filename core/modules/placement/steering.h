@@ -1,0 +1,14 @@
+// A member's answers to operators: the listing of groups, and changes of their pins.
+//
+// Thread safety: none; the engine thread.
+#pragma once
+
+#include "core/modules/placement/cluster.h"
+
+namespace aspen::placement {
+
+// Errors: those of Placement::list and Placement::move.
+rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller caller, List request);
+rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller caller, Pin request);
+
+}  // namespace aspen::placement
