@@ -18,7 +18,8 @@ void GroupLinks::limit_moves(uint64_t bytes_per_second) {
 rt::Task<Result<>> GroupLinks::pace_move(rt::Cx& cx, size_t bytes) {
   constexpr DurationNs kBurst = 100 * kMillisecond;
   while (cx.now() < move_at_) ASPEN_CO_CHECK(co_await cx.sleep_until(move_at_));
-  move_at_ = std::max(move_at_, cx.now() - kBurst) + static_cast<DurationNs>(bytes * kSecond / move_bytes_per_second_);
+  move_at_ = std::max(move_at_, cx.now() - kBurst) +
+             static_cast<DurationNs>(bytes * kSecond / move_bytes_per_second_);
   co_return Result<>();
 }
 

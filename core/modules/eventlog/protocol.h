@@ -172,7 +172,8 @@ struct GuardedWrite {
   }
 };
 
-using Request = std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel, GuardedWrite>;
+using Request =
+    std::variant<Write, Read, Describe, List, Erase, Export, Probe, Leave, Fetch, Cancel, GuardedWrite>;
 
 // Null unless the request is a write of either kind.
 const Write* write_in(const Request& request);

@@ -1,1 +1,1 @@
-aspen_module(placement aspen_kv_service aspen_mesh TEST_LINKS aspen_node)
+aspen_module(placement aspen_kv_service aspen_mesh)

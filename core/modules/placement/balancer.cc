@@ -38,7 +38,8 @@ rt::Task<Result<>> Balancer::run(rt::Cx& cx) {
 
 rt::Task<Result<>> Balancer::serve(rt::Cx& cx) {
   // The copy is from an earlier term, if any.
-  ASPEN_CO_CHECK(co_await module::within(cx, kRequestTime, [this](rt::Cx& task) { return pins_.refresh(task); }));
+  ASPEN_CO_CHECK(
+      co_await module::within(cx, kRequestTime, [this](rt::Cx& task) { return pins_.refresh(task); }));
   rt::Backoff pause(kBusyPeriod, kCalmPeriod);
   std::vector<uint64_t> seen;
   for (TimeNs due = 0; is_in_charge();) {
@@ -80,7 +81,8 @@ rt::Task<Result<bool>> Balancer::round(rt::Cx& cx) {
   calm_versions_ = std::move(versions);
   ASPEN_CO_CHECK(co_await carry_out(cx, actions));
   if (pins_used_ < pins_.rows().size())
-    std::ignore = co_await module::within(cx, kRequestTime, [this](rt::Cx& task) { return erase_stale_pins(task); });
+    std::ignore =
+        co_await module::within(cx, kRequestTime, [this](rt::Cx& task) { return erase_stale_pins(task); });
   co_return acts || (changed && actions.moving > 0);
 }
 
@@ -97,7 +99,8 @@ void Balancer::add_pins(Group& group, const Bytes& key, const Roll& roll) const 
   for (const NodeId& node : pins.nodes) pin(node);
 }
 
-void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings& sightings, Actions& actions) {
+void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings& sightings,
+                         Actions& actions) {
   const TimeNs now = cluster_.context.executor.now();
   // An older member reports nothing and repairs its own groups, so only repairs are planned beside it.
   for (Member& member : roll.members) {
@@ -126,7 +129,8 @@ void Balancer::plan_kind(module::PlacedGroups& kind, Roll roll, const Sightings&
     if (attempt == attempts_.end()) continue;
     group.resting = now < attempt->second.again_at;
     // Otherwise a second group would be handed over in its place.
-    if (group.leader && now < attempt->second.at + kTransferTime) group.leader = roll.find(attempt->second.to);
+    if (group.leader && now < attempt->second.at + kTransferTime)
+      group.leader = roll.find(attempt->second.to);
   }
   const Plan planned = plan(roll.members, std::move(groups));
   actions.moving += planned.moving + planned.moves.size();

@@ -1,9 +1,9 @@
 // The placement service proper. While this member leads the default store, it surveys the members, plans, and
 // carries the plan out.
 //
-// It stores nothing, so the next leader goes on from the catalogs, the pins and a survey. Two that act at once
-// do no harm: entries change by compare-and-swap. Without groups it sends nothing, and while nothing changes it
-// only compares digests.
+// It stores nothing, so the next leader goes on from the catalogs, the pins and a survey. Two that act at
+// once do no harm: entries change by compare-and-swap. Without groups it sends nothing, and while nothing
+// changes it only compares digests.
 //
 // Thread safety: none; the engine thread.
 #pragma once

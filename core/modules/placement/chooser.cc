@@ -19,7 +19,8 @@ void Chooser::Tally::count(const std::vector<NodeId>& nodes) {
 std::vector<Load> Chooser::loads_of(module::PlacedGroups& kind, const Roll& roll) {
   Tally& tally = tallies_[kind.kind()];
   const TimeNs now = cluster_.context.executor.now();
-  const size_t expired = std::erase_if(tally.recent, [now](const auto& one) { return now - one.second.at > kRequestTime; });
+  const size_t expired =
+      std::erase_if(tally.recent, [now](const auto& one) { return now - one.second.at > kRequestTime; });
   if (expired > 0 || (tally.revision != kind.revision() && now >= tally.recount_at)) {
     const std::vector<module::Placed> entries = kind.known();
     tally.revision = kind.revision();
@@ -39,8 +40,8 @@ std::vector<Load> Chooser::loads_of(module::PlacedGroups& kind, const Roll& roll
 std::vector<NodeId> Chooser::choose(module::PlacedGroups& kind, const std::string& name, uint32_t replicas) {
   const Roll roll = cluster_.roll(false);
   const Id self = roll.find(cluster_.context.identity.id()).value_or(roll.nodes.size());
-  std::vector<NodeId> nodes = roll.nodes_of(placement::choose(roll.members, loads_of(kind, roll), replicas, self,
-                                                              cluster_.context.executor.env().random_u64()));
+  std::vector<NodeId> nodes = roll.nodes_of(placement::choose(
+      roll.members, loads_of(kind, roll), replicas, self, cluster_.context.executor.env().random_u64()));
   Tally& tally = tallies_[kind.kind()];
   if (tally.recent.try_emplace(name, nodes, cluster_.context.executor.now()).second) tally.count(nodes);
   return nodes;

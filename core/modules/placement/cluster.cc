@@ -25,7 +25,8 @@ std::string domain_of(const mesh::Peer& peer) {
   for (const mesh::Capability& capability : peer.record.capabilities) {
     if (capability.name != "zone") continue;
     const std::vector<mesh::Scalar> values = mesh::values_of(capability);
-    if (!values.empty()) return std::visit([](const auto& one) { return fmt::format("zone={}", one); }, values[0]);
+    if (!values.empty())
+      return std::visit([](const auto& one) { return fmt::format("zone={}", one); }, values[0]);
   }
   for (const std::string& tag : peer.record.tags) {
     if (tag.starts_with("zone=")) return tag;

@@ -21,12 +21,14 @@ Result<Pin> checked(std::string kind, std::string name, const MoveOptions& optio
   if (options.to.empty() && !options.leader && !options.unpin)
     return fail(Code::INVALID_ARGUMENT, "a move needs nodes, a leader, or the option to unpin");
   if (options.to.size() > limits::kMembersMax)
-    return fail(Code::INVALID_ARGUMENT, "a move names {} nodes; at most one for each replica", options.to.size());
+    return fail(Code::INVALID_ARGUMENT, "a move names {} nodes; at most one for each replica",
+                options.to.size());
   Pin pin{.kind = std::move(kind), .name = std::move(name), .leader = options.leader, .unpin = options.unpin};
   for (const std::string& text : options.to) {
     ASPEN_TRY(const NodeId node, NodeId::parse(text));
     if (std::ranges::count(pin.nodes, node) > 0)
-      return fail(Code::INVALID_ARGUMENT, "node {} is named twice; it can hold one replica", node.short_string());
+      return fail(Code::INVALID_ARGUMENT, "node {} is named twice; it can hold one replica",
+                  node.short_string());
     pin.nodes.push_back(node);
   }
   return pin;
@@ -83,7 +85,8 @@ class PlacementModule final : public Placement, public module::Placer {
     if (!after.empty()) ASPEN_CO_CHECK(module::check_name("name", after));
     ASPEN_CO_TRY(const Reply reply, co_await ask_any(cx, List{std::move(kind), std::move(after)}));
     const Page* page = std::get_if<Page>(&reply);
-    if (page == nullptr) co_return fail(Code::PROTOCOL, "a member sent the wrong kind of reply about placement");
+    if (page == nullptr)
+      co_return fail(Code::PROTOCOL, "a member sent the wrong kind of reply about placement");
     co_return std::vector<Info>(page->groups.begin(), page->groups.end());
   }
 
@@ -103,7 +106,8 @@ class PlacementModule final : public Placement, public module::Placer {
     for (rt::Backoff pause(10 * kMillisecond, kSecond);;) {
       std::vector<NodeId> members;
       for (const crypto::TicketPeer& member : context_.peers.members()) members.push_back(member.node);
-      std::ranges::partition(members, [this](const NodeId& one) { return context_.peers.find(one) != nullptr; });
+      std::ranges::partition(members,
+                             [this](const NodeId& one) { return context_.peers.find(one) != nullptr; });
       if (is_member()) members.insert(members.begin(), context_.identity.id());
       size_t outdated = 0;
       for (const NodeId& member : members) {
@@ -127,7 +131,8 @@ class PlacementModule final : public Placement, public module::Placer {
   }
 
   rt::Task<Result<Reply>> answer(rt::Cx& cx, module::Caller caller, Request request) {
-    if (auto* wanted = std::get_if<List>(&request)) co_return co_await list_groups(cx, cluster_, caller, *wanted);
+    if (auto* wanted = std::get_if<List>(&request))
+      co_return co_await list_groups(cx, cluster_, caller, *wanted);
     if (auto* pin = std::get_if<Pin>(&request)) co_return co_await change_pins(cx, cluster_, caller, *pin);
     if (!caller.ticket.is_member())
       co_return fail(Code::PERMISSION_DENIED, "only members survey and steer each other");
@@ -142,7 +147,9 @@ class PlacementModule final : public Placement, public module::Placer {
     // Earlier than the caller gives up, so that it hears the cause.
     auto task = region_.spawn(
         "answer",
-        [this, caller, request = std::move(request)](rt::Cx& inner) { return answer(inner, caller, request); },
+        [this, caller, request = std::move(request)](rt::Cx& inner) {
+          return answer(inner, caller, request);
+        },
         cx.after(kRequestTime - kSecond));
     const Result<Reply> reply = (co_await task.wait(cx)).result();
     co_return reply ? codec::encode(*reply) : codec::encode(Failed{reply.error()});
@@ -168,7 +175,8 @@ constexpr module::AreaRule kAreas[] = {
 constexpr module::Metric kMetrics[] = {
     {"placement_moving", "Logs and stores whose replicas are moving. The default store's leader reports it."},
     {"placement_moves_total", "Changes of a log's or store's nodes that this member decided."},
-    {"placement_leader_transfers_total", "Transfers of a log's or store's leadership that this member ordered."},
+    {"placement_leader_transfers_total",
+     "Transfers of a log's or store's leadership that this member ordered."},
 };
 
 module::Made make_module(const module::Wiring& wiring) {

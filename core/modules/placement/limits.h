@@ -18,8 +18,9 @@ inline constexpr DurationNs kLostAfter = 600 * kSecond;  // of silence, before i
 
 inline constexpr DurationNs kBusyPeriod = 200 * kMillisecond;  // between rounds; doubles while none acts
 inline constexpr DurationNs kCalmPeriod = 1600 * kMillisecond;
-inline constexpr DurationNs kSurveyTime = kSecond;        // for a member's report
-inline constexpr DurationNs kTransferTime = 2 * kSecond;  // before another is tried; doubles with each failure
+inline constexpr DurationNs kSurveyTime = kSecond;  // for a member's report
+inline constexpr DurationNs kTransferTime =
+    2 * kSecond;  // before another is tried; doubles with each failure
 inline constexpr DurationNs kTransferPauseMax = 32 * kSecond;
 inline constexpr DurationNs kRequestTime = 5 * kSecond;  // of one member, for a listing or a change
 

@@ -30,8 +30,8 @@ class Placement : public module::Module {
  public:
   // A page of the groups that the node may see, by name, after `after`. An empty page is the end.
   virtual rt::Task<Result<std::vector<Info>>> list(rt::Cx& cx, std::string kind, std::string after) = 0;
-  // Stores the pins; the moves follow. Errors: NOT_FOUND; INVALID_ARGUMENT for a node that can hold no replica,
-  // or for more nodes than replicas; PERMISSION_DENIED without the permission admin.
+  // Stores the pins; the moves follow. Errors: NOT_FOUND; INVALID_ARGUMENT for a node that can hold no
+  // replica, or for more nodes than replicas; PERMISSION_DENIED without the permission admin.
   virtual rt::Task<Result<>> move(rt::Cx& cx, std::string kind, std::string name, MoveOptions options) = 0;
 };
 

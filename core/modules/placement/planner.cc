@@ -144,7 +144,8 @@ class Planner {
       after.ready.push_back(to);
       const Id from = least_needed(members_, loads_, after, with);
       // With more pins than replicas, only the leader's pin displaces another.
-      if (from != to && (!has(group.pinned, from) || to == group.pinned_leader)) return replace(index, from, to);
+      if (from != to && (!has(group.pinned, from) || to == group.pinned_leader))
+        return replace(index, from, to);
     }
   }
 
@@ -201,7 +202,8 @@ class Planner {
     std::optional<size_t> best;
     for (const size_t i : movable) {
       const Ids& nodes = groups_[i].nodes;
-      if (can_take(groups_[i], to) && crowd(members_, nodes, to, from) <= crowd(members_, nodes, from, from) &&
+      if (can_take(groups_[i], to) &&
+          crowd(members_, nodes, to, from) <= crowd(members_, nodes, from, from) &&
           (!best || cost(i) < cost(*best)))
         best = i;
     }
@@ -231,7 +233,8 @@ class Planner {
       if (pin == group.leader) continue;
       if (!pin || !can_lead(group, *pin)) {
         // A new leader would verify the group's data again before it ends a move.
-        if (!group.changing && std::ranges::all_of(group.voters, [&](Id one) { return has(group.nodes, one); }))
+        if (!group.changing &&
+            std::ranges::all_of(group.voters, [&](Id one) { return has(group.nodes, one); }))
           free.push_back(i);
       } else if (steps++ < kTransfersMax) {
         lead(i, *pin);
@@ -244,8 +247,9 @@ class Planner {
   }
 
   // Two members may share no group, so a leadership is passed along a chain of members, each of which leads a
-  // group that the next could. Without such a chain no assignment is more even (Harvey et al., "Semi-matchings
-  // for bipartite graphs and load balancing", 2006). Returns the length of the chain that it used.
+  // group that the next could. Without such a chain no assignment is more even (Harvey et al.,
+  // "Semi-matchings for bipartite graphs and load balancing", 2006). Returns the length of the chain that it
+  // used.
   size_t balance_leaders(const std::vector<size_t>& free) {
     const Ids order = steady_by(&Load::leaders);
     if (order.empty() || loads_[order.back()].leaders < loads_[order[0]].leaders + 2) return 0;
@@ -271,7 +275,8 @@ class Planner {
           }
         }
         level = std::move(next);
-        const auto least = std::ranges::min_element(level, {}, [this](Id one) { return loads_[one].leaders; });
+        const auto least =
+            std::ranges::min_element(level, {}, [this](Id one) { return loads_[one].leaders; });
         if (least == level.end() || loads_[from].leaders < loads_[*least].leaders + 2) continue;
         size_t length = 0;
         for (Id to = *least; to != from; ++length) {
@@ -304,8 +309,8 @@ Ids repaired(const Members& members, const Loads& loads, const Group& group) {
   for (const Id one : group.nodes) {
     const Member& member = members[one];
     if (member.standing == Standing::removed) continue;
-    const bool stuck =
-        has_spare && !has(group.voters, one) && (member.health >= Health::away || member.available_bytes == 0);
+    const bool stuck = has_spare && !has(group.voters, one) &&
+                       (member.health >= Health::away || member.available_bytes == 0);
     const bool in_doubt = stuck || (member.health == Health::lost && !has(group.pinned, one));
     (member.standing == Standing::leaving ? leaving : in_doubt ? doubtful : nodes).push_back(one);
   }
@@ -334,8 +339,9 @@ Ids repaired(const Members& members, const Loads& loads, const Group& group) {
 Ids choose(const Members& members, const Loads& loads, uint32_t replicas, Id near, uint64_t seed) {
   Ids nodes;
   const auto rank = [&](Id one) {
-    return std::tuple(!members[one].is_up(), members[one].available_bytes == 0, crowd(members, nodes, one, one),
-                      loads[one].replicas, loads[one].leaders, one != near, scatter(seed, one));
+    return std::tuple(!members[one].is_up(), members[one].available_bytes == 0,
+                      crowd(members, nodes, one, one), loads[one].replicas, loads[one].leaders, one != near,
+                      scatter(seed, one));
   };
   while (nodes.size() < replicas) {
     const std::optional<Id> best = best_of(members, [&](Id one) { return !has(nodes, one); }, rank);
@@ -343,8 +349,8 @@ Ids choose(const Members& members, const Loads& loads, uint32_t replicas, Id nea
     nodes.push_back(*best);
   }
   std::ranges::sort(nodes, {}, [&](Id one) {
-    return std::tuple(!members[one].is_up(), members[one].available_bytes == 0, loads[one].leaders, one != near,
-                      scatter(seed, one));
+    return std::tuple(!members[one].is_up(), members[one].available_bytes == 0, loads[one].leaders,
+                      one != near, scatter(seed, one));
   });
   return nodes;
 }

@@ -92,13 +92,15 @@ rt::Task<Result<Reply>> list_groups(rt::Cx& cx, Cluster& cluster, module::Caller
   for (module::Placed& entry : entries) {
     const Bytes key = pins_key(request.kind, entry.name);
     const auto row = std::ranges::lower_bound(rows->entries, key, {}, &kv::KeyRecord::key);
-    Pins pins = pins_of(cluster, row != rows->entries.end() && row->key == key ? &row->record : nullptr, entry.group);
+    Pins pins =
+        pins_of(cluster, row != rows->entries.end() && row->key == key ? &row->record : nullptr, entry.group);
     Info info{.name = std::move(entry.name),
               .replicas = entry.replicas,
               .nodes = std::move(entry.nodes),
               .pinned_nodes = std::move(pins.nodes),
               .pinned_leader = pins.leader};
-    if (const auto seen = sightings.find(entry.group); seen != sightings.end() && seen->second.led != nullptr) {
+    if (const auto seen = sightings.find(entry.group);
+        seen != sightings.end() && seen->second.led != nullptr) {
       info.leader = seen->second.leader;
       info.adding = without(info.nodes, seen->second.led->voters);
       info.removing = without(seen->second.led->voters, info.nodes);
@@ -113,7 +115,8 @@ rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller
   ASPEN_CO_TRY(module::PlacedGroups * kind, find_kind(cluster, request.kind));
   ASPEN_CO_TRY(const std::vector<module::Placed> entries, co_await kind->read(cx));
   const auto entry = std::ranges::find(entries, request.name, &module::Placed::name);
-  if (entry == entries.end()) co_return fail(Code::NOT_FOUND, "there is no {} '{}'", request.kind, request.name);
+  if (entry == entries.end())
+    co_return fail(Code::NOT_FOUND, "there is no {} '{}'", request.kind, request.name);
   const Bytes key = pins_key(request.kind, request.name);
   for (;;) {
     const Result<kv::GetReply> row = co_await cluster.context.store->get(cx, {key});
@@ -122,8 +125,9 @@ rt::Task<Result<Reply>> change_pins(rt::Cx& cx, Cluster& cluster, module::Caller
     ASPEN_CO_CHECK(row);
     const kv::Record* before = row->record ? &*row->record : nullptr;
     ASPEN_CO_TRY(const Pins pins, changed(cluster, pins_of(cluster, before, entry->group), *entry, request));
-    kv::Transaction change{.compares = {kv::mod_revision_is(key, before != nullptr ? before->mod_revision : 0)},
-                           .then = {{.key = key, .value = codec::encode(pins)}}};
+    kv::Transaction change{
+        .compares = {kv::mod_revision_is(key, before != nullptr ? before->mod_revision : 0)},
+        .then = {{.key = key, .value = codec::encode(pins)}}};
     if (pins.nodes.empty() && !pins.leader) change.then = {{.kind = kv::Op::Kind::erase, .key = key}};
     ASPEN_CO_TRY(const kv::WriteReply reply, co_await cluster.context.store->write(cx, std::move(change)));
     if (!reply.succeeded) continue;

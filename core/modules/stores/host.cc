@@ -20,6 +20,7 @@ rt::Task<Result<>> Host::start(rt::Cx& /*cx*/, rt::Region& region) {
     if (node::is_named_store_group(group)) stored_.insert(group - node::kNamedStoreGroupsAfter);
   }
   catalog.follow(region);
+  ground.node.modules().get<module::Placer>().offer(placed_);
   region.spawn("store host", [this](rt::Cx& cx) { return follow(cx); });
   co_return Result<>();
 }
@@ -98,33 +99,6 @@ rt::Task<Result<>> Host::follow(rt::Cx& cx) {
   }
 }
 
-std::vector<NodeId> Host::choose(std::vector<NodeId> nodes, size_t count) const {
-  const raft::Config& members = ground.node.roster();
-  const auto leaves = [&](const NodeId& node) {
-    return ground.node.groups()->is_leaving(node) ||
-           (members.find(node) == nullptr &&
-            std::ranges::count(members.removed, node, &raft::RemovedMember::node) > 0);
-  };
-  const std::vector<NodeId> before = nodes;
-  std::erase_if(nodes, leaves);
-  if (nodes.size() >= count) return nodes;
-  std::map<NodeId, size_t> load;
-  for (const auto& [name, row] : catalog.rows()) {
-    for (const NodeId& node : row.entry.nodes) ++load[node];
-  }
-  std::vector<NodeId> others;
-  for (const raft::Member& member : members.members) {
-    if (member.role != raft::MemberRole::learner && !leaves(member.node) &&
-        std::ranges::count(nodes, member.node) == 0)
-      others.push_back(member.node);
-  }
-  std::ranges::sort(others, {}, [&](const NodeId& node) {
-    return std::tuple(ground.context.peers.find(node) == nullptr, load[node], node);
-  });
-  for (size_t i = 0; i < others.size() && nodes.size() < count; ++i) nodes.push_back(others[i]);
-  return nodes.empty() ? before : nodes;
-}
-
 rt::Task<Result<>> Host::handle(rt::Cx& cx, const module::Caller& caller, const Request& request) {
   ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, {}));
   node::Replica* own = ground.node.replica();
@@ -160,7 +134,8 @@ rt::Task<Result<>> Host::create(rt::Cx& cx, const module::Caller& caller, const 
                 .created = std::max<WallNs>(cx.env().wall_now(), 0)};
     do entry.id = (entry.id % kIdBounds.max) + 1;
     while (ranges.contains(node::first_revision_of_store(entry.id)));
-    std::vector<NodeId> nodes = choose({}, request.replicas);
+    std::vector<NodeId> nodes =
+        ground.node.modules().get<module::Placer>().choose(placed_, request.name, request.replicas);
     if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "no member can take a store now");
     entry =
         founded(std::move(entry), ground.context.identity.network, std::move(nodes), ground.node.roster());

@@ -7,6 +7,7 @@
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include "core/modules/stores/placed_stores.h"
 #include "core/modules/stores/replica.h"
 
 namespace aspen::stores {
@@ -31,8 +32,6 @@ class Host final : public module::Custodian {
   std::unique_ptr<module::Capture> capture(uint64_t group) override;
 
   // The rest is for replicas.
-  // `nodes` without members that are removed or leaving, filled up to `count`.
-  std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count) const;
   // Says whether it had files of the store before.
   bool add_files(uint64_t id) { return !stored_.insert(id).second; }
   void remove_files(uint64_t id) { stored_.erase(id); }
@@ -51,6 +50,7 @@ class Host final : public module::Custodian {
   rt::Task<Result<>> erase(rt::Cx& cx, const module::Caller& caller, const Delete& request);
   rt::Task<Result<>> audit(rt::Cx& cx, const module::Caller& caller, module::AuditEvent event);
 
+  PlacedStores placed_{*this};
   rt::Region* region_ = nullptr;
   rt::Region running_{ground.context.executor};  // the replicas, which end by stop() and not by a cancel
   rt::Notify changed_;

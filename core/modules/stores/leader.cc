@@ -32,9 +32,7 @@ rt::Task<Result<>> Replica::lead(rt::Cx& cx) {
 rt::Task<Result<>> Replica::place(rt::Cx& cx) {
   if (!leads()) co_return Result<>();
   const raft::Config& members = host_.ground.node.roster();
-  Entry wanted = entry();
-  wanted.nodes = host_.choose(wanted.nodes, wanted.replicas);
-  wanted = settled(std::move(wanted), members);
+  Entry wanted = settled(entry(), members);
   if (wanted != entry() &&
       std::ranges::all_of(wanted.nodes, [&](const NodeId& node) { return members.find(node); })) {
     ASPEN_CO_CHECK(co_await host_.catalog.replace(cx, row_.revision, std::move(wanted), members));

@@ -35,6 +35,8 @@ class Replica {
   Access* any_access() { return access_.get(); }
   // Requires: access().
   void accept(net::Stream& stream);
+  // Null unless it serves. Do not keep it across a suspension.
+  node::Group* group() { return serving_ ? &state_->group() : nullptr; }
   bool leads();
   uint64_t received_bytes() const { return state_ != nullptr ? state_->machine().received_bytes() : 0; }
   // It adds to the counters of all replicas.
