@@ -158,3 +158,15 @@ func TestAForcedRemovalAndTheRecoveryOfALog(t *testing.T) {
 	wantEqual(t, must(logTexts(t, log, FromOldest())), "kept")
 	wantCode(t, client.ForgetGroup(ctx, 7), ErrNotFound)
 }
+
+func TestALogIsPinnedAndListed(t *testing.T) {
+	ctx := background(t)
+	node := embedded(t)
+	must(node.EventLog("orders").Append(ctx, []byte("first")))
+	wantEqual(t, node.MoveReplicas(ctx, PlacedLog, "orders", MoveOptions{Leader: node.ID()}), nil)
+	listed := must(node.Placements(ctx, PlacedLog))
+	wantEqual(t, len(listed), 1)
+	wantEqual(t, listed[0].Nodes, []string{node.ID()})
+	wantEqual(t, listed[0].PinnedLeader, node.ID())
+	wantCode(t, node.MoveReplicas(ctx, PlacedStore, "orders", MoveOptions{Unpin: true}), ErrNotFound)
+}

@@ -171,7 +171,7 @@ void add_store(Program& program) {
       ->option_text("N")
       ->transform(Program::whole_number())
       ->check(CLI::Range(1, 7));
-  add("delete", "delete a named store with all its data", store_delete, kStoreDeleteHelp)->alias("remove");
+  add("remove", "delete a named store with all its data", store_delete, kStoreDeleteHelp);
   add("list", "show where stores or logs are", store_list, kStoreListHelp)
       ->add_flag("--logs", arguments->logs, "list event logs instead of stores");
   CLI::App* move = add("move", "pin a store or a log to members", store_move, kStoreMoveHelp);

@@ -18,6 +18,7 @@ import type { Directory, DirectoryOptions } from './directory.js';
 import type { Group, GroupOptions, StateMachine } from './group.js';
 import type { IndexEntry, IndexInfo, IndexScanOptions } from './index_scan.js';
 import type { Quota, QuotaLimits } from './keeping.js';
+import type { MoveOptions, Placement, PlacementOptions } from './placement.js';
 import type { BackupManifest, Verification } from './keeping.js';
 import type { Lease, LeaseInfo } from './lease.js';
 import type { Watch, WatchOptions } from './watch.js';
@@ -55,6 +56,7 @@ export { Directory, type DirectoryOptions } from './directory.js';
 export { type Command, Group, type GroupLeader, type GroupOptions, type GroupQueryOptions, type StateMachine } from './group.js';
 export { type IndexEntry, type IndexInfo, type IndexScanOptions } from './index_scan.js';
 export { type Quota, type QuotaLimits } from './keeping.js';
+export { type MoveOptions, type Placement, type PlacementOptions } from './placement.js';
 export { type BackupManifest, type Verification } from './keeping.js';
 export { Lease, type LeaseInfo } from './lease.js';
 export { Watch, type WatchBatch, type WatchEvent, type WatchOptions } from './watch.js';
@@ -438,6 +440,14 @@ export class Node {
    * INVALID_ARGUMENT while a member has a part in the group.
    */
   forgetGroup(id: bigint, options?: CallOptions): Promise<void>;
+  /** Where the named stores or the event logs are that this node may use, by name. */
+  placements(options?: PlacementOptions): Promise<Placement[]>;
+  /**
+   * Pins the replicas or the leader of a store or a log to members. Resolves when the pins are stored, and the moves
+   * follow. It needs the admin permission. Fails with NOT_FOUND, and with INVALID_ARGUMENT if a node is no member or
+   * there are more nodes than replicas.
+   */
+  moveReplicas(name: string, options: MoveOptions): Promise<void>;
   /**
    * Has the voter with this node id lead; without one, any other than who leads now. Resolves with the node id of who
    * leads then; writes wait meanwhile. Fails with INVALID_ARGUMENT (not a node id), NOT_FOUND (not a voter, or without

@@ -14,6 +14,7 @@ const { EventLog, listEventLogs } = require('./event_log.js');
 const { Memories, Tasks } = require('./model.js');
 const { openGroup } = require('./group.js');
 const { backup, forgetGroup, removeMember, transferLeadership } = require('./keeping.js');
+const { moveReplicas, placements } = require('./placement.js');
 const { KV } = require('./kv.js');
 const { collections } = require('./collections.js');
 const { Blobs } = require('./blob.js');
@@ -174,6 +175,16 @@ class Node {
   async removeMember(nodeId, options) {
     warnUnknown('node.removeMember', options, 'removeMember');
     return removeMember(this.#handle, nodeId, options);
+  }
+
+  async placements(options) {
+    warnUnknown('node.placements', options, 'placements');
+    return placements(this.#handle, options);
+  }
+
+  async moveReplicas(name, options) {
+    warnUnknown('node.moveReplicas', options, 'moveReplicas');
+    return moveReplicas(this.#handle, name, options);
   }
 
   async forgetGroup(id, options) {

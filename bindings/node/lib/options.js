@@ -28,6 +28,8 @@ const KNOWN = {
   batchRange: [...KEYS, ...PAGE],
   transactionPut: ['lease'],
   transactionRange: [...CALL, ...KEYS, ...PAGE, 'pageEntries'],
+  placements: [...CALL, 'kind'],
+  moveReplicas: [...CALL, 'kind', 'to', 'leader', 'unpin'],
   removeMember: [...CALL, 'force'],
   openGroup: [...CALL, 'found'],
   groupQuery: [...CALL, 'local'],

@@ -73,3 +73,12 @@ test('a forced removal, and the recovery of a log', { timeout: 120_000 }, async 
   assert.equal(await log.append('more'), 1n);
   await rejects(client.forgetGroup(7n), { code: 'NOT_FOUND' });
 });
+
+test('a log is pinned and listed', async (t) => {
+  const node = await embedded(t);
+  await node.eventLog('orders').append('first');
+  await node.moveReplicas('orders', { kind: 'log', to: [node.id] });
+  const [{ name, nodes, pinnedNodes, pinnedLeader }] = await node.placements({ kind: 'log' });
+  assert.deepEqual([name, nodes, pinnedNodes, pinnedLeader], ['orders', [node.id], [node.id], null]);
+  await rejects(node.moveReplicas('orders', { unpin: true }), { code: 'NOT_FOUND' });
+});

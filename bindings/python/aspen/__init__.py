@@ -75,6 +75,7 @@ from ._jobs._job_calls import HookInfo, JobEvent, JobFailure, JobInfo, JobKindIn
 from ._jobs._jobs import Job, Jobs
 from ._node._keeping import Quota
 from ._node._keeping import Problem, Verification
+from ._node._placement import Placement
 from ._base._keys import KeyRange
 from ._kv._lease import Lease
 from ._kv._leases import LeaseInfo
@@ -387,6 +388,7 @@ __all__ = [
     "Peer",
     "PermissionDenied",
     "Ping",
+    "Placement",
     "PluginInfo",
     "PluginStream",
     "Plugins",

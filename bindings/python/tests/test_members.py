@@ -83,6 +83,16 @@ def test_a_forced_removal_and_the_recovery_of_a_log(tmp_path: Path) -> None:
         assert (record.data, found[:5]) == (b"kept", (survivor, 1, record.time, 1, 2))
 
 
+def test_a_log_is_pinned_and_listed(node: Any) -> None:
+    node.event_log("orders").append("first")
+    node.move_replicas("orders", kind="log", to=[node.id])
+    [found] = node.placements(kind="log")
+    assert (found.name, found.nodes, found.pinned_nodes) == ("orders", (node.id,), (node.id,))
+    assert found.pinned_leader is None
+    with pytest.raises(aspen.NotFound):
+        node.move_replicas("orders", unpin=True)
+
+
 def test_what_is_not_lost_is_neither_recovered_nor_forgotten(node: Any) -> None:
     node.event_log("fine").append("x")
     with pytest.raises(aspen.InvalidArgument):

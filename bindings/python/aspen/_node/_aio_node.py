@@ -31,9 +31,10 @@ from .._kv._index import IndexEntry, IndexInfo
 from .._kv._leases import LeaseInfo
 from ..errors import AspenError
 from ..tuple import Item
-from . import _keeping
+from . import _keeping, _placement
 from ._aio_messaging import Messaging
 from ._keeping import Quota, Verification
+from ._placement import Placement
 
 T = TypeVar("T")
 
@@ -305,6 +306,23 @@ class Node(Collections, Coordination, Messaging):
     async def forget_group(self, number: int, *, timeout: float | None = None) -> None:
         """As `aspen.Node.forget_group`."""
         await run(_keeping.forget_group(self, number, timeout))
+
+    def placements(self, *, kind: str = "store", timeout: float | None = None) -> Items[Placement]:
+        """As `aspen.Node.placements`."""
+        return Items(self, _placement.Listing(self, kind, timeout))
+
+    async def move_replicas(
+        self,
+        name: str,
+        *,
+        kind: str = "store",
+        to: Iterable[str] = (),
+        leader: str | None = None,
+        unpin: bool = False,
+        timeout: float | None = None,
+    ) -> None:
+        """As `aspen.Node.move_replicas`."""
+        await run(_placement.move(self, kind, name, to, leader, unpin, timeout))
 
     async def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
         """As `aspen.Node.transfer_leadership`."""

@@ -15,7 +15,7 @@ from typing import Any
 
 from .._kv import _batch
 from .._base import _calls, _lifetime
-from . import _keeping
+from . import _keeping, _placement
 from .. import _native
 from .._kv import _directory, _index
 from .._kv import _leases
@@ -36,6 +36,7 @@ from ._keeping import Verification
 from .._kv._leases import LeaseInfo
 from .._groups._machine import StateMachine
 from ._messaging import Messaging
+from ._placement import Placement
 from .._base._run import run, walk
 from .._daemons._supervision import hand_over
 from .._kv._transaction import Branch, Transaction, open_branch, transact
@@ -441,6 +442,28 @@ class Node(Collections, Coordination, Messaging):
         Errors: NotFound, InvalidArgument (a member still has a part in it).
         """
         run(_keeping.forget_group(self, number, timeout))
+
+    def placements(self, *, kind: str = "store", timeout: float | None = None) -> Iterator[Placement]:
+        """Where the named stores are that this node may use, by name; with `kind="log"`, the event logs."""
+        return walk(_placement.Listing(self, kind, timeout))
+
+    def move_replicas(
+        self,
+        name: str,
+        *,
+        kind: str = "store",
+        to: Iterable[str] = (),
+        leader: str | None = None,
+        unpin: bool = False,
+        timeout: float | None = None,
+    ) -> None:
+        """Pins the replicas or the leader of a store or a log to members. It needs the admin permission.
+
+        `to` replaces the pinned nodes and `leader` the pinned leader; `unpin` first removes all pins. It returns when
+        the pins are stored, and the moves follow. Errors: NotFound, InvalidArgument (a node is no member, or there are
+        more nodes than replicas).
+        """
+        run(_placement.move(self, kind, name, to, leader, unpin, timeout))
 
     def transfer_leadership(self, to: str | None = None, *, timeout: float | None = None) -> str:
         """Has the voter with this node id lead, or with None any other than who leads now.
