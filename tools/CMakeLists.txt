@@ -48,13 +48,15 @@ if(ASPEN_TESTS)
   add_test(NAME tools COMMAND tools_test --gtest_brief=1)
   aspen_fuzzer(tests/json_input_fuzz.cc aspen_tools)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli find_cli input_cli job_cli member_cli node_cli plugin_cli process_cli sim_cli worker_cli)
+  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli data_member_cli find_cli forming_cli input_cli job_cli member_cli node_cli placement_cli plugin_cli process_cli sim_cli worker_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)
   endforeach()
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
+  aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1
+    ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/placement_cli_test.py $<TARGET_FILE:aspen_command> Balance)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.
