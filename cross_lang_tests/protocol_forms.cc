@@ -126,6 +126,7 @@ Json raft_fields(const raft::Message& m) {
               {"hint_index", number(m.hint)},
               {"hint_term", number(m.log_term)}};
     case heartbeat:
+    case quiet:
       return {{"commit", number(m.commit)}, {"round", number(m.round)}};
     case heartbeat_reply:
       return {{"round", number(m.round)},
@@ -135,6 +136,7 @@ Json raft_fields(const raft::Message& m) {
     case snapshot:
       return {{"snapshot", spell(*m.snapshot)}};
     case timeout_now:
+    case wake:
       break;
     case fetch:
       return {{"previous_index", number(m.index)}, {"last_index", number(m.commit)}};

@@ -13,7 +13,13 @@ constexpr DurationNs kLinger = 3 * kMillisecond;  // several commits on a local 
 constexpr DurationNs kHandOverTimeout = 2 * kSecond;
 constexpr DurationNs kAnswerTimeout = 500 * kMillisecond;  // of members, before others rely on them
 constexpr DurationNs kPollPeriod = kMillisecond;
+constexpr DurationNs kPollPeriodMax = 100 * kMillisecond;
 constexpr DurationNs kLonelyAfter = 1 * kSecond;  // without a leader, a member asks whether it still is one
+
+// A quarter of the wait so far, because thousands of groups may wait at once.
+DurationNs poll_period(const GroupOptions& options, DurationNs waited) {
+  return options.quiet_after > 0 ? std::clamp(waited / 4, kPollPeriod, kPollPeriodMax) : kPollPeriod;
+}
 
 bool lists(const raft::Config& config, const NodeId& node) {
   return std::ranges::find(config.members, node, &raft::Member::node) != config.members.end();
@@ -78,6 +84,12 @@ Group::Group(const Ground& ground, raft::StateMachine& machine, GroupOptions opt
   driver.core.random = [this] { return executor_.env().random_u64(); };
   driver.on_state = [this](const raft::Status& status) { state_changed(status, executor_.now()); };
   driver.on_failure = options_.on_failure;
+  driver.on_wake = [this] {
+    led_at_ = executor_.now();
+    if (options_.on_wake) options_.on_wake();
+  };
+  driver.core.quiet_after = options_.quiet_after;
+  driver.core.node_heard = std::bind_front(&RaftTransport::node_heard, &transport_);
   driver.lazy_sync = options_.lazy_sync;
   if (options_.log_entries_max > 0) driver.log_entries_max = options_.log_entries_max;
   if (options_.log_bytes_max > 0) driver.log_bytes_max = options_.log_bytes_max;
@@ -250,10 +262,13 @@ void Group::finish_transfer() {
 
 void Group::state_changed(const raft::Status& status, TimeNs now) {
   transport_.connect_members();
+  if (options_.quiet_after > 0) transport_.pulse_members();
   const bool leads = status.role == raft::Role::leader;
   const bool learners =
       std::ranges::count(status.config.members, raft::MemberRole::learner, &raft::Member::role) > 0;
-  needs_care_ = leads && (learners || options_.dead_voter_after > 0);
+  const bool demotes =
+      options_.dead_voter_after > 0 && status.config.members.size() > raft::StewardOptions().voters_min;
+  needs_care_ = leads && (learners || demotes);
   if (!leads) (void)steward_.decide(status, now);  // which forgets what it saw
   finish_transfer();
   if (!leads) finish_check();
@@ -277,6 +292,17 @@ Error Group::stopped_here(Error error) const {
       driver_->core().config().members, [this](const raft::Member& member) { return member.peer != peer(); });
   if (!driver_->failure() || !others) return error;
   return Error(Code::UNAVAILABLE, error.applied, "this member has stopped: " + error.message);
+}
+
+void Group::detach() {
+  driver_->say_farewell();
+  transport_.attach(nullptr);
+}
+
+void Group::keep_links() {
+  transport_.connect_members();
+  if (options_.quiet_after > 0) transport_.pulse_members();
+  if (quiet()) driver_->check_quiet();
 }
 
 void Group::close(std::move_only_function<void()> done) {
@@ -343,7 +369,8 @@ rt::Task<Result<>> Group::enter(rt::Cx& cx, rt::Region& region, Join join, bool 
 rt::Task<Result<>> Group::catch_up(rt::Cx& cx) {
   const TimeNs latest = cx.deadline() == kNever ? kNever : cx.now() + (cx.deadline() - cx.now()) / 2;
   std::shared_ptr<std::optional<Result<>>> answer;  // the driver may have it longer
-  TimeNs led = cx.now();
+  const TimeNs began = cx.now();
+  TimeNs led = began;
   while (cx.now() - led < kLonelyAfter && cx.now() < latest && !driver_->failure()) {
     if (answer && *answer && **answer) co_return Result<>();
     const bool has_leader = driver_->leader() != raft::kNobody;
@@ -352,9 +379,10 @@ rt::Task<Result<>> Group::catch_up(rt::Cx& cx) {
       answer = std::make_shared<std::optional<Result<>>>();
       driver_->read(raft::ReadKind::member, [answer](Result<> ready) { *answer = std::move(ready); });
     }
-    ASPEN_CO_CHECK(co_await cx.sleep(kPollPeriod));
+    ASPEN_CO_CHECK(co_await cx.sleep(poll_period(options_, cx.now() - began)));
   }
-  log(LogLevel::info, "this member serves; it may still be behind the others");
+  log(options_.quiet_after > 0 ? LogLevel::debug : LogLevel::info,
+      "this member serves; it may still be behind the others");
   co_return Result<>();
 }
 
@@ -373,14 +401,14 @@ rt::Task<Result<>> Group::ask_again(rt::Cx& cx) {
 
 rt::Task<Result<>> Group::wait_for_membership(rt::Cx& cx) {
   std::optional<raft::Index> wanted;  // not the newest commit index: under load that is always ahead
-  for (;;) {
+  for (const TimeNs began = cx.now();;) {
     if (const auto& failure = driver_->failure()) co_return std::unexpected(*failure);
     const raft::Core& core = driver_->core();
     if (is_voter() && core.leader() != raft::kNobody) {
       if (!wanted) wanted = core.commit();
       if (machine_.applied() >= *wanted) co_return Result<>();
     }
-    if (auto slept = co_await cx.sleep(kPollPeriod); !slept) {
+    if (auto slept = co_await cx.sleep(poll_period(options_, cx.now() - began)); !slept) {
       co_return fail(slept.error().code, "{}, joined but not caught up: entry {} of {} is applied",
                      slept.error().message, machine_.applied(), core.commit());
     }

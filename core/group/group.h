@@ -32,6 +32,8 @@ struct GroupOptions {
   DurationNs dead_voter_after = 0;
   std::function<void(const raft::Status&)> on_state;
   std::function<void(const Error&)> on_failure;
+  DurationNs quiet_after = 0;          // as raft::Options say
+  std::function<void()> on_wake = {};  // as raft::DriverOptions say
 };
 
 // A number for a new incarnation of a member.
@@ -75,6 +77,18 @@ class Group {
   void transfer(const TransferRequest& request, std::move_only_function<void(Result<NewLeader>)> done);
   // The housekeeping, every kHousekeepingPeriod.
   void keep(TimeNs now);
+  // False: until the group wakes, keep() is needed only every few seconds.
+  bool needs_keeping() const { return !quiet() || needs_care_ || transfer_ || check_; }
+  // Keeps the links to the members up, and checks a quiet group against them; every few seconds.
+  void keep_links();
+
+  // The group is idle, and no timer of it runs (core/raft/core_quiet.cc). Its role, members and commit index
+  // stay as they are until GroupOptions::on_wake. A proposal, a read or a change wakes it.
+  bool quiet() const { return driver_->quiet(); }
+  // For a follower that sends a client to the leader: it should know at once if that one is gone.
+  void wake() {
+    if (quiet()) driver_->end_quiet();
+  }
 
   raft::GroupId id() const { return options_.id; }
   raft::Driver& driver() { return *driver_; }
@@ -101,7 +115,7 @@ class Group {
   // Asks another voter to lead, if this one does; returns when it no longer leads or after a while.
   rt::Task<Result<>> hand_over(rt::Cx& cx);
   // Nothing comes or goes for the group any more.
-  void detach() { transport_.attach(nullptr); }
+  void detach();
   void close(std::move_only_function<void()> done);
 
  private:

@@ -9,6 +9,12 @@
 #include "core/group/raft_transport.h"
 
 namespace aspen::node {
+namespace {
+
+constexpr uint32_t kQuietVersion = 4;  // of kRaft
+constexpr raft::GroupId kPulseGroup = 0;
+
+}  // namespace
 
 void GroupLinks::add(raft::GroupId group, RaftTransport& transport) {
   ASPEN_ASSERT(find(group) == nullptr);
@@ -35,6 +41,7 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
   if (!stream) return nullptr;
   (*stream)->on_close([this, node](const Error&) {
     streams_.erase(node);
+    note_break(node);
     for (auto& [id, group] : groups_) group->unreachable(node);
   });
   streams_.emplace(node, *stream);
@@ -43,10 +50,48 @@ net::Stream* GroupLinks::stream_to(const NodeId& node, const std::string& addres
 
 bool GroupLinks::send(const NodeId& node, const std::string& address, Bytes frame, Kind kind) {
   net::Stream* stream = stream_to(node, address);
+  if (kind == Kind::quiet && stream != nullptr && stream->version() < kQuietVersion) return false;
   const bool full = stream != nullptr && stream->buffered() > limits::kStreamSendBufferBytesMax / 2;
   if (full && kind == Kind::bulk && !ASPEN_MUTANT("node-bulk-fills-links")) return false;
   if (stream != nullptr && ASPEN_BUGGIFY("node-raft-stream-reset")) stream->reset(Code::CANCELLED);
   return stream != nullptr && stream->send(std::move(frame)).has_value();
+}
+
+void GroupLinks::pulse_to(const NodeId& node, const std::string& address) {
+  Pulsed& peer = pulsed_[node];
+  peer.address = address;
+  peer.until = region_.executor().now() + kPulseTime;
+}
+
+TimeNs GroupLinks::heard(const NodeId& node, TimeNs since) const {
+  const auto peer = pulsed_.find(node);
+  return peer != pulsed_.end() && peer->second.broken_at < since ? peer->second.heard_at : 0;
+}
+
+void GroupLinks::note_break(const NodeId& node) {
+  const auto peer = pulsed_.find(node);
+  if (peer == pulsed_.end()) return;
+  peer->second.broken_at = region_.executor().now();
+  broken_ |= std::exchange(peer->second.there, false);
+}
+
+rt::Task<Result<>> GroupLinks::pulse(rt::Cx& cx, DurationNs period, DurationNs timeout,
+                                     std::function<void()> changed) {
+  const Bytes frame = raft::encode(kPulseGroup, {.kind = raft::MessageKind::wake, .from = 1, .to = 1});
+  for (TimeNs repeat_at = kNever;;) {
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), period)));
+    std::erase_if(pulsed_, [&](const auto& one) { return one.second.until <= cx.now(); });
+    bool news = std::exchange(broken_, false);
+    for (auto& [node, peer] : pulsed_) {
+      if (endpoint_ != nullptr) send(node, peer.address, frame, Kind::quiet);
+      const bool there = peer.heard_at != 0 && cx.now() - peer.heard_at < timeout;
+      news |= std::exchange(peer.there, there) != there;
+    }
+    if (!news && cx.now() < repeat_at) continue;
+    // Once more for the groups that had heard from the node after its last pulse.
+    repeat_at = news ? cx.now() + timeout : kNever;
+    changed();
+  }
 }
 
 bool GroupLinks::may_take_part(net::Stream& stream) {
@@ -63,9 +108,15 @@ bool GroupLinks::may_take_part(net::Stream& stream) {
 
 void GroupLinks::accept_raft(net::Stream& stream) {
   if (!may_take_part(stream)) return;
+  stream.on_close([this, node = stream.connection().peer()](const Error&) { note_break(node); });
   stream.on_frame([this, &stream](Bytes frame) {
     auto message = raft::decode_group_message(frame);
     if (!message) return stream.reset(Code::PROTOCOL, message.error().message);
+    if (message->group == kPulseGroup && stream.version() >= kQuietVersion) {
+      const auto peer = pulsed_.find(stream.connection().peer());
+      if (peer != pulsed_.end()) peer->second.heard_at = region_.executor().now();
+      return;
+    }
     RaftTransport* group = find(ASPEN_MUTANT("node-group-messages-mixed-up") ? kStoreGroup : message->group);
     if (group == nullptr) return;
     auto taken = group->receive(stream.connection().peer(), std::move(message->message));

@@ -6,9 +6,13 @@
 // node has no part in: Raft sends again. Snapshots travel on streams of their own, so that their bulk never
 // delays a heartbeat.
 //
+// Nodes that share a group which may go quiet (core/raft/core_quiet.cc) send each other a pulse in each
+// heartbeat period, which stands for the heartbeats of all such groups.
+//
 // Thread safety: none; the engine thread.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -38,8 +42,18 @@ class GroupLinks {
 
   // False when the frame cannot be on its way. Bulk may fill half of a stream: there is always room for the
   // heartbeats of all groups. Requires: an endpoint.
-  enum class Kind : uint8_t { word, bulk };
+  // What is about quiet groups is not sent to a node that does not know them.
+  enum class Kind : uint8_t { word, bulk, quiet };
   bool send(const NodeId& node, const std::string& address, Bytes frame, Kind kind);
+
+  // The node gets pulses for the next kPulseTime.
+  static constexpr DurationNs kPulseTime = 120 * kSecond;
+  void pulse_to(const NodeId& node, const std::string& address);
+  // Sends them every `period`, until cancelled. `changed` is called when a node has been silent for
+  // `timeout`, is heard again, or a stream to or from it has ended.
+  rt::Task<Result<>> pulse(rt::Cx& cx, DurationNs period, DurationNs timeout, std::function<void()> changed);
+  // As raft::Options::node_heard.
+  TimeNs heard(const NodeId& node, TimeNs since) const;
 
   // The endpoint's callbacks for kRaft and kSnapshot.
   void accept_raft(net::Stream& stream);
@@ -52,11 +66,22 @@ class GroupLinks {
   bool may_take_part(net::Stream& stream);
   rt::Task<Result<>> hand_over(rt::Cx& cx, std::shared_ptr<FrameInbox> inbox);
 
+  void note_break(const NodeId& node);
+
+  struct Pulsed {
+    std::string address;
+    TimeNs until = 0;
+    TimeNs heard_at = 0;
+    TimeNs broken_at = 0;
+    bool there = false;  // at the last pulse, and no stream has ended since
+  };
   using Place = std::pair<raft::GroupId, RaftTransport*>;
   rt::Region& region_;
   net::Endpoint* endpoint_ = nullptr;
   std::vector<Place> groups_;  // by id
   std::unordered_map<NodeId, net::Stream*> streams_;
+  std::map<NodeId, Pulsed> pulsed_;
+  bool broken_ = false;  // a stream of a node that was there, since the last pulse
 };
 
 }  // namespace aspen::node

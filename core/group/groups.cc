@@ -22,7 +22,16 @@ constexpr DurationNs kAskAgainMax = 200 * kMillisecond;
 constexpr DurationNs kBusyFor = kSecond;
 constexpr DurationNs kHandOverTimeout = 2 * kSecond;
 constexpr DurationNs kKeepPeriod = 2 * kHousekeepingPeriod;
-constexpr int kConnectRounds = 16;  // of housekeeping
+constexpr DurationNs kRejoinPauseMax = 2 * kSecond;
+constexpr int kQuietElections = 3;  // for which a group of the engine is idle before it goes quiet
+// A patrol of all groups takes so many rounds of housekeeping, or more if a round would visit over
+// kPatrolMax.
+constexpr size_t kPatrolRounds = 16;
+constexpr size_t kPatrolMax = 32;
+static_assert(limits::kGroupsMax / kPatrolMax * kKeepPeriod < GroupLinks::kPulseTime / 2);
+// In a round after a link has changed: a dead member's groups elect new leaders a few at a time.
+constexpr size_t kSuspectsMax = 256;
+constexpr size_t kWakesMax = 32;
 
 template <typename T>
 using Answer = std::shared_ptr<rt::Oneshot<Result<T>>>;
@@ -111,6 +120,17 @@ std::map<raft::GroupId, LogEnd> Groups::log_ends() const {
   return ends;
 }
 
+std::map<raft::GroupId, LogEnd> Groups::program_log_ends() const {
+  std::map<raft::GroupId, LogEnd> ends;
+  for (const auto& [id, end] : closed_) {
+    if (is_program_group(id)) ends[id] = end;
+  }
+  for (const auto& [id, part] : parts_) {
+    if (is_program_group(id)) ends[id] = end_of(*part->group);
+  }
+  return ends;
+}
+
 rt::Task<Result<raft::Durable>> Groups::read_closed(rt::Cx& cx, raft::GroupId id) {
   ASPEN_CO_TRY(auto turn, co_await log_turn_.acquire(cx));
   if (parts_.contains(id) || logs_changing_.contains(id) || !closed_.contains(id))
@@ -193,6 +213,12 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
     options.log_bytes_max = spec.log_bytes_max;
   }
   options.lazy_sync = spec.lazy_sync;
+  if (!is_program_group(spec.id)) options.quiet_after = kQuietElections * options.election;
+  const auto woken = [this, id = spec.id, tell = spec.on_wake] {
+    awake_.insert(id);
+    if (tell) tell();
+  };
+  options.on_wake = woken;
   options.on_state = [this](const raft::Status&) { changed_.notify_all(); };
   options.on_failure = [this, id = spec.id](const Error& error) {
     changed_.notify_all();
@@ -202,6 +228,7 @@ Group* Groups::add_part(const GroupSpec& spec, Opened opened) {
   part->group = std::make_unique<Group>(ground, *part->machine, std::move(options), std::move(opened.log));
   Group* group = part->group.get();
   parts_.emplace(spec.id, std::move(part));
+  woken();
   return group;
 }
 
@@ -252,7 +279,8 @@ rt::Task<Result<bool>> Groups::is_elsewhere(rt::Cx& cx, raft::GroupId id) {
 }
 
 rt::Task<Result<>> Groups::join(rt::Cx& cx, raft::GroupId id, bool again) {
-  rt::Backoff backoff(kAskAgainMin, kAskAgainMax);
+  // Without a quorum, thousands of the engine's groups may be asking whether they were removed.
+  rt::Backoff backoff(kAskAgainMin, again && !is_program_group(id) ? kRejoinPauseMax : kAskAgainMax);
   for (std::string last;;) {
     Group* group = find(id);
     if (group == nullptr) co_return fail(Code::SHUTDOWN, "group {} is closing", id);
@@ -380,6 +408,7 @@ rt::Task<Result<Bytes>> Groups::propose(rt::Cx& cx, raft::GroupId id, Bytes comm
       co_return std::unexpected(Error(stopped->code, Applied::NO, stopped->message));
     Result<Bytes> reply = std::unexpected(Error(Code::NOT_LEADER, Applied::NO, "nobody leads the group"));
     const raft::Member* leader = group->leader();
+    group->wake();
     if (group->leads()) {
       auto answer = awaited<Bytes>();
       group->driver().propose(command, [answer](Result<Bytes> result) { answer->set(std::move(result)); });
@@ -447,6 +476,7 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
   for (;;) {
     ASPEN_CO_TRY(Group * group, need(id));
     Error last(Code::NOT_LEADER, Applied::NO, "nobody leads the group");
+    group->wake();
     if (const raft::Member* leader = group->leader()) {
       router_.learn(leader->node, leader->address);
       Response response = co_await router_.ask(cx, leader->node, request, nullptr);
@@ -465,30 +495,70 @@ rt::Task<Result<Bytes>> Groups::change(rt::Cx& cx, raft::GroupId id, Request req
 // --- housekeeping ---
 
 rt::Task<Result<>> Groups::keep(rt::Cx& cx, Store store) {
-  for (int round = 0;; ++round) {
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kKeepPeriod)));
-    for (auto& [id, part] : parts_) {
-      if (part->closing) continue;
-      part->group->keep(cx.now());
-      if (!leaving_.empty() && is_program_group(id) && part->group->leads()) {
-        for (const raft::Member& member : std::vector(part->group->driver().core().config().members)) {
-          if (is_leaving(member.node)) part->group->remove(member.node, [](const Result<MemberRemoved>&) {});
-        }
+  const auto link_changed = [this, &store] {
+    const bool begins = std::exchange(suspects_, parts_.size()) == 0;
+    if (begins) patrol(store, std::min(suspects_, kSuspectsMax));
+  };
+  rt::Region pulses(cx);
+  pulses.spawn("pulses", [&](rt::Cx& task) {
+    const DurationNs timeout = defaults_.election > 0 ? defaults_.election : kEngineElection;
+    return links_.pulse(task, defaults_.heartbeat, timeout, link_changed);
+  });
+  for (size_t due = 0; co_await cx.sleep_until(next_multiple(cx.now(), kKeepPeriod));) {
+    keep_awake(cx.now());
+    due += parts_.size();
+    const size_t usual = std::min(due / kPatrolRounds, kPatrolMax);
+    due %= kPatrolRounds;
+    patrol(store, std::max(usual, std::min(suspects_, kSuspectsMax)));
+  }
+  pulses.cancel({rt::CancelKind::shutdown, "the node is closing"});
+  co_await pulses.close();
+  co_return cx.checkpoint();
+}
+
+void Groups::keep_awake(TimeNs now) {
+  for (auto next = awake_.begin(); next != awake_.end();) {
+    const auto current = next++;
+    Group* group = find(*current);
+    if (group != nullptr) group->keep(now);
+    if (group == nullptr || !group->needs_keeping()) {
+      awake_.erase(current);
+    } else if (!leaving_.empty() && is_program_group(group->id()) && group->leads()) {
+      for (const raft::Member& member : std::vector(group->driver().core().config().members)) {
+        if (is_leaving(member.node)) group->remove(member.node, [](const Result<MemberRemoved>&) {});
       }
-      if (round % kConnectRounds != 0) continue;
-      part->group->transport().connect_members();
-      if (!part->group->leads()) continue;
-      // Without the store this node does not know who is a member of the network.
-      if (store.has_stopped() && !ASPEN_MUTANT("node-stopped-store-leads-on")) {
-        (void)part->group->driver().transfer_leadership(raft::kNobody);
-        continue;
-      }
-      const std::vector<raft::Member> members = part->group->driver().core().config().members;
-      auto gone = std::ranges::find_if(members, store.has_removed, &raft::Member::node);
-      // One at a time; what is refused now is tried again.
-      if (gone != members.end()) part->group->remove(gone->node, [](const Result<MemberRemoved>&) {});
     }
   }
+}
+
+void Groups::patrol(const Store& store, size_t count) {
+  if (parts_.empty()) suspects_ = 0;
+  size_t wakes = 0;
+  for (count = std::min(count, parts_.size()); count > 0 && wakes < kWakesMax; --count) {
+    auto next = parts_.upper_bound(patrolled_);
+    if (next == parts_.end()) next = parts_.begin();
+    patrolled_ = next->first;
+    if (suspects_ > 0) --suspects_;
+    if (next->second->closing) continue;
+    Group& group = *next->second->group;
+    const bool was_quiet = group.quiet();
+    look_after(group, store);
+    if (was_quiet && !group.quiet()) ++wakes;
+  }
+}
+
+void Groups::look_after(Group& group, const Store& store) {
+  group.keep_links();
+  if (!group.leads()) return;
+  // Without the store this node does not know who is a member of the network.
+  if (store.has_stopped() && !ASPEN_MUTANT("node-stopped-store-leads-on")) {
+    (void)group.driver().transfer_leadership(raft::kNobody);
+    return;
+  }
+  const std::vector<raft::Member>& members = group.driver().core().config().members;
+  auto gone = std::ranges::find_if(members, store.has_removed, &raft::Member::node);
+  // One at a time; what is refused now is tried again.
+  if (gone != members.end()) group.remove(NodeId(gone->node), [](const Result<MemberRemoved>&) {});
 }
 
 rt::Task<Result<>> Groups::hand_over(rt::Cx& cx) {

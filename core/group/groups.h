@@ -21,8 +21,10 @@
 // group is new to this node. A part that was removed from its group stays away until then.
 //
 // Timing: leaders speak every 150 ms and are given up after 900 to 1,800 ms of silence, unless the node's
-// options say what holds for the store too. Bounds: limits::kGroupsMax groups. Thread safety: none; the
-// engine thread.
+// options say what holds for the store too. The engine's own groups go quiet while they are idle
+// (Group::quiet); the housekeeping then looks at a fixed number of them in each round.
+//
+// Bounds: limits::kGroupsMax groups. Thread safety: none; the engine thread.
 #pragma once
 
 #include <map>
@@ -72,6 +74,9 @@ struct GroupSpec {
   bool in_memory = false;  // the log ends with the process; the node then joins as a new incarnation
   // Not 0: makes this node the only voter, in that term. Safe only if no majority of the voters can return.
   raft::Term seize_in = 0;
+  // Called when find() first has the group, and whenever Group::quiet() ends, also by a failure. An owner's
+  // periodic work can wait for it while the group is quiet. It must not call the group, and lives as long.
+  std::function<void()> on_wake = {};
 };
 
 class Groups {
@@ -122,6 +127,7 @@ class Groups {
 
   // Of every group that has a log here, open or not.
   std::map<raft::GroupId, LogEnd> log_ends() const;
+  std::map<raft::GroupId, LogEnd> program_log_ends() const;
   // The log of a group that is not open. Errors: UNAVAILABLE if it is, or has none; CORRUPT, IO.
   rt::Task<Result<raft::Durable>> read_closed(rt::Cx& cx, raft::GroupId id);
 
@@ -171,6 +177,10 @@ class Groups {
   rt::Task<Result<>> begin_to_end(rt::Cx& cx, raft::GroupId id);
   // Requires: the task is not cancelled.
   rt::Task<Result<>> end(rt::Cx& cx, raft::GroupId id);
+  void keep_awake(TimeNs now);
+  // Visits the next parts, in a circle.
+  void patrol(const Store& store, size_t count);
+  void look_after(Group& group, const Store& store);
   Result<Group*> need(raft::GroupId id);
   Result<> check_open(raft::GroupId id);
 
@@ -185,6 +195,9 @@ class Groups {
   std::unique_ptr<rt::Lane> background_;
   std::map<raft::GroupId, std::unique_ptr<Part>> parts_;
   std::map<raft::GroupId, LogEnd> closed_;  // the durable logs that are not in parts_
+  std::set<raft::GroupId> awake_;           // has all parts that need keeping
+  raft::GroupId patrolled_ = 0;             // the last one
+  size_t suspects_ = 0;                     // so many are to be visited soon, because a link has changed
   std::map<NodeId, TimeNs> leaving_;
   std::set<raft::GroupId> logs_changing_;  // of which the log is being opened or erased
   rt::Semaphore log_turn_{ending_, 1, "the log of a group"};

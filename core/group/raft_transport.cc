@@ -31,6 +31,18 @@ void RaftTransport::connect_members() {
   }
 }
 
+void RaftTransport::pulse_members() {
+  if (driver_ == nullptr) return;
+  for (const raft::Member& member : driver_->core().config().members) {
+    if (member.peer != driver_->core().self()) links_.pulse_to(member.node, member.address);
+  }
+}
+
+TimeNs RaftTransport::node_heard(raft::PeerId peer, TimeNs since) const {
+  const raft::Member* member = driver_ != nullptr ? driver_->core().config().find(peer) : nullptr;
+  return member != nullptr ? links_.heard(member->node, since) : 0;
+}
+
 std::optional<RaftTransport::Target> RaftTransport::find(raft::PeerId peer) const {
   if (const raft::Member* member = driver_->core().config().find(peer))
     return Target{member->node, member->address};
@@ -45,7 +57,9 @@ void RaftTransport::send(const raft::Message& message) {
   if (links_.endpoint() == nullptr || driver_ == nullptr || ASPEN_BUGGIFY("node-raft-message-lost")) return;
   auto target = find(message.to);
   if (!target || (excludes && excludes(target->node))) return;
-  const auto kind = message.entries.empty() ? GroupLinks::Kind::word : GroupLinks::Kind::bulk;
+  auto kind = message.entries.empty() ? GroupLinks::Kind::word : GroupLinks::Kind::bulk;
+  if (message.kind == raft::MessageKind::quiet || message.kind == raft::MessageKind::wake)
+    kind = GroupLinks::Kind::quiet;
   bool sent = links_.send(target->node, target->address, raft::encode(group_, message), kind);
   if (!sent && message.kind == raft::MessageKind::append) driver_->not_sent(message);
 }

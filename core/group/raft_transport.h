@@ -27,6 +27,10 @@ class RaftTransport final : public raft::Transport {
   void attach(raft::Driver* driver);
   // Keeps connections to all other members open; called when the configuration changes and now and then.
   void connect_members();
+  // Has the links exchange pulses with them; called likewise, for a group that may go quiet.
+  void pulse_members();
+  // As raft::Options::node_heard.
+  TimeNs node_heard(raft::PeerId peer, TimeNs since) const;
 
   // Sees what the driver sends before any of it may be lost, for oracles. Null: nobody looks.
   std::function<void(const raft::Message&)> on_send;

@@ -199,8 +199,13 @@ Result<> Journal::need(uint64_t user, uint64_t sequence) {
 Result<> Journal::reclaim() {
   ASPEN_CHECK(check_alive());
   if (needs_.empty()) return {};
+  const bool fastest_decides = ASPEN_MUTANT("journal-fastest-decides");
+  // The usual case, which need not look at each of thousands of users.
+  const auto needs_oldest = [this](uint64_t sequence) { return sequence < segments_[1].first_sequence; };
+  if (segments_.size() < 2) return {};
+  if (std::ranges::any_of(needs_ | std::views::values, needs_oldest) && !fastest_decides) return {};
   uint64_t slowest = std::ranges::min(needs_ | std::views::values);
-  if (ASPEN_MUTANT("journal-fastest-decides")) slowest = std::ranges::max(needs_ | std::views::values);
+  if (fastest_decides) slowest = std::ranges::max(needs_ | std::views::values);
   // The oldest first, each durably, so that a crash leaves no gap.
   while (segments_.size() > 1 && segments_[1].first_sequence <= slowest) {
     ASPEN_CHECK(poison(spares_.give(file_name(segments_.front().number, kSegmentSuffix))));

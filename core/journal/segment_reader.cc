@@ -21,11 +21,14 @@ Result<std::optional<Frame>> SegmentReader::next() {
 }
 
 Result<> SegmentReader::fill(size_t need) {
+  // Little at first: many readers want only a few records.
+  constexpr size_t kFirstReadBytes = 64u << 10;
+  const size_t ahead = std::clamp(2 * window_.size(), kFirstReadBytes, limits::kJournalReadBytes);
   window_.erase(0, scanner_.offset() - window_offset_);
   window_offset_ = scanner_.offset();
   size_t have = window_.size();
   uint64_t room = end_ - (window_offset_ + have);
-  size_t wanted = std::max(need, limits::kJournalReadBytes) - have;
+  size_t wanted = std::max(need, ahead) - have;
   window_.resize(have + static_cast<size_t>(std::min<uint64_t>(wanted, room)));
   ASPEN_TRY(size_t got, file_.read(window_offset_ + have, std::span(window_).subspan(have)));
   window_.resize(have + got);

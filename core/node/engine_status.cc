@@ -9,6 +9,8 @@
 namespace aspen::node {
 namespace {
 
+constexpr size_t kEngineGroupsListed = 512;  // the document is built on the engine thread
+
 const char* role_name(const Group& group) {
   if (const auto& failure = group.driver().failure()) {
     return failure->code == Code::NOT_A_MEMBER ? "removed" : "failed";
@@ -126,7 +128,12 @@ std::string Engine::member_status() const {
                                  {"members", nlohmann::ordered_json::array()},
                                  {"groups", nlohmann::ordered_json::array()},
                                  {"modules", unlabelled(*modules_)}};
-  for (const Group* group : groups_->all()) json["groups"].push_back(describe(*group));
+  size_t own_groups = 0;
+  for (const Group* group : groups_->all()) {
+    if (is_program_group(group->id()) || ++own_groups <= kEngineGroupsListed)
+      json["groups"].push_back(describe(*group));
+  }
+  if (own_groups > kEngineGroupsListed) json["groups_omitted"] = own_groups - kEngineGroupsListed;
   for (const raft::Member& member : status.config.members) {
     json["members"].push_back(describe_member(member, status));
   }

@@ -96,6 +96,7 @@ void Core::advance(TimeNs now) {
 
 void Core::tick(TimeNs now) {
   advance(now);
+  if (quiet_) return;
   if (role_ == Role::leader) {
     tick_leader();
   } else {
@@ -104,6 +105,7 @@ void Core::tick(TimeNs now) {
 }
 
 TimeNs Core::next_tick() const {
+  if (quiet_) return kNever;
   if (role_ == Role::leader) {
     return std::min({heartbeat_due_, linger_due_, transfer_ ? transfer_->deadline : kNever});
   }
@@ -115,6 +117,7 @@ void Core::step(Message message, TimeNs now) {
   if (message.to != options_.self || message.from == kNobody || message.from == options_.self) return;
   // Answers count only from members. Requests are taken from anyone: our configuration may be the old one.
   if (is_reply(message.kind) && config().find(message.from) == nullptr) return;
+  wake_for(message);
   bool older = message.term < hard_.term && !ASPEN_MUTANT("raft-older-term-heard");
   if (older) return step_older_term(message);
   if (promised(message)) return;
@@ -146,6 +149,10 @@ void Core::step(Message message, TimeNs now) {
       return on_fetch(message);
     case MessageKind::fetched:
       return on_fetched(message);
+    case MessageKind::quiet:
+      return on_quiet(std::move(message));
+    case MessageKind::wake:
+      return;
   }
 }
 
@@ -305,7 +312,7 @@ Status Core::status() const {
   for (const auto& [peer, follower] : followers_) {
     status.progress[peer] = {.match = follower.match(),
                              .next = follower.next(),
-                             .active = now_ - follower.contact < options_.election,
+                             .active = in_contact(peer, follower),
                              .round = follower.round,
                              .snapshotting = follower.state() == FollowerProgress::State::snapshot,
                              .reluctant = follower.reluctant};

@@ -64,6 +64,11 @@ struct Options {
   uint32_t clock_drift_ppm_max = 1000;
   // What no commit and no read waits for may leave so much later, together with more (core_linger.cc).
   DurationNs linger = 0;
+  // A group that is idle for so long stops its timers (core_quiet.cc); 0: never. It needs `node_heard`: when
+  // the peer's node last gave a sign of life. That is 0 if the node does not know quiet groups, or if a
+  // message to or from it may have been lost at or after `since`.
+  DurationNs quiet_after = 0;
+  std::function<TimeNs(PeerId peer, TimeNs since)> node_heard = {};
   std::function<uint64_t()> random;
 };
 
@@ -211,6 +216,15 @@ class Core {
   // The connection to `peer` was lost: probe again instead of assuming messages in flight arrive.
   void unreachable(PeerId peer);
 
+  // No timer runs (core_quiet.cc). Whatever uses the group ends that, and so does wake().
+  bool quiet() const { return quiet_; }
+  void wake(TimeNs now);
+  uint64_t wakes() const { return wakes_; }  // how often quiet() has ended
+  // Instead of the timers: to be called when a member's node falls silent or returns, and now and then.
+  void check_quiet(TimeNs now);
+  // To be sent when this member stops while its node goes on, or quiet members would not miss it.
+  std::vector<Message> farewells() const;
+
   Effects take_effects();
   // False when take_effects() would return nothing. True may also turn out to be nothing.
   bool has_effects() const;
@@ -240,7 +254,7 @@ class Core {
   // tell states apart: cores with the same text do the same. Peers appear as `name` calls them, which lets
   // states that differ only in who is who be one; times only as far as they are compared. Left out are the
   // random election timeouts: the explorer lets an election start at any time. Requires: effects were taken;
-  // no Options::linger, which only delays messages, as the explorer does.
+  // no Options::linger or quiet_after, which only delay things, as the explorer does.
   void encode_state(wire::Writer& writer, TimeNs now, const std::function<PeerId(PeerId)>& name) const;
 
  private:
@@ -374,6 +388,18 @@ class Core {
   void remember_round();
   void extend_lease(FollowerProgress& follower, const Message& reply) const;
 
+  // core_quiet.cc
+  bool node_is_there(PeerId peer) const;
+  TimeNs last_contact(PeerId peer, const FollowerProgress& follower) const;
+  bool in_contact(PeerId peer, const FollowerProgress& follower) const;
+  bool is_at_rest() const;
+  bool may_go_quiet() const;
+  bool settle();
+  void finish_settling();
+  void on_quiet(Message message);
+  void wake_for(const Message& message);
+  void start_timers();
+
   // core_member.cc
   void config_changed();
   void config_committed();
@@ -406,6 +432,11 @@ class Core {
   TimeNs catch_up_after_ = 0;  // one that failed is not tried again before
   std::deque<Asked> asked_;    // reads that wait for the leader's answer
   uint64_t asked_newest_ = 0;  // the first is random
+
+  bool quiet_ = false;
+  uint64_t wakes_ = 0;
+  TimeNs used_at_ = 0;
+  uint64_t quiet_round_ = 0;  // not 0: this leader is settling, or quiet; who has answered it has agreed
 
   // The leader's.
   std::map<PeerId, FollowerProgress> followers_;

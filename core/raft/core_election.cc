@@ -14,7 +14,8 @@ namespace {
 constexpr int kPatienceElections = 10;
 
 bool from_leader(MessageKind kind) {
-  return kind == MessageKind::append || kind == MessageKind::heartbeat || kind == MessageKind::snapshot;
+  return kind == MessageKind::append || kind == MessageKind::heartbeat || kind == MessageKind::snapshot ||
+         kind == MessageKind::quiet;
 }
 
 }  // namespace
@@ -40,7 +41,7 @@ void Core::resumed(TimeNs now, DurationNs held) {
   const TimeNs heard_by = now_ + patience;
   if (role_ == Role::leader) {
     patient_until_ = heard_by;
-  } else if (election_deadline() < heard_by) {
+  } else if (!quiet_ && election_deadline() < heard_by) {
     timer_from_ = heard_by - election_wait();
   }
 }
@@ -130,6 +131,7 @@ void Core::become_follower(Term term, PeerId leader) {
   if (newer) enter_term(term, kNobody);
   fail_reads();
   transfer_.reset();
+  quiet_round_ = 0;
   followers_.clear();
   heartbeat_due_ = kNever;
   votes_.clear();
@@ -222,7 +224,7 @@ void Core::on_timeout_now() {
 }
 
 Result<> Core::transfer_leadership(PeerId to, TimeNs now) {
-  advance(now);
+  wake(now);
   if (role_ != Role::leader) return fail(Code::NOT_LEADER, "peer {:x} is not the leader", options_.self);
   if (to == options_.self) return {};
   if (to == kNobody) {

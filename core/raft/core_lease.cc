@@ -73,7 +73,7 @@ TimeNs Core::lease_end() const {
 }
 
 std::optional<Index> Core::lease_read(TimeNs now) {
-  advance(now);
+  wake(now);
   if (!committed_in_term() || now_ >= lease_end()) return std::nullopt;
   return commit_;
 }

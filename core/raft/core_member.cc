@@ -8,7 +8,7 @@
 namespace aspen::raft {
 
 Result<Index> Core::propose_config(std::vector<Member> members, WallNs wall, TimeNs now, ChangeVia via) {
-  advance(now);
+  wake(now);
   if (role_ != Role::leader) return fail(Code::NOT_LEADER, "peer {:x} is not the leader", options_.self);
   if (transfer_) {
     return fail(Code::UNAVAILABLE, "leadership is being handed over to peer {:x}", transfer_->to);

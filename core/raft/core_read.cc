@@ -18,7 +18,8 @@ constexpr size_t kReadsWaitingMax = 64u << 10;
 }  // namespace
 
 void Core::read_index(uint64_t id, TimeNs now) {
-  advance(now);
+  if (quiet_ && ASPEN_MUTANT("raft-quiet-read-unconfirmed")) return out_.reads_ready.push_back({id, commit_});
+  wake(now);
   if (role_ != Role::leader || reads_.size() >= kReadsWaitingMax) {
     out_.reads_failed.push_back(id);
     return;
@@ -56,7 +57,7 @@ void Core::start_read_round() {
 
 // What is under way shares it, as if it had come next.
 uint64_t Core::ask_members(TimeNs now) {
-  advance(now);
+  wake(now);
   ++round_;
   confirm_reads();  // a single voter hears no answer
   for (auto& [peer, follower] : followers_) send_heartbeat(peer, follower);
@@ -93,7 +94,7 @@ void Core::fail_reads() {
 // At a member that does not lead: the leader says at which index, and the state here has to get there.
 
 void Core::read_from_leader(uint64_t id, TimeNs now) {
-  advance(now);
+  wake(now);
   if (role_ == Role::leader) return read_index(id, now);
   if (leader_ == kNobody || asked_.size() >= kReadsWaitingMax) {
     out_.reads_failed.push_back(id);

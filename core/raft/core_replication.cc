@@ -15,7 +15,7 @@
 
 namespace aspen::raft {
 Result<Index> Core::propose(std::vector<Bytes> commands, WallNs wall, TimeNs now) {
-  advance(now);
+  wake(now);
   if (role_ != Role::leader) return fail(Code::NOT_LEADER, "peer {:x} is not the leader", options_.self);
   if (transfer_) {
     return fail(Code::UNAVAILABLE, "leadership is being handed over to peer {:x}", transfer_->to);
@@ -165,6 +165,7 @@ void Core::on_heartbeat_reply(const Message& message) {
   auto it = followers_.find(message.from);
   if (it == followers_.end() || message.round > round_) return;
   FollowerProgress& follower = it->second;
+  if (quiet_) return;  // a repeated answer
   if (now_ - follower.contact >= options_.election) {
     follower.probe_again();  // back after a silence
     replicate_due_ = true;
@@ -176,6 +177,7 @@ void Core::on_heartbeat_reply(const Message& message) {
   follower.room = message.room;
   extend_lease(follower, message);
   confirm_reads();
+  finish_settling();
 }
 
 std::optional<uint64_t> Core::followers_room(DurationNs patience) const {
@@ -203,6 +205,7 @@ void Core::tick_leader() {
   heartbeat_due_ = next_multiple(now_, options_.heartbeat);
   // A leader that no majority answers would serve nobody and hold its clients (thesis 6.2).
   if (now_ >= patient_until_ && !quorum_is_active()) return become_follower(hard_.term, kNobody);
+  if (settle()) return;
   if (!reads_.empty() && reads_.back().round > round_) {
     round_ = reads_.back().round;
     confirm_reads();  // a single voter hears no answer
@@ -233,7 +236,7 @@ bool Core::quorum_is_active() const {
   return quorum_reached(config(), [&](PeerId peer) -> uint64_t {
            if (peer == options_.self) return true;
            auto it = followers_.find(peer);
-           return it != followers_.end() && now_ - it->second.contact < options_.election;
+           return it != followers_.end() && in_contact(peer, it->second);
          }) != 0;
 }
 

@@ -93,7 +93,7 @@ void Core::on_snapshot_offer(const Message& message) {
 }
 
 void Core::snapshot_installed(const Message& offer, TimeNs now) {
-  advance(now);
+  wake(now);
   ASPEN_ASSERT(offer.snapshot.has_value() && offer.snapshot->index > commit_);
   const SnapshotMeta& meta = *offer.snapshot;
   log_.reset(meta);

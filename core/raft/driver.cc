@@ -28,6 +28,10 @@ constexpr int kStallElections = 10;
 constexpr int kStateStallElections = 20;  // of the state, which catches up more easily than it is copied
 constexpr int kHandOverElections = 10;
 
+bool is_heartbeat(const Message& message) {
+  return message.kind == MessageKind::heartbeat || message.kind == MessageKind::quiet;
+}
+
 bool only_commands(const LogWrite& write) {
   return !write.hard_state && write.truncate_from == 0 &&
          std::ranges::all_of(write.entries,
@@ -134,7 +138,7 @@ Result<> Driver::check_memory(const Message& message) const {
         "to older files and lost them; keep this directory, it may be the only one that has them",
         core_.commit());
   }
-  const bool known = message.kind == MessageKind::heartbeat;
+  const bool known = is_heartbeat(message);
   if (!known || message.commit <= core_.last_index() || ASPEN_MUTANT("raft-driver-forgets-quietly"))
     return {};
   return fail(
@@ -174,7 +178,7 @@ void Driver::step(Message message) {
   if (auto known = check_memory(message); !known) return fail_stop(known.error());
   if (!message.entries.empty() && !takes(message.entries)) return;
   // A promise must not begin before the heartbeat was sent: the turn's time may be older than the message.
-  bool promises = options_.core.lease_reads && message.kind == MessageKind::heartbeat;
+  bool promises = options_.core.lease_reads && is_heartbeat(message);
   core_.step(std::move(message), promises ? executor_.env().now() : executor_.now());
   wake();
 }
@@ -182,6 +186,7 @@ void Driver::step(Message message) {
 void Driver::propose(Bytes command, Reply reply, Adds adds) {
   if (failure_) return reply(std::unexpected(*failure_));
   if (closing_) return reply(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing")));
+  if (core_.quiet()) end_quiet();  // also for a command that is refused or held
   if (core_.role() != Role::leader) return reply(std::unexpected(not_leader(Applied::NO)));
   Result<> room = check_room_for_log();
   if (room && (adds == Adds::data || !takes_without_room(command.size()))) room = machine_.check_room();
@@ -233,6 +238,7 @@ Result<> Driver::check_room_for_log() const {
 void Driver::read(ReadKind kind, ReadReady ready) {
   if (failure_) return ready(std::unexpected(*failure_));
   if (closing_) return ready(fail(Code::SHUTDOWN, "the node is closing"));
+  if (core_.quiet()) end_quiet();
   bool leads = core_.role() == Role::leader;
   if (!leads && kind != ReadKind::member) return ready(std::unexpected(not_leader(Applied::NO)));
   queued(kind).push_back(std::move(ready));
@@ -242,6 +248,7 @@ void Driver::read(ReadKind kind, ReadReady ready) {
 void Driver::change_members(std::vector<Member> members, ReadReady done, ChangeVia via) {
   if (failure_) return done(std::unexpected(*failure_));
   if (closing_) return done(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closing")));
+  if (core_.quiet()) end_quiet();
   auto index = core_.propose_config(std::move(members), executor_.env().wall_now(), executor_.now(), via);
   if (!index) return done(std::unexpected(index.error()));
   changes_.emplace(*index, std::move(done));
@@ -264,6 +271,23 @@ void Driver::campaign_early() {
   if (frozen()) return;
   core_.campaign_early(executor_.now());
   wake();
+}
+
+void Driver::end_quiet() {
+  if (frozen()) return;
+  core_.wake(executor_.now());
+  wake();
+}
+
+// The turn also cuts the log, if its share of the journal has shrunk.
+void Driver::check_quiet() {
+  if (frozen()) return;
+  core_.check_quiet(executor_.now());
+  wake();
+}
+
+void Driver::say_farewell() {
+  for (const Message& message : core_.farewells()) transport_.send(message);
 }
 
 // What keeps this member from doing a leader's work.
@@ -326,6 +350,7 @@ void Driver::turn() {
   if (next != kNever && ASPEN_BUGGIFY("raft-driver-tick-late")) next += options_.core.heartbeat;
   expected_at_ = next;
   timer_.arm(next);
+  if (std::exchange(wakes_, core_.wakes()) != core_.wakes() && options_.on_wake) options_.on_wake();
 }
 
 void Driver::hold(TimeNs until) {
@@ -628,6 +653,8 @@ void Driver::fail_stop(const Error& error) {
   timer_.disarm();
   reject_waiting(error);
   machine_.give_up_answers(Error(error.code, Applied::MAYBE, error.message));
+  say_farewell();
+  if (options_.on_wake) options_.on_wake();
   if (options_.on_failure) options_.on_failure(error);
 }
 

@@ -75,6 +75,7 @@ struct DriverOptions {
   bool lazy_sync = false;
   std::function<void(const Status&)> on_state;  // role, term, leader or configuration changed
   std::function<void(const Error&)> on_failure;
+  std::function<void()> on_wake = {};  // Driver::quiet() has ended
 };
 
 // How a read comes to be linearizable.
@@ -119,6 +120,12 @@ class Driver {
   uint64_t ask_members();  // as Core::ask_members
   Result<> transfer_leadership(PeerId to);
   void campaign_early();  // as Core::campaign_early
+  // As Core's. A driver that has failed is not quiet.
+  bool quiet() const { return core_.quiet() && !failure_; }
+  void end_quiet();
+  void check_quiet();
+  // Before the transport is taken away.
+  void say_farewell();
   void not_sent(const Message& append) { core_.not_sent(append); }
   void unreachable(PeerId peer) { core_.unreachable(peer); }
   // What send_snapshot() was given, and what became of it.
@@ -260,6 +267,7 @@ class Driver {
   std::shared_ptr<Install> install_;  // waits for the writes in flight
   bool closing_ = false;
   bool was_leader_ = false;
+  uint64_t wakes_ = 0;         // that on_wake was called for
   size_t roomless_bytes_ = 0;  // of entries taken since the state has no room
   std::string trouble_;
   DurationNs troubled_at_ = 0;  // by awake_

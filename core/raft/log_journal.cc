@@ -21,6 +21,9 @@ LogRecord beginning(LogRecord::Kind kind, const LogIndex& index) {
 
 // Compacting a busy log frees about this many segments at once. Each that is not kept has to be zeroed again.
 constexpr size_t kSparesOfLargeDisk = limits::kLogBytesMax / limits::kJournalSegmentBytes + 2;
+// Reading a log again means reading the journal, which thousands of groups must not do one by one.
+constexpr int kRecoveredPassesMax = 30;
+constexpr size_t kMovesPerSliceMax = 32;     // of small logs, for which finding them is most of the work
 constexpr uint64_t kOtherRecordBytes = 128;  // a hard state and a truncation, or a new log
 
 // What it takes in the journal, at most.
@@ -70,6 +73,7 @@ Result<> LogJournal::recover() {
     Group& known = groups_[group];
     known.index = log.index;
     known.recovered = std::move(log).durable();
+    reweigh(known);
     ASPEN_CHECK(journal_->need(group, known.index.needed()));
   }
   group_count_ = groups_.size();
@@ -107,6 +111,7 @@ Result<> LogJournal::create(GroupId group, PeerId peer) {
     ASPEN_CHECK(out.flush());
     ASPEN_CHECK(journal_->sync());
     groups_[group].index.begin(record, place.sequence);
+    reweigh(groups_[group]);
     group_count_ = groups_.size();
     return journal_->need(group, place.sequence);
   };
@@ -127,6 +132,7 @@ Result<> LogJournal::erase(GroupId group) {
     }
     ASPEN_CHECK(out.flush());
     ASPEN_CHECK(journal_->sync());
+    live_bytes_ -= groups_.at(group).weighed;
     groups_.erase(group);
     group_count_ = groups_.size();
     journal_->leave(group);
@@ -138,7 +144,10 @@ Result<> LogJournal::erase(GroupId group) {
 Result<Durable> LogJournal::load(GroupId group) {
   std::lock_guard lock(mutex_);
   Group& known = groups_.at(group);
-  if (known.recovered) return *std::exchange(known.recovered, std::nullopt);
+  if (known.recovered) {
+    passes_unloaded_ = 0;
+    return *std::exchange(known.recovered, std::nullopt);
+  }
   ASPEN_CHECK(sync_lazy());
   ASPEN_TRY(LogReplay::Log log, read(group));
   return std::move(log).durable();
@@ -273,16 +282,21 @@ Result<> LogJournal::append(LogAppender& out, GroupId group, const LogWrite& wri
 // Now that it is durable.
 Result<> LogJournal::release(std::span<const Batch> batches) {
   for (const Batch& batch : batches) {
-    uint64_t needed = groups_.at(batch.group).index.needed();
-    ASPEN_CHECK(journal_->need(batch.group, needed));
+    Group& known = groups_.at(batch.group);
+    reweigh(known);
+    ASPEN_CHECK(journal_->need(batch.group, known.index.needed()));
   }
   return journal_->reclaim();
 }
 
+void LogJournal::reweigh(Group& group) {
+  live_bytes_ -= std::exchange(group.weighed, group.index.live_bytes());
+  live_bytes_ += group.weighed;
+}
+
 // Returns how many segments the logs may have.
 size_t LogJournal::weigh() {
-  size_t live = 0;
-  for (const auto& [group, known] : groups_) live += known.index.live_bytes();
+  const size_t live = live_bytes_;
   half_full_ = live > bytes_max_ / 4;
   crowded_ = live > bytes_max_ / 8 * 3 || journal_->segments() * segment_bytes_ > bytes_max_ / 4 * 3;
   // From half on there might be no room for the copies. But copies take a little more than what they are of.
@@ -336,6 +350,7 @@ Result<bool> LogJournal::move_some(const std::vector<GroupId>& groups, size_t& b
     all = bytes > 0 ? move(group, bytes) : false;
     if (!all || !*all) break;
     moved.push_back(group);
+    if (moved.size() % kMovesPerSliceMax == 0) bytes -= std::min(bytes, move_bytes_);
     if (ASPEN_MUTANT("raft-log-one-moved")) break;
   }
   if (moved.empty()) return all;
@@ -372,6 +387,7 @@ Result<bool> LogJournal::move(GroupId group, size_t& bytes) {
   ASPEN_CHECK(out.flush());
   if (moved.size() < index.size()) return false;
   index = std::move(moved);
+  reweigh(groups_.at(group));
   move_.reset();
   moves_broken_ = 0;
   return true;
@@ -441,6 +457,7 @@ Result<bool> LogJournal::verify(size_t bytes) {
     if (gone || (record && !*record)) {
       verification_.reset();
       // Of groups that nobody has opened for so long.
+      if (++passes_unloaded_ != kRecoveredPassesMax) return false;
       for (auto& [group, known] : groups_) known.recovered.reset();
       return false;
     }

@@ -113,6 +113,7 @@ class LogJournal {
   struct Group {
     LogIndex index;
     std::optional<Durable> recovered;  // read by open(), until it is asked for or out of date
+    size_t weighed = 0;                // its part of live_bytes_
   };
   // A log that is written again: what has its new places, and where the old entries are read.
   struct Move {
@@ -144,6 +145,7 @@ class LogJournal {
   Result<> append(std::span<const Batch> batches);
   Result<> append(LogAppender& out, GroupId group, const LogWrite& write);
   Result<> release(std::span<const Batch> batches);
+  void reweigh(Group& group);
   size_t weigh();
   std::vector<GroupId> that_need_before(uint64_t sequence) const;
   Result<bool> move_slowest(size_t bytes);
@@ -162,6 +164,8 @@ class LogJournal {
   const size_t bytes_max_;
   const size_t move_bytes_;
   std::map<GroupId, Group> groups_;
+  size_t live_bytes_ = 0;
+  int passes_unloaded_ = 0;  // of verify(), since a recovered log was last asked for
   std::optional<Verification> verification_;
   std::optional<Move> move_;
   int moves_broken_ = 0;   // since one was finished

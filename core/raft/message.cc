@@ -11,10 +11,10 @@
 //   2 pre_vote_reply, 4 vote_reply  reject
 //   5 append                        previous index, previous term, commit, count, entries
 //   6 append_reply                  index, reject; if rejected: hint index, hint term; else: wait
-//   7 heartbeat                     commit, round
+//   7 heartbeat, 16 quiet           commit, round
 //   8 heartbeat_reply               round, promise in nanoseconds, reluctant; last, if it is little, room
 //   9 snapshot                      snapshot meta
-//   11 timeout_now                  nothing; 10 is reserved
+//   11 timeout_now, 17 wake         nothing; 10 is reserved
 //   12 read_index                   round
 //   13 read_index_reply             round, reject, and if not rejected: index
 //   14 fetch                        previous index, last index
@@ -249,6 +249,7 @@ void put_fields(Writer& writer, const Message& message) {
       writer.u64(message.log_term);
       break;
     case MessageKind::heartbeat:
+    case MessageKind::quiet:
       writer.u64(message.commit);
       writer.u64(message.round);
       break;
@@ -271,6 +272,7 @@ void put_fields(Writer& writer, const Message& message) {
       put_meta(writer, *message.snapshot);
       break;
     case MessageKind::timeout_now:
+    case MessageKind::wake:
       break;
   }
 }
@@ -314,6 +316,7 @@ void get_fields(Reader& reader, Message& message) {
       message.log_term = get_number(reader, "hint term");
       break;
     case MessageKind::heartbeat:
+    case MessageKind::quiet:
       message.commit = get_number(reader, "commit index");
       message.round = get_number(reader, "round");
       break;
@@ -335,6 +338,7 @@ void get_fields(Reader& reader, Message& message) {
       message.snapshot = get_meta(reader);
       break;
     case MessageKind::timeout_now:
+    case MessageKind::wake:
       break;
   }
 }
@@ -354,7 +358,7 @@ Message get_message(Reader& reader) {
   bool known = kind >= static_cast<uint64_t>(MessageKind::pre_vote) &&
                (kind <= static_cast<uint64_t>(MessageKind::snapshot) ||
                 (kind >= static_cast<uint64_t>(MessageKind::timeout_now) &&
-                 kind <= static_cast<uint64_t>(MessageKind::fetched)));
+                 kind <= static_cast<uint64_t>(MessageKind::wake)));
   if (!known) {
     reader.refuse(fmt::format("message kind {}", kind));
   } else {

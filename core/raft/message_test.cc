@@ -25,11 +25,11 @@ Config joint_config() {
 // One of every kind, with every field that it carries.
 std::vector<Message> examples() {
   std::vector<Message> all;
-  for (auto kind :
-       {MessageKind::pre_vote, MessageKind::vote, MessageKind::pre_vote_reply, MessageKind::vote_reply,
-        MessageKind::append, MessageKind::append_reply, MessageKind::heartbeat, MessageKind::heartbeat_reply,
-        MessageKind::snapshot, MessageKind::timeout_now, MessageKind::read_index,
-        MessageKind::read_index_reply, MessageKind::fetch, MessageKind::fetched}) {
+  for (auto kind : {MessageKind::pre_vote, MessageKind::vote, MessageKind::pre_vote_reply,
+                    MessageKind::vote_reply, MessageKind::append, MessageKind::append_reply,
+                    MessageKind::heartbeat, MessageKind::heartbeat_reply, MessageKind::snapshot,
+                    MessageKind::timeout_now, MessageKind::read_index, MessageKind::read_index_reply,
+                    MessageKind::fetch, MessageKind::fetched, MessageKind::quiet, MessageKind::wake}) {
     all.push_back({.kind = kind, .from = 0x0102030405060708, .to = ~PeerId{0}, .term = 300});
   }
   all[0].index = all[1].index = 70'000;
@@ -56,8 +56,8 @@ std::vector<Message> examples() {
   all[13].entries = all[4].entries;
   all.push_back(all[5]);
   all.back().wait = true;
-  all[6].commit = 8;
-  all[6].round = 1000;
+  all[6].commit = all[14].commit = 8;
+  all[6].round = all[14].round = 1000;
   all[7].round = 1000;
   all[7].promise = 300 * kMillisecond;
   all[10].round = 77;
@@ -136,8 +136,8 @@ TEST(Message, RefusesWhatMeansNothing) {
   };
   EXPECT_THAT(with([](Message& m) { m.kind = static_cast<MessageKind>(10); }),
               ::testing::HasSubstr("kind 10"));
-  EXPECT_THAT(with([](Message& m) { m.kind = static_cast<MessageKind>(16); }),
-              ::testing::HasSubstr("kind 16"));
+  EXPECT_THAT(with([](Message& m) { m.kind = static_cast<MessageKind>(18); }),
+              ::testing::HasSubstr("kind 18"));
   EXPECT_THAT(with([](Message& m) { m.kind = static_cast<MessageKind>(0); }), ::testing::HasSubstr("kind 0"));
   EXPECT_THAT(with([](Message& m) { m.from = 0; }), ::testing::HasSubstr("peer 0"));
   EXPECT_THAT(with([](Message& m) { m.to = 0; }), ::testing::HasSubstr("peer 0"));

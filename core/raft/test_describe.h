@@ -55,7 +55,9 @@ inline const char* name(MessageKind kind) {
                                     "read_index",
                                     "read_index_reply",
                                     "fetch",
-                                    "fetched"};
+                                    "fetched",
+                                    "quiet",
+                                    "wake"};
   return kNames[static_cast<size_t>(kind)];
 }
 
@@ -74,6 +76,7 @@ inline std::string describe_fields(const Message& m) {
       return m.reject ? fmt::format(": not after {}, perhaps after {}/{}", m.index, m.hint, m.log_term)
                       : fmt::format(": has {}{}", m.index, m.wait ? ", wait" : "");
     case MessageKind::heartbeat:
+    case MessageKind::quiet:
       return fmt::format(", commit {}, round {}", m.commit, m.round);
     case MessageKind::heartbeat_reply:
       return fmt::format(", round {}{}", m.round,
@@ -82,6 +85,7 @@ inline std::string describe_fields(const Message& m) {
       return fmt::format(", state at {}/{}, {}", m.snapshot->index, m.snapshot->term,
                          describe(m.snapshot->config));
     case MessageKind::timeout_now:
+    case MessageKind::wake:
       return "";
     case MessageKind::fetch:
       return fmt::format(", {}..{}", m.index + 1, m.commit);

@@ -124,6 +124,8 @@ enum class MessageKind : uint8_t {
   read_index_reply = 13,
   fetch = 14,  // a follower asks another member for committed entries
   fetched = 15,
+  quiet = 16,  // a heartbeat after which no more come (core_quiet.cc)
+  wake = 17,
 };
 
 // One flat message; which fields mean something depends on the kind (message.cc, docs/wire.md).

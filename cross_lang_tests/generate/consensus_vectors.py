@@ -92,6 +92,8 @@ FIELDS = {
     13: lambda row: read_index_reply(row),
     14: lambda row: varint(row["previous_index"]) + varint(row["last_index"]),
     15: lambda row: fetched(row),
+    16: lambda row: varint(row["commit"]) + varint(row["round"]),
+    17: lambda row: b"",
 }
 
 
@@ -219,6 +221,8 @@ MESSAGES = [
     ("fetch", raft(14, previous_index=9, last_index=MOST)),
     ("fetched", raft(15, previous_index=9, previous_term=4, entries=[e for _, e in ENTRIES[:4]])),
     ("fetched nothing", raft(15, previous_index=9, previous_term=0, entries=[])),
+    ("quiet", raft(16, commit=12, round=300)),
+    ("wake", raft(17)),
     ("from the highest peer", raft(11) | {"from": TOP, "to": 1}),
 ]
 
@@ -289,7 +293,7 @@ INVALID_ENTRIES = [
 INVALID_MESSAGES = [
     ("kind 0", message(0, raft_fields(raft(11))), "kind"),
     ("kind 10", message(10, raft_fields(raft(11))), "kind"),
-    ("kind 16", message(16, raft_fields(raft(11))), "kind"),
+    ("kind 18", message(18, raft_fields(raft(11))), "kind"),
     ("an index in a rejection", message(13, raft_fields(raft(13, round=7, reject=True)) + b"\7"), "left_over"),
     ("fetched terms that fall", raft(15, previous_index=9, previous_term=5, entries=[entry_of(COMMAND, term=4)]), "value"),
     ("a promise of 2^62", raft(8, round=1, promise=MOST + 1, reluctant=False, room=None), "limit"),

@@ -258,6 +258,8 @@ RAFT_FIELDS: Dict[int, Callable[[Decoder, int], Row]] = {
     13: lambda d, term: read_index_reply(d),
     14: lambda d, term: fields(d, previous_index=NUMBER, last_index=NUMBER),
     15: fetched,
+    16: lambda d, term: fields(d, commit=NUMBER, round=NUMBER),
+    17: lambda d, term: {},
 }
 
 

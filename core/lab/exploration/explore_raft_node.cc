@@ -47,6 +47,10 @@ const char* name(MessageKind kind) {
       return "fetch";
     case MessageKind::fetched:
       return "fetched entries";
+    case MessageKind::quiet:
+      return "last heartbeat";
+    case MessageKind::wake:
+      return "call to wake";
     case MessageKind::read_index:
       return "read request";
     case MessageKind::read_index_reply:

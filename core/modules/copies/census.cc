@@ -29,8 +29,8 @@ bool is_majority(const std::vector<Standing::Voter>& voters, State worst, const 
 const Part* Census::part(const NodeId& node, uint64_t group) const {
   const auto answer = answers.find(node);
   if (answer == answers.end()) return nullptr;
-  const auto found = std::ranges::find(answer->second.parts, group, &Part::group);
-  return found != answer->second.parts.end() ? &*found : nullptr;
+  const auto found = std::ranges::lower_bound(answer->second.parts, group, {}, &Part::group);
+  return found != answer->second.parts.end() && found->group == group ? &*found : nullptr;
 }
 
 bool Standing::has_running_majority() const {

@@ -14,6 +14,7 @@ struct Census {
 
   bool complete() const { return answers.size() == members.members.size(); }
   // Null if the member did not answer, or has none.
+  // Requires: the parts of each answer are sorted by group.
   const Part* part(const NodeId& node, uint64_t group) const;
 };
 

@@ -25,7 +25,7 @@ std::map<uint64_t, NodeId> choose_captures(const std::map<NodeId, Captured>& cap
   std::set<uint64_t> groups;
   for (const auto& [node, captured] : captures) {
     census.members.members.push_back({.node = node, .address = {}});
-    census.answers[node].parts = captured.parts;
+    std::ranges::sort(census.answers[node].parts = captured.parts, {}, &Part::group);
     for (const Part& part : captured.parts) {
       groups.insert(part.group);
       if (part.leads) sources[part.group] = node;

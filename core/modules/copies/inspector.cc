@@ -113,7 +113,9 @@ rt::Task<Result<Census>> Inspector::take_census(rt::Cx& cx, raft::Config members
   for (auto& [node, reply] : replies) {
     Result<Holdings> holdings = expect<Holdings>(std::move(reply));
     if (!holdings && holdings.error().code == Code::UNSUPPORTED) census.outdated.insert(node);
-    if (holdings) census.answers.emplace(node, *std::move(holdings));
+    if (!holdings) continue;
+    std::ranges::sort(holdings->parts, {}, &Part::group);
+    census.answers.emplace(node, *std::move(holdings));
   }
   if (request.leaving) census.departure = {*request.leaving, request.moves};
   co_return census;

@@ -120,8 +120,8 @@ rt::Task<Result<>> ProgramGroups::update_rows(rt::Cx& cx) {
   while (!left_.empty()) ASPEN_CO_CHECK(co_await unlist(cx, *left_.begin()));
   // A sole member cannot be removed, and its store takes no revision for this.
   if (hosting_.store().driver().core().config().members.size() < 2) co_return Result<>();
-  for (const auto& [group, end] : hosting_.groups().log_ends()) {
-    if (!node::is_program_group(group) || !end.config.is_voter(end.peer)) continue;
+  for (const auto& [group, end] : hosting_.groups().program_log_ends()) {
+    if (!end.config.is_voter(end.peer)) continue;
     if (listed_.revision() == 0) ASPEN_CO_CHECK(co_await listed_.refresh(cx, /*local=*/true));
     GroupRow row{group};
     for (const raft::Member& member : end.config.members) {

@@ -19,27 +19,56 @@ Result<Admission::Names> Admission::begin_creating(const crypto::Membership& who
   return names;
 }
 
-Result<> Admission::check_new_log(const crypto::Membership& who, const Rows& all, const Names& creating) {
-  const std::string& name = *creating.back();
-  std::set<std::string_view> names;
-  for (const Row& row : all.rows) names.insert(row.entry.name);
-  if (names.contains(name)) return {};
+bool Admission::surely_fits(const crypto::Membership& who, uint64_t revision, size_t creating) const {
+  const module::Mirror& mirror = host_.mirror();
+  const size_t most = host_.hosting.allow_all_logs(false) ? kLogsMax : kLogsOfVersion3Max;
+  const uint64_t unknown = revision - std::min(revision, mirror.revision()) + creating;
+  const uint64_t used = mirror.rows().size() + unknown;
+  if (used >= most) return false;
+  const auto fits = [&](size_t held) {
+    return check_share(who.share, {held, used, most}, "event logs", Code::LIMIT_EXCEEDED).has_value();
+  };
+  if (fits(used)) return true;
   const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
-  const auto check = [&]() -> Result<> {
-    if (names.size() >= kLogsMax) {
+  const auto is_own = [&](const auto& row) { return under_any(own, BytesView(row.first).substr(1)); };
+  return fits(unknown + std::ranges::count_if(mirror.rows(), is_own));
+}
+
+rt::Task<Result<>> Admission::check_new_log(rt::Cx& cx, const crypto::Membership& who,
+                                            const Names& creating) {
+  const std::string& name = *creating.back();
+  ASPEN_CO_TRY(const Rows found, co_await host_.catalog.find(cx, name));
+  if (!found.rows.empty() || surely_fits(who, found.revision, creating.size())) co_return Result<>();
+  ASPEN_CO_TRY(const kv::RangeReply all, co_await module::read_span(cx, *host_.context.store, all_logs()));
+  std::set<std::string_view> names;
+  for (const kv::KeyRecord& row : all.entries) names.insert(names.end(), BytesView(row.key).substr(1));
+  if (names.contains(name)) co_return Result<>();
+  const std::vector<Bytes> own = who.share_prefixes(crypto::Permission::log_write);
+  const auto check = [&](size_t most) -> Result<> {
+    if (names.size() >= most) {
       return fail(Code::LIMIT_EXCEEDED, "cannot create {}: the network has {} logs, its limit; delete one",
-                  title(name), kLogsMax);
+                  title(name), most);
     }
     const size_t held =
         std::ranges::count_if(names, [&](std::string_view one) { return under_any(own, one); });
-    return check_share(who.share, {held, names.size(), kLogsMax}, "event logs", Code::LIMIT_EXCEEDED);
+    return check_share(who.share, {held, names.size(), most}, "event logs", Code::LIMIT_EXCEEDED);
   };
-  ASPEN_CHECK(check());
+  size_t most = kLogsOfVersion3Max;
+  const Result<> few = check(most);
+  // The cluster version is not raised before that is needed, because there is no way back.
+  if (const Result<> allowed = host_.hosting.allow_all_logs(!few)) {
+    most = kLogsMax;
+    ASPEN_CO_CHECK(check(most));
+  } else if (!few) {
+    if (allowed.error().code == Code::UNAVAILABLE) co_return allowed;
+    co_return fail(Code::LIMIT_EXCEEDED, "{}; or upgrade all members, for up to {} logs", few.error().message,
+                   kLogsMax);
+  }
   for (const auto& one : creating) {
     if (*one != name) names.insert(*one);
   }
-  if (check()) return {};
-  return fail(Code::UNAVAILABLE, "too many logs are being created at once");
+  if (check(most)) co_return Result<>();
+  co_return fail(Code::UNAVAILABLE, "too many logs are being created at once");
 }
 
 Result<> Admission::check_append(const crypto::Membership& who, Replica& log, uint64_t bytes) {

@@ -23,14 +23,17 @@ class Admission {
   using Names = std::vector<std::shared_ptr<const std::string>>;
   // Errors: UNAVAILABLE while the ticket is creating too many.
   Result<Names> begin_creating(const crypto::Membership& who, std::string name);
-  // `creating` ends with the new log. Errors: LIMIT_EXCEEDED.
-  static Result<> check_new_log(const crypto::Membership& who, const Rows& all, const Names& creating);
+  // `creating` ends with the new log. Errors: LIMIT_EXCEEDED, UNAVAILABLE, those of the catalog.
+  rt::Task<Result<>> check_new_log(rt::Cx& cx, const crypto::Membership& who, const Names& creating);
   // Errors: QUOTA_EXCEEDED; LIMIT_EXCEEDED for a log in memory.
   Result<> check_append(const crypto::Membership& who, Replica& log, uint64_t bytes);
   // For the log's leader.
   rt::Task<Result<>> report_size(rt::Cx& cx, Replica& log);
 
  private:
+  // Whether the log fits even if each change of the store up to `revision` that the mirror lacks has made
+  // one.
+  bool surely_fits(const crypto::Membership& who, uint64_t revision, size_t creating) const;
   uint64_t stored_size(const std::string& name) const;
 
   Host& host_;

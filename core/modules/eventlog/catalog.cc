@@ -38,6 +38,22 @@ rt::Task<Result<Rows>> Catalog::list(rt::Cx& cx, bool stale) {
   co_return found;
 }
 
+rt::Task<Result<Rows>> Catalog::page(rt::Cx& cx, std::string after, bool stale,
+                                     std::function<bool(std::string_view name)> wanted) {
+  Rows found;
+  for (kv::RangeRequest rest{.start = key_of(after), .end = all_logs().end, .limit = 4 * kListPage};;) {
+    ASPEN_CO_TRY(kv::RangeReply some,
+                 co_await (stale ? store_.range_local(cx, rest) : store_.range(cx, rest)));
+    found.revision = some.revision;
+    for (const kv::KeyRecord& one : some.entries) {
+      if (found.rows.size() < kListPage && wanted(BytesView(one.key).substr(1)))
+        ASPEN_CO_CHECK(add_row(found, one.record));
+    }
+    if (!some.more || found.rows.size() == kListPage) co_return found;
+    rest.start = std::move(some.continuation);
+  }
+}
+
 rt::Task<Result<Rows>> Catalog::replace(rt::Cx& cx, uint64_t revision, Entry entry) {
   const Bytes key = key_of(entry.name);
   kv::Transaction change{.compares = {kv::mod_revision_is(key, revision)},

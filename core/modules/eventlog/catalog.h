@@ -38,6 +38,9 @@ class Catalog {
   // At most one row.
   rt::Task<Result<Rows>> find(rt::Cx& cx, std::string name);
   rt::Task<Result<Rows>> list(rt::Cx& cx, bool stale);
+  // The first kListPage rows after that name which are `wanted`.
+  rt::Task<Result<Rows>> page(rt::Cx& cx, std::string after, bool stale,
+                              std::function<bool(std::string_view name)> wanted);
   // Stores the entry unless its row has changed since `revision` (0: did not exist). Returns the row as it is
   // afterwards.
   rt::Task<Result<Rows>> replace(rt::Cx& cx, uint64_t revision, Entry entry);

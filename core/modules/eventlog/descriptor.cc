@@ -32,6 +32,7 @@ constexpr module::Metric kMetrics[] = {
     {"event_logs_replicas_joining", "Replicas here that are opening or catching up."},
     {"event_logs_replicas_stopped", "Replicas here that cannot be opened."},
     {"event_logs_replicas_leaderless", "Replicas here whose log has no leader."},
+    {"event_logs_replicas_quiet", "Replicas here whose log is idle and sends no heartbeats."},
     {"event_logs_degraded",
      "Logs that this member counts as joining, stopped, leaderless or under-replicated."},
     {"event_logs_replicas_rebuilt_total", "Replicas here that were discarded to be copied from the others."},
@@ -50,6 +51,15 @@ Bytes local_system_row(node::Replica& replica, Bytes key) {
   return row && row->record ? row->record->value : Bytes();
 }
 
+// A member without a replica of the store is in a cluster of at least that version.
+Result<> allow_all_logs(node::Replica* replica, bool raise) {
+  constexpr uint32_t kVersion = 4;
+  if (replica == nullptr) return {};
+  if (replica->driver().replacing()) return fail(Code::UNAVAILABLE, "this member is receiving a snapshot");
+  if (replica->machine().cluster_version() >= kVersion) return {};
+  return raise ? replica->version().require(kVersion) : fail(Code::UNSUPPORTED, "the cluster is older");
+}
+
 module::Made make_module(const module::Wiring& wiring) {
   module::Host& node = wiring.node;
   const size_t segment_bytes = node.options().journal_segment_bytes;
@@ -61,6 +71,7 @@ module::Made make_module(const module::Wiring& wiring) {
        .incarnation = [&node] { return node.incarnation(); },
        .quotas_over = [&node](BytesView name) { return node.replica()->quotas_over(name); },
        .local_row = [&node](Bytes key) { return local_system_row(*node.replica(), std::move(key)); },
+       .allow_all_logs = [&node](bool raise) { return allow_all_logs(node.replica(), raise); },
        .log_entries_max = node.options().log_entries_max,
        .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
 }

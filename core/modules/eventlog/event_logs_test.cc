@@ -220,6 +220,31 @@ TEST_F(EventLogsTest, AClientFollowsThroughTheLossOfTheLeader) {
   EXPECT_TRUE(refused.error().message.contains("no quorum")) << refused.error().message;
 }
 
+TEST_F(EventLogsTest, IdleLogsGoQuietAlsoWithoutAMember) {
+  std::vector<TestNode> nodes = cluster(3);
+  const Texts names{"a", "b", "c"};
+  const auto are_quiet = [&](size_t members) {
+    return eventually([&] {
+      uint64_t leading = 0, quiet = 0;
+      for (TestNode& node : std::span(nodes).first(members)) {
+        leading += count(node, "leading");
+        quiet += count(node, "replicas_quiet");
+      }
+      return leading == names.size() && quiet == members * names.size();
+    });
+  };
+  for (size_t i = 0; i < names.size(); ++i) ASSERT_TRUE(append(nodes[i], names[i], numbered(20)));
+  EXPECT_TRUE(are_quiet(3));
+  nodes[2].close();
+  for (const Bytes& name : names) EXPECT_EQ(append(nodes[0], name, {"later"}).value().offset, 20u);
+  EXPECT_TRUE(are_quiet(2));
+  EXPECT_EQ(count(nodes[0], "under_replicated") + count(nodes[1], "under_replicated"), names.size());
+  reopen(nodes[2]);
+  EXPECT_TRUE(are_quiet(3));
+  for (TestNode& node : nodes) EXPECT_TRUE(eventually([&] { return count(node, "degraded") == 0; }));
+  for (const Bytes& name : names) EXPECT_EQ(read_all(nodes[2], name).value().size(), 21u);
+}
+
 TEST_F(EventLogsTest, DamagedReplicasRepairFromEachOther) {
   std::vector<TestNode> nodes = cluster(3);
   ASSERT_TRUE(append(nodes[0], "log", numbered(200)));

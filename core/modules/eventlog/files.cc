@@ -67,6 +67,11 @@ Result<State> parse_checkpoint(BytesView bytes, const std::string& name) {
 
 Result<std::unique_ptr<Files>> Files::open(std::shared_ptr<journal::Directory> directory, uint64_t id) {
   ASPEN_TRY(const std::vector<std::string> names, directory->list());
+  return open(std::move(directory), id, names);
+}
+
+std::unique_ptr<Files> Files::open(std::shared_ptr<journal::Directory> directory, uint64_t id,
+                                   const std::vector<std::string>& names) {
   std::unique_ptr<Files> files(new Files(std::move(directory), id));
   for (const std::string& name : names) {
     if (id_of(name) != id) continue;
@@ -80,13 +85,17 @@ Result<std::unique_ptr<Files>> Files::open(std::shared_ptr<journal::Directory> d
   return files;
 }
 
-Result<std::map<uint64_t, bool>> Files::list(const journal::Directory& directory) {
+Result<Files::Names> Files::list(const journal::Directory& directory) {
   ASPEN_TRY(const std::vector<std::string> names, directory.list());
-  std::map<uint64_t, bool> ids;
+  Names ids;
   for (const std::string& name : names) {
-    if (const std::optional<uint64_t> id = id_of(name)) ids[*id] |= name.ends_with(".state");
+    if (const std::optional<uint64_t> id = id_of(name)) ids[*id].push_back(name);
   }
   return ids;
+}
+
+bool Files::has_checkpoint(const std::vector<std::string>& names) {
+  return std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".state"); });
 }
 
 std::string Files::name(std::string_view suffix) const {
@@ -234,8 +243,8 @@ Result<uint64_t> verify_files(const std::shared_ptr<journal::Directory>& directo
                               const std::function<bool()>& stop) {
   ASPEN_TRY(const auto ids, Files::list(*directory));
   uint64_t logs = 0;
-  for (const auto& [id, has_checkpoint] : ids) {
-    ASPEN_TRY(const auto files, Files::open(directory, id));
+  for (const auto& [id, names] : ids) {
+    const auto files = Files::open(directory, id, names);
     ASPEN_TRY(const Files::Checkpoint checkpoint, files->read_checkpoint());
     for (const std::string& name : checkpoint.damaged) {
       problem(Error(Code::CORRUPT,

@@ -24,8 +24,13 @@ inline constexpr const char* kFolder = "logs";
 class Files {
  public:
   static Result<std::unique_ptr<Files>> open(std::shared_ptr<journal::Directory> directory, uint64_t id);
-  // The ids that have files, and whether a checkpoint is among them.
-  static Result<std::map<uint64_t, bool>> list(const journal::Directory& directory);
+  // The same without listing the directory. `names` has all files of the log, and may have others.
+  static std::unique_ptr<Files> open(std::shared_ptr<journal::Directory> directory, uint64_t id,
+                                     const std::vector<std::string>& names);
+  // The names of the files, by id.
+  using Names = std::map<uint64_t, std::vector<std::string>>;
+  static Result<Names> list(const journal::Directory& directory);
+  static bool has_checkpoint(const std::vector<std::string>& names);
 
   bool has_pages() const { return !segments_.empty(); }
   bool has_left() const { return names_.contains(name(".left")); }
@@ -46,6 +51,8 @@ class Files {
 
   Result<> write_pages(const Geometry& geometry, uint64_t number, BytesView pages);
   Result<> sync_pages();
+  // Until the next read. Files that were written stay open until sync_pages().
+  void close_read_file() { reading_ = {}; }
   // Errors: CORRUPT naming the file, with `number` as Error::revision; IO.
   Result<Page> read_page(const Geometry& geometry, uint64_t number);
   // Removes the segments that end at or before this page.

@@ -75,14 +75,14 @@ std::shared_ptr<Replica> Host::find(const std::string& name) const {
 }
 
 std::shared_ptr<Replica> Host::find_group(raft::GroupId group) const {
-  for (const auto& [name, replica] : replicas_) {
-    if (kFirstLogGroup + replica->id() == group) return replica;
-  }
-  return nullptr;
+  const auto name = names_.find(group - kFirstLogGroup);
+  const std::shared_ptr<Replica> replica = name != names_.end() ? find(name->second) : nullptr;
+  return replica != nullptr && replica->id() == name->first ? replica : nullptr;
 }
 
 std::shared_ptr<const void> Host::keep_files(uint64_t id) {
-  std::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
+  if (kept_.size() > 2 * replicas_.size())
+    std::erase_if(kept_, [](const auto& one) { return one.second.expired(); });
   std::shared_ptr<const void> token = kept_[id].lock();
   if (token == nullptr) kept_[id] = token = std::make_shared<bool>();
   return token;
@@ -130,19 +130,18 @@ rt::Task<Result<Reply>> Host::handle(rt::Cx& cx, const module::Caller& caller, c
 
 rt::Task<Result<Reply>> Host::list(rt::Cx& cx, const module::Caller& caller, const std::string& name,
                                    const List& wanted) {
+  const auto visible = [&who = caller.ticket, &wanted](std::string_view one) {
+    return one > wanted.after &&
+           (who.allows(crypto::Permission::log_read, one) || who.allows(crypto::Permission::log_write, one) ||
+            who.allows(crypto::Permission::admin, {}));
+  };
   Result<Rows> found = co_await rt::timeout(cx, kCatalogTime, [&](rt::Cx& task) {
-    return name.empty() ? catalog.list(task, wanted.stale) : catalog.find(task, name);
+    return name.empty() ? catalog.page(task, wanted.after, wanted.stale, visible) : catalog.find(task, name);
   });
   if (!found) co_return catalog_error(found.error());
-  const crypto::Membership& who = caller.ticket;
   Entries page;
   for (Row& row : found->rows) {
-    const std::string& one = row.entry.name;
-    const bool visible = who.allows(crypto::Permission::log_read, one) ||
-                         who.allows(crypto::Permission::log_write, one) ||
-                         who.allows(crypto::Permission::admin, {});
-    if (visible && one > wanted.after && page.entries.size() < kListPage)
-      page.entries.push_back(std::move(row.entry));
+    if (visible(row.entry.name)) page.entries.push_back(std::move(row.entry));
   }
   co_return std::move(page);
 }
@@ -165,15 +164,14 @@ rt::Task<Result<Rows>> Host::resolve(rt::Cx& cx, const module::Caller& caller, s
 rt::Task<Result<Rows>> Host::create(rt::Cx& cx, const module::Caller& caller, std::string name,
                                     LogOptions options) {
   ASPEN_CO_TRY(const Admission::Names creating, admission.begin_creating(caller.ticket, name));
-  ASPEN_CO_TRY(const Rows all, co_await catalog.list(cx, false));
-  ASPEN_CO_CHECK(Admission::check_new_log(caller.ticket, all, creating));
-  count_load(all);
+  ASPEN_CO_CHECK(co_await admission.check_new_log(cx, caller.ticket, creating));
   Entry entry{.name = std::move(name),
               .geometry = hosting.small_files ? kSmallGeometry : Geometry(),
               .settings = Settings::of_new_log(options)};
   entry.geometry.id = new_id(cx.env());
   std::vector<NodeId> nodes = choose({}, entry.settings.replicas);
   if (nodes.empty()) co_return fail(Code::UNAVAILABLE, "this member does not know the members yet");
+  for (const NodeId& node : nodes) ++load_[node];
   co_return co_await replace(cx, 0, new_group(std::move(entry), std::move(nodes)));
 }
 
@@ -294,34 +292,50 @@ void Host::start(const Row& row) {
   stored_[id] = {.busy = true, .revision = row.revision};
   const auto replica = std::make_shared<Replica>(*this, row);
   replicas_[row.entry.name] = replica;
+  names_[id] = row.entry.name;
+  agreed_at_ = 0;
   region_.spawn("log replica", [replica](rt::Cx& cx) { return replica->run(cx); })
       .then([this, replica](const rt::Outcome<>&) {
         if (find(replica->row().entry.name) == replica) replicas_.erase(replica->row().entry.name);
+        names_.erase(replica->id());
+        agreed_at_ = 0;
         if (const auto found = stored_.find(replica->id()); found != stored_.end())
           found->second.busy = false;
       });
   if (!std::exchange(scrubbing_, true)) region_.spawn("log scrub", [this](rt::Cx& cx) { return scrub(cx); });
+  if (!std::exchange(nudging_, true))
+    region_.spawn("log turns", [this](rt::Cx& cx) { return nudge_replicas(cx); });
 }
 
 rt::Task<Result<>> Host::open_folder(rt::Cx& cx) {
-  if (folder_open_) co_return Result<>();
-  const auto list = [this]() -> Result<std::map<uint64_t, bool>> {
-    ASPEN_TRY(const auto directory, context.disk->open_files(kFolder));
+  if (folder_ != nullptr) co_return Result<>();
+  std::shared_ptr<journal::Directory> directory;
+  const auto list = [&]() -> Result<Files::Names> {
+    ASPEN_TRY(directory, context.disk->open_files(kFolder));
     return Files::list(*directory);
   };
-  ASPEN_CO_TRY(const auto ids, co_await writes->run(cx, list));
-  if (std::exchange(folder_open_, true)) co_return Result<>();
-  for (const auto& [id, has_state] : ids) stored_.try_emplace(id, Stored{has_state});
+  ASPEN_CO_TRY(Files::Names files, co_await writes->run(cx, list));
+  if (folder_ != nullptr) co_return Result<>();
+  folder_ = std::move(directory);
+  first_files_ = std::move(files);
+  for (const auto& [id, names] : first_files_) stored_.try_emplace(id, Stored{Files::has_checkpoint(names)});
+  agreed_at_ = 0;
   co_return Result<>();
+}
+
+Host::OpenFiles Host::files_of(uint64_t id) {
+  if (!touched_.insert(id).second) return [folder = folder_, id] { return Files::open(folder, id); };
+  std::vector<std::string> names = std::move(first_files_[id]);
+  first_files_.erase(id);
+  return [folder = folder_, id, names] { return Files::open(folder, id, names); };
 }
 
 rt::Task<Result<>> Host::discard(rt::Cx& cx, uint64_t id, bool gone) {
   ASPEN_CO_CHECK(co_await open_folder(cx));
   while (kept_.contains(id) && !kept_.at(id).expired()) ASPEN_CO_CHECK(co_await cx.sleep(kKeptPeriod));
   const auto with_files = [&](auto action) {
-    return writes->run(cx, [this, id, action]() -> Result<> {
-      ASPEN_TRY(auto directory, context.disk->open_files(kFolder));
-      ASPEN_TRY(const auto files, Files::open(std::move(directory), id));
+    return writes->run(cx, [open = files_of(id), action]() -> Result<> {
+      ASPEN_TRY(const auto files, open());
       return action(*files);
     });
   };
@@ -332,7 +346,10 @@ rt::Task<Result<>> Host::discard(rt::Cx& cx, uint64_t id, bool gone) {
   const Result<> left = co_await groups.leave(cx, kFirstLogGroup + id);
   if (!left && left.error().code != Code::NOT_FOUND) co_return left;
   ASPEN_CO_CHECK(co_await with_files([gone](Files& files) { return files.erase(gone); }));
-  if (gone) stored_.erase(id);
+  if (gone) {
+    stored_.erase(id);
+    touched_.erase(id);
+  }
   co_return Result<>();
 }
 
@@ -349,12 +366,14 @@ rt::Task<Result<>> Host::follow_catalog(rt::Cx& cx) {
 rt::Task<Result<>> Host::compare_catalog(rt::Cx& cx) {
   if (mirror_.revision() < std::max<uint64_t>(retired_at_, 1))
     ASPEN_CO_CHECK(co_await mirror_.refresh(cx, /*local=*/true));
+  if (agreed_at_ != 0 && agreed_at_ == mirror_.revision()) co_return Result<>();
   ASPEN_CO_TRY(const Rows local, rows_of(mirror_));
   // A node that has never had a log gets no folder for them.
   if (had_logs_ || !local.rows.empty()) ASPEN_CO_CHECK(co_await open_folder(cx));
   count_load(local);
   const bool agrees = reopen_replicas(local);
   count_missing(local);
+  agreed_at_ = agrees && missing_ == 0U && local.revision >= retired_at_ ? local.revision : 0;
   if (agrees) co_return Result<>();
   ASPEN_CO_TRY(const Rows all, co_await catalog.list(cx, false));
   std::set<uint64_t> ids;
@@ -409,12 +428,16 @@ void Host::count_missing(const Rows& all) {
 }
 
 rt::Task<Result<>> Host::scrub(rt::Cx& cx) {
-  for (std::string last; !replicas_.empty();) {
+  std::string last;
+  for (int steps = 0; !replicas_.empty();) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kScrubPeriod)));
     const auto is_due = [&](const auto& one) { return one.second->wants_scrub(cx.now()); };
-    auto next = std::find_if(replicas_.upper_bound(last), replicas_.end(), is_due);
+    // Or a large log would get only one step for each of thousands of small ones.
+    const auto from = steps < kScrubStepsMax ? replicas_.lower_bound(last) : replicas_.upper_bound(last);
+    auto next = std::find_if(from, replicas_.end(), is_due);
     if (next == replicas_.end()) next = std::ranges::find_if(replicas_, is_due);
     if (next == replicas_.end()) continue;
+    steps = next->first == last ? steps % kScrubStepsMax + 1 : 1;
     last = next->first;
     const std::shared_ptr<Replica> replica = next->second;
     (void)co_await replica->scrub(cx);
@@ -423,16 +446,32 @@ rt::Task<Result<>> Host::scrub(rt::Cx& cx) {
   co_return Result<>();
 }
 
+// Retention by age, new quotas and changes of the members give a quiet log no event of its own.
+rt::Task<Result<>> Host::nudge_replicas(rt::Cx& cx) {
+  for (std::string last; !replicas_.empty();) {
+    auto next = replicas_.upper_bound(last);
+    for (size_t left = std::min(kUpkeepsMax, replicas_.size()); left > 0; --left, ++next) {
+      if (next == replicas_.end()) next = replicas_.begin();
+      next->second->nudge();
+      if (left == 1) last = next->first;
+    }
+    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kUpkeepPeriod)));
+  }
+  nudging_ = false;
+  co_return Result<>();
+}
+
 void Host::report(module::Counters& counters) const {
-  for (const char* gauge : {"replicas", "replicas_stopped", "replicas_leaderless", "leading",
-                            "under_replicated", "damaged_pages"}) {
+  for (const char* gauge : {"replicas", "replicas_stopped", "replicas_leaderless", "replicas_quiet",
+                            "leading", "under_replicated", "damaged_pages"}) {
     counters[gauge] = 0;
   }
   counters["replicas_joining"] = missing_.value_or(0);
   counters["damage_found_total"] = counts.damage_found;
   counters["pages_repaired_total"] = counts.pages_repaired;
   counters["replicas_rebuilt_total"] = counts.replicas_rebuilt;
-  for (const auto& [name, replica] : replicas_) replica->report(counters);
+  size_t reported = 0;
+  for (const auto& [name, replica] : replicas_) replica->report(counters, ++reported <= kLogSeriesMax);
   if (!missing_) return;
   counters["degraded"] = counters["replicas_joining"] + counters["replicas_stopped"] +
                          counters["replicas_leaderless"] + counters["under_replicated"];

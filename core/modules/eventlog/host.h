@@ -38,6 +38,8 @@ class Host {
   // with `full` ones. Leaving members stay if no other is left.
   std::vector<NodeId> choose(std::vector<NodeId> nodes, size_t count,
                              const std::set<NodeId>& full = {}) const;
+  // The catalog as this member has it, which may lag.
+  const module::Mirror& mirror() const { return mirror_; }
   const std::map<std::string, std::shared_ptr<Replica>>& replicas() const { return replicas_; }
   // Catalog::replace, after which this member and the entry's nodes act on the outcome.
   rt::Task<Result<>> publish(rt::Cx& cx, uint64_t revision, Entry entry);
@@ -46,8 +48,10 @@ class Host {
   rt::Task<Result<>> erase(rt::Cx& cx, std::string name, uint64_t id);
   // Erases a closed replica. Unless the log is `gone`, a mark stays, so that it is not founded here again.
   rt::Task<Result<>> discard(rt::Cx& cx, uint64_t id, bool gone);
-  // Once this has succeeded, any thread may open the folder.
   rt::Task<Result<>> open_folder(rt::Cx& cx);
+  // For one call, on any thread. Requires: open_folder() has succeeded.
+  using OpenFiles = std::function<Result<std::unique_ptr<Files>>()>;
+  OpenFiles files_of(uint64_t id);
 
   const module::Context context;
   const Hosting& hosting;
@@ -91,17 +95,25 @@ class Host {
   bool reopen_replicas(const Rows& local);
   void count_missing(const Rows& all);
   rt::Task<Result<>> scrub(rt::Cx& cx);
+  rt::Task<Result<>> nudge_replicas(rt::Cx& cx);
 
   rt::Region& region_;
   module::Mirror mirror_{*context.store, all_logs(), {.local = true}};
   const bool had_logs_;  // when the node started
   std::map<std::string, std::shared_ptr<Replica>> replicas_;
+  std::map<uint64_t, std::string> names_;  // of the replicas that run, by id
   std::map<uint64_t, Stored> stored_;
+  // One for all logs, to save descriptors. It keeps no state of its own, so threads may share it.
+  std::shared_ptr<journal::Directory> folder_;
+  // What the folder had when it was opened, which is still true of each log that is not in `touched_`.
+  Files::Names first_files_;
+  std::set<uint64_t> touched_;
+  uint64_t agreed_at_ = 0;  // the revision of the mirror that the replicas are known to match; 0: none
   std::map<uint64_t, std::weak_ptr<const void>> kept_;
   std::map<NodeId, size_t> load_;  // replicas per member
   std::optional<size_t> missing_;  // replicas that belong here and are not started; none: not known yet
-  bool folder_open_ = false;
   bool scrubbing_ = false;
+  bool nudging_ = false;
   uint64_t retired_at_ = 0;  // a row that was read before this revision may be of a log that is gone
 };
 

@@ -19,8 +19,10 @@ struct Hosting {
   std::function<raft::PeerId()> incarnation;                   // this node's among them
   std::function<std::vector<kv::Quota>(BytesView name)> quotas_over;  // as node::Replica's
   std::function<Bytes(Bytes key)> local_row;  // of the system keyspace, from the same state; empty: none
-  size_t log_entries_max = 0;                 // as NodeOptions say
-  bool small_files = false;  // new logs get tiny pages and segments, so that tests cross many
+  // Whether the cluster version allows kLogsMax logs. With `raise` as node::ClusterVersion::require.
+  std::function<Result<>(bool raise)> allow_all_logs;
+  size_t log_entries_max = 0;  // as NodeOptions say
+  bool small_files = false;    // new logs get tiny pages and segments, so that tests cross many
 };
 
 std::unique_ptr<EventLogs> make_event_logs(const module::Context& context, Hosting hosting);

@@ -11,7 +11,9 @@ namespace aspen::eventlog {
 inline constexpr size_t kRecordBytesMax = 4u << 20;  // of one record, and of one append
 inline constexpr size_t kBatchRecordsMax = 16'384;   // in one append or one read
 inline constexpr size_t kReadBytes = 1u << 20;       // a read ends with the record that reaches this
-inline constexpr size_t kLogsMax = 256;              // in one network
+inline constexpr size_t kLogsMax = 4096;             // in one network
+inline constexpr size_t kLogsOfVersion3Max = 256;    // earlier releases keep all of them awake
+inline constexpr size_t kLogSeriesMax = 512;         // logs of one member that have metrics of their own
 inline constexpr size_t kCreatingMax = 40;  // at once on one member, for clients; further ones are retried
 inline constexpr uint32_t kReplicasDefault = 3;
 inline constexpr uint32_t kReplicasMax = 7;
@@ -57,7 +59,12 @@ inline constexpr DurationNs kForceEraseTime =
     5 * kSecond;  // without a leader, before a log is deleted anyway
 inline constexpr DurationNs kScrubPeriod = 250 * kMillisecond;
 inline constexpr uint64_t kScrubPages = 64;              // per period and node
+inline constexpr int kScrubStepsMax = 64;                // periods in a row for one log
 inline constexpr DurationNs kScrubPause = 10 * kSecond;  // between passes over a log
+
+// Quiet replicas take turns at their upkeep: so many of a member in each period.
+inline constexpr DurationNs kUpkeepPeriod = 200 * kMillisecond;
+inline constexpr size_t kUpkeepsMax = 64;
 
 // A retention limit of this or more means no limit. It fits a JavaScript number.
 inline constexpr uint64_t kUnlimited = (uint64_t{1} << 53) - 1;

@@ -118,7 +118,7 @@ class LogMachine final : public raft::StateMachine {
   raft::Index applied() const override {
     return storage_->inspect([](const State& state) { return state.applied; });
   }
-  Result<raft::Index> flush() override { return storage_->checkpoint(); }
+  Result<raft::Index> flush() override { return storage_->flush(); }
   Result<std::unique_ptr<raft::SnapshotSource>> snapshot() override {
     return std::make_unique<PageSource>(storage_);
   }

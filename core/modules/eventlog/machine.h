@@ -13,6 +13,7 @@ namespace aspen::eventlog {
 // What a machine and its replica tell each other, on the engine thread. Either may end first.
 struct MachineSignals {
   std::function<void()> applied = [] {};
+  std::function<void()> woken = [] {};  // node::GroupSpec::on_wake
   std::optional<Error> low_space = {};  // appends are refused with this
 };
 

@@ -24,9 +24,7 @@ struct Opening {
 };
 
 // `founder`: the entry names this incarnation of the node. `anew`: it has no Raft log of the group. Blocks.
-Result<Opening> open_files(std::shared_ptr<journal::Directory> directory, const Entry& entry, bool founder,
-                           bool anew) {
-  ASPEN_TRY(std::unique_ptr<Files> files, Files::open(std::move(directory), entry.id()));
+Result<Opening> open_files(std::unique_ptr<Files> files, const Entry& entry, bool founder, bool anew) {
   const bool founds = anew && founder && !files->has_left();
   if (entry.first_settings.durability == Durability::memory) {
     if (founds) ASPEN_CHECK(files->mark_left());
@@ -71,7 +69,19 @@ node::Group* Replica::group() {
 }
 
 void Replica::update(const Row& row) {
-  if (row.revision > row_.revision) row_ = row;
+  if (row.revision <= row_.revision) return;
+  row_ = row;
+  nudge();
+}
+
+bool Replica::is_quiet() {
+  const node::Group* open = group();
+  return open == nullptr || open->quiet();
+}
+
+void Replica::nudge() {
+  work_.notify_one();
+  upkeep_.notify_one();
 }
 
 void Replica::retire() {
@@ -179,7 +189,7 @@ rt::Task<Result<>> Replica::run(rt::Cx& cx) {
 
 // Ends without an error when the replica is retired, or is to open again.
 rt::Task<Result<>> Replica::take_part(rt::Cx& cx) {
-  signals_ = std::make_shared<MachineSignals>([this] { on_applied(); });
+  signals_ = std::make_shared<MachineSignals>([this] { on_applied(); }, [this] { nudge(); });
   opened_.reset();
   reopens_ = false;
   rt::Region tasks(cx);
@@ -192,7 +202,7 @@ rt::Task<Result<>> Replica::take_part(rt::Cx& cx) {
   const Result<> ended = co_await watch(cx);
   tasks.cancel({rt::CancelKind::user, "the replica is closing"});
   co_await tasks.close();
-  signals_->applied = [] {};
+  signals_->applied = signals_->woken = [] {};
   if (group() != nullptr) (void)co_await host_.hosting.groups().close(cx, group_id_);
   machine_ = nullptr;
   storage_ = nullptr;
@@ -215,11 +225,13 @@ rt::Task<Result<>> Replica::open(rt::Cx& cx) {
                        .first_peer = [this] { return founder_; },
                        .lazy_sync = durability() == Durability::interval,
                        .in_memory = durability() == Durability::memory,
-                       .seize_in = seize_in_};
+                       .seize_in = seize_in_,
+                       .on_wake = [signals = signals_] { signals->woken(); }};
+  const Host::OpenFiles open_own_files = host_.files_of(id());
   spec.make = [&, signals = signals_,
                lazy = spec.lazy_sync](bool anew) -> Result<std::unique_ptr<raft::StateMachine>> {
-    ASPEN_TRY(auto directory, host_.context.disk->open_files(kFolder));
-    ASPEN_TRY(Opening opening, open_files(std::move(directory), entry, self != nullptr, anew));
+    ASPEN_TRY(std::unique_ptr<Files> files, open_own_files());
+    ASPEN_TRY(Opening opening, open_files(std::move(files), entry, self != nullptr, anew));
     std::function<Result<>()> sync_journal;
     if (lazy) sync_journal = [&groups] { return groups.sync_journal(); };
     storage_ = std::make_shared<Storage>(std::move(opening.files), std::move(opening.state),
@@ -258,27 +270,25 @@ void Replica::check_space() {
 
 rt::Task<Result<>> Replica::watch(rt::Cx& cx) {
   rt::Timer timer(cx.executor(), [this] { work_.notify_one(); });
-  const TimeNs campaign_until = std::ranges::find(row_.entry.nodes, host_.self()) == row_.entry.nodes.begin()
-                                    ? cx.now() + kCampaignTime
-                                    : 0;
-  for (TimeNs woke_readers = cx.now(); !retired_ && !reopens_;) {
+  const bool is_first = std::ranges::find(row_.entry.nodes, host_.self()) == row_.entry.nodes.begin();
+  for (TimeNs opened_at = kNever; !retired_ && !reopens_;) {
     if (opened_ && !*opened_) co_return *opened_;
     node::Group* open = group();
     if (open == nullptr && opened_) co_return fail(Code::UNAVAILABLE, "its group was closed");
-    const bool campaigns = cx.now() < campaign_until && (open == nullptr || open->leader() == nullptr);
+    bool campaigns = false;
     if (open != nullptr) {
+      opened_at = std::min(opened_at, cx.now());
+      campaigns = is_first && founder_ != raft::kNobody && cx.now() - opened_at < kCampaignTime &&
+                  open->leader() == nullptr;
       if (const std::optional<Error>& failure = open->driver().failure()) co_return std::unexpected(*failure);
       if (opened_) failure_.reset();
       if (open->leads()) seize_in_ = 0;
-      if (campaigns && founder_ != raft::kNobody) open->driver().campaign_early();
-      if (!open->leads() || cx.now() - woke_readers >= kSecond) {
-        woke_readers = cx.now();
-        changed_.notify_all();
-      }
+      if (campaigns) open->driver().campaign_early();
+      if (!open->leads()) changed_.notify_all();
       ASPEN_CO_CHECK(co_await tend_disk(cx, storage_));
     }
-    timer.arm(
-        std::min(sync_due_, campaigns ? cx.now() + kCampaignPeriod : next_multiple(cx.now(), kWatchPeriod)));
+    const TimeNs next = campaigns ? cx.now() + kCampaignPeriod : next_multiple(cx.now(), kWatchPeriod);
+    timer.arm(std::min(sync_due_, is_quiet() ? kNever : next));
     ASPEN_CO_CHECK(co_await work_.wait(cx));
   }
   co_return Result<>();
@@ -306,6 +316,8 @@ rt::Task<Result<>> Replica::tend_disk(rt::Cx& cx, StoragePtr storage) {
     if (!saved) done = std::unexpected(saved.error());
   } else if (done && storage->unwritten_bytes() > 0 && storage->check_room()) {
     done = co_await host_.writes->run(cx, [&storage] { return storage->write_pages(); });
+  } else if (done && is_quiet() && storage->holds_resources() && storage->check_room()) {
+    done = co_await host_.writes->run(cx, [&storage] { return storage->release_resources(); });
   }
   co_return done || done.error().code == Code::OVERLOADED ? Result<>() : done;
 }
@@ -316,10 +328,11 @@ rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
   };
   ASPEN_CO_TRY(scrub_page_, co_await host_.reads->run(cx, step));
   if (scrub_page_ == 0) scrub_after_ = cx.now() + kScrubPause;
+  nudge();  // to repair what it has found, and to close the file
   co_return Result<>();
 }
 
-void Replica::report(module::Counters& counters) {
+void Replica::report(module::Counters& counters, bool with_series) {
   ++counters["replicas"];
   node::Group* open = group();
   const bool votes = open != nullptr && open->is_voter();
@@ -327,7 +340,9 @@ void Replica::report(module::Counters& counters) {
   if (votes && open->leader() == nullptr) ++counters["replicas_leaderless"];
   if (open == nullptr) return;
   counters["damaged_pages"] += storage_->damaged().size();
+  if (open->quiet()) ++counters["replicas_quiet"];
   storage_->inspect([&](const State& state) {
+    if (!with_series) return;
     counters[module::series("records", "log", name())] = state.tail.end.offset - state.first;
     counters[module::series("bytes", "log", name())] = state.tail.end.position - state.base.position;
   });

@@ -31,6 +31,8 @@ class Replica {
   // In replica_requests.cc.
   rt::Task<Result<Reply>> handle(rt::Cx& cx, const module::Caller& caller, const Request& request);
   rt::Task<Result<>> scrub(rt::Cx& cx);
+  // While its group is quiet a replica has no timers. This has it look at its disk and its duties once.
+  void nudge();
 
   const Row& row() const { return row_; }
   uint64_t id() const { return row_.entry.id(); }
@@ -40,7 +42,7 @@ class Replica {
   void retire();
   bool is_sealed();
   bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
-  void report(module::Counters& counters);
+  void report(module::Counters& counters, bool with_series);
 
   using StoragePtr = std::shared_ptr<Storage>;
   // Null while it is not open.
@@ -77,12 +79,16 @@ class Replica {
   rt::Task<Result<>> take_part(rt::Cx& cx);
   rt::Task<Result<>> open(rt::Cx& cx);
   void on_applied();
+  // Also while it waits for its turn to open.
+  bool is_quiet();
   rt::Task<Result<>> watch(rt::Cx& cx);
   rt::Task<Result<>> tend_disk(rt::Cx& cx, StoragePtr storage);
   void check_space();
 
   // In replica_upkeep.cc.
   rt::Task<Result<>> keep_up(rt::Cx& cx);
+  // It leads, the entry's members vote, and another is still to be removed.
+  bool is_moving();
   rt::Task<Result<>> keep_up_once(rt::Cx& cx);
   rt::Task<Result<>> repair(rt::Cx& cx, StoragePtr storage, uint64_t page);
   rt::Task<Result<>> apply_retention(rt::Cx& cx);
@@ -125,6 +131,7 @@ class Replica {
   std::optional<Result<>> opened_;
 
   rt::Notify work_;     // for watch()
+  rt::Notify upkeep_;   // for keep_up()
   rt::Notify changed_;  // for readers at the end of the log
   TimeNs sync_due_ = kNever;
   TimeNs checkpoint_after_ = 0;

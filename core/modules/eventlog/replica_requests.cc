@@ -95,7 +95,10 @@ rt::Task<Result<Reply>> Replica::handle(rt::Cx& cx, const module::Caller& caller
   const auto* wanted = std::get_if<Export>(&request);
   if (wanted != nullptr && wanted->stale && open->machine().applied() > 0)
     co_return co_await serve(cx, *wanted);
-  if (!leading()) co_return redirect();
+  if (!leading()) {
+    open->wake();
+    co_return redirect();
+  }
   if (const Write* write = write_in(request)) co_return co_await serve(cx, caller, *write);
   if (const auto* read = std::get_if<Read>(&request)) co_return co_await serve(cx, *read);
   if (const auto* describe = std::get_if<Describe>(&request)) co_return co_await serve(cx, *describe);
@@ -201,7 +204,11 @@ rt::Task<Result<Reply>> Replica::serve(rt::Cx& cx, const Read& read) {
     ASPEN_CO_CHECK(co_await confirm(cx));
   }
   const uint64_t start = storage_->inspect([&](const State& state) { return start_of(state, read); });
-  for (const TimeNs until = cx.now() + kFollowTime; read.wait && start >= end() && cx.now() < until;) {
+  // On whole seconds, so that many readers wake each other only that often.
+  const TimeNs until = next_multiple(cx.now() + kFollowTime - kSecond / 2, kSecond);
+  rt::Timer timer(cx.executor(), [this] { changed_.notify_all(); });
+  while (read.wait && start >= end() && cx.now() < until) {
+    timer.arm(until);
     ASPEN_CO_CHECK(co_await changed_.wait(cx));
     ASPEN_CO_CHECK(leading());
   }

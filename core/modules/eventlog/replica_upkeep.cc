@@ -9,8 +9,6 @@
 namespace aspen::eventlog {
 namespace {
 
-constexpr DurationNs kUpkeepPeriod = 200 * kMillisecond;
-constexpr DurationNs kOpeningPeriod = 10 * kMillisecond;
 constexpr DurationNs kUpkeepTime = 10 * kSecond;
 constexpr DurationNs kRepairPause = 2 * kSecond;  // after a page that could not be repaired
 constexpr DurationNs kPeerTime = kSecond;
@@ -24,14 +22,24 @@ bool votes(const raft::Config& config, const NodeId& node) {
 }  // namespace
 
 rt::Task<Result<>> Replica::keep_up(rt::Cx& cx) {
-  while (group() == nullptr) ASPEN_CO_CHECK(co_await cx.sleep(kOpeningPeriod));
+  while (group() == nullptr) ASPEN_CO_CHECK(co_await upkeep_.wait(cx));
   for (;;) {
     const Result<> done =
         co_await rt::timeout(cx, kUpkeepTime, [this](rt::Cx& task) { return keep_up_once(task); });
     if (!done)
       log(LogLevel::debug, "the upkeep of {} is put off: {}", title(name()), done.error().to_string());
-    ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kUpkeepPeriod)));
+    const TimeNs next = next_multiple(cx.now(), kUpkeepPeriod);
+    if (is_quiet() && !is_moving()) ASPEN_CO_CHECK(co_await upkeep_.wait(cx));
+    if (cx.now() < next) ASPEN_CO_CHECK(co_await cx.sleep_until(next));
   }
+}
+
+bool Replica::is_moving() {
+  const node::Group* open = group();
+  if (open == nullptr || !open->leads()) return false;
+  const raft::Config& config = open->driver().core().config();
+  return config.members.size() > row_.entry.nodes.size() &&
+         std::ranges::all_of(row_.entry.nodes, [&](const NodeId& node) { return votes(config, node); });
 }
 
 rt::Task<Result<>> Replica::keep_up_once(rt::Cx& cx) {

@@ -12,7 +12,8 @@ Storage::Storage(std::unique_ptr<Files> files, State state, std::function<Result
       files_(std::move(files)),
       sync_journal_(std::move(sync_journal)),
       state_(std::move(state)),
-      written_(state_.end_page()) {}
+      written_(state_.end_page()),
+      saved_(state_.applied) {}
 
 std::vector<Bytes> Storage::apply(std::span<const raft::EntryPtr> entries) {
   const std::lock_guard lock(mutex_);
@@ -23,6 +24,7 @@ std::vector<Bytes> Storage::apply(std::span<const raft::EntryPtr> entries) {
     state_.applied = entry->index;
     state_.term = entry->term;
     const bool is_command = entry->kind == raft::EntryKind::command;
+    if (is_command) changed_at_ = entry->index;
     replies.push_back(is_command ? state_.apply(entry->data, entry->time, sealed) : Bytes());
   }
   std::ranges::move(sealed, std::back_inserter(recent_));
@@ -57,6 +59,7 @@ Result<Page> Storage::read_page(uint64_t number) {
   lock.unlock();
   Result<Page> page = files_->read_page(geometry, number);
   lock.lock();
+  has_read_ = true;
   if (!page) note_damage(page.error());
   return page;
 }
@@ -144,7 +147,35 @@ Result<raft::Index> Storage::checkpoint() {
     saved = save(bytes, first_page);
   }
   ASPEN_CHECK(saved);
+  const std::lock_guard lock(mutex_);
+  saved_ = applied;
   return applied;
+}
+
+// A member that closes has just seen an election in many of its logs, and a checkpoint costs two syncs.
+Result<raft::Index> Storage::flush() {
+  constexpr raft::Index kFewEntries = 8;
+  std::unique_lock lock(mutex_);
+  if (changed_at_ <= saved_ && state_.applied < saved_ + kFewEntries && !no_room_) return saved_;
+  lock.unlock();
+  return checkpoint();
+}
+
+bool Storage::holds_resources() const {
+  const std::lock_guard lock(mutex_);
+  return has_read_ || !recent_.empty() || tail_ != nullptr;
+}
+
+Result<> Storage::release_resources() {
+  const std::lock_guard disk(disk_mutex_);
+  files_->close_read_file();
+  ASPEN_CHECK(write_recent());
+  ASPEN_CHECK(files_->sync_pages());
+  const std::lock_guard lock(mutex_);
+  has_read_ = false;
+  tail_ = nullptr;
+  while (recent_.size() > state_.end_page() - written_) recent_.pop_front();
+  return {};
 }
 
 Result<> Storage::save(BytesView state, uint64_t first_page) {
@@ -176,6 +207,7 @@ uint64_t Storage::scrub(uint64_t number, uint64_t count) {
     if (number >= written_) break;
     const Result<Page> page = number < removed_ ? Page() : files_->read_page(geometry, number);
     const std::lock_guard lock(mutex_);
+    has_read_ = true;
     if (!page) note_damage(page.error());
     ++number;
   }
@@ -240,6 +272,8 @@ Result<> Storage::install(State state) {
   tail_ = nullptr;
   recent_.clear();
   written_ = state_.end_page();
+  saved_ = state_.applied;
+  changed_at_ = 0;
   return {};
 }
 

@@ -45,9 +45,15 @@ class Storage : public std::enable_shared_from_this<Storage> {
   size_t unwritten_bytes() const;
   // Whether a checkpoint would remove a segment, or follows one that failed.
   bool wants_checkpoint() const;
-  // These two block. Errors: those of Files.
+  // These three block. Errors: those of Files.
   Result<> write_pages();
   Result<raft::Index> checkpoint();
+  // The same, unless the state has only passed a few entries that are no commands.
+  Result<raft::Index> flush();
+  // Whether it has open files, or pages in memory.
+  bool holds_resources() const;
+  // Gives them up, for a log that is idle. Blocks. Errors: those of Files.
+  Result<> release_resources();
   // Errors: OVERLOADED, after a write that failed.
   Result<> check_room() const;
 
@@ -95,6 +101,9 @@ class Storage : public std::enable_shared_from_this<Storage> {
   std::set<uint64_t> damaged_;
   std::vector<std::string> reports_;
   std::optional<Error> no_room_;
+  bool has_read_ = false;       // from a file that may still be open
+  raft::Index saved_;           // the last checkpoint's
+  raft::Index changed_at_ = 0;  // the last command's
 };
 
 }  // namespace aspen::eventlog
