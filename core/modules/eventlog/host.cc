@@ -470,8 +470,7 @@ void Host::report(module::Counters& counters) const {
   counters["damage_found_total"] = counts.damage_found;
   counters["pages_repaired_total"] = counts.pages_repaired;
   counters["replicas_rebuilt_total"] = counts.replicas_rebuilt;
-  size_t reported = 0;
-  for (const auto& [name, replica] : replicas_) replica->report(counters, ++reported <= kLogSeriesMax);
+  for (const auto& [name, replica] : replicas_) replica->report(counters);
   if (!missing_) return;
   counters["degraded"] = counters["replicas_joining"] + counters["replicas_stopped"] +
                          counters["replicas_leaderless"] + counters["under_replicated"];

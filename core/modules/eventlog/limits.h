@@ -13,7 +13,6 @@ inline constexpr size_t kBatchRecordsMax = 16'384;   // in one append or one rea
 inline constexpr size_t kReadBytes = 1u << 20;       // a read ends with the record that reaches this
 inline constexpr size_t kLogsMax = 4096;             // in one network
 inline constexpr size_t kLogsOfVersion3Max = 256;    // earlier releases keep all of them awake
-inline constexpr size_t kLogSeriesMax = 512;         // logs of one member that have metrics of their own
 inline constexpr size_t kCreatingMax = 40;  // at once on one member, for clients; further ones are retried
 inline constexpr uint32_t kReplicasDefault = 3;
 inline constexpr uint32_t kReplicasMax = 7;

@@ -332,7 +332,7 @@ rt::Task<Result<>> Replica::scrub(rt::Cx& cx) {
   co_return Result<>();
 }
 
-void Replica::report(module::Counters& counters, bool with_series) {
+void Replica::report(module::Counters& counters) {
   ++counters["replicas"];
   node::Group* open = group();
   const bool votes = open != nullptr && open->is_voter();
@@ -342,7 +342,6 @@ void Replica::report(module::Counters& counters, bool with_series) {
   counters["damaged_pages"] += storage_->damaged().size();
   if (open->quiet()) ++counters["replicas_quiet"];
   storage_->inspect([&](const State& state) {
-    if (!with_series) return;
     counters[module::series("records", "log", name())] = state.tail.end.offset - state.first;
     counters[module::series("bytes", "log", name())] = state.tail.end.position - state.base.position;
   });

@@ -42,7 +42,7 @@ class Replica {
   void retire();
   bool is_sealed();
   bool wants_scrub(TimeNs now) { return now >= scrub_after_ && group() != nullptr; }
-  void report(module::Counters& counters, bool with_series);
+  void report(module::Counters& counters);
 
   using StoragePtr = std::shared_ptr<Storage>;
   // Null while it is not open.
