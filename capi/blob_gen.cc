@@ -23,6 +23,8 @@ void export_blob_info(capi::RecordStore& store, const aspen::blob::Info& from, a
   store.set(from.holders, to.holders, to.holders_count);
   store.set(from.pins, to.pins, to.pins_count);
   store.set(from.location, to.location);
+  store.set(from.code, to.code);
+  store.set(from.shard_holders, to.shard_holders, to.shard_holders_count);
 }
 
 void export_blobs_collected(capi::RecordStore& store, const aspen::blob::Collected& from,
@@ -101,6 +103,10 @@ void aspen_blob_put_options_init(aspen_blob_put_options_t* options, size_t struc
   capi::init_options(options, struct_size);
 }
 
+void aspen_blob_convert_options_init(aspen_blob_convert_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 void aspen_blob_pin_options_init(aspen_blob_pin_options_t* options, size_t struct_size) {
   capi::init_options(options, struct_size);
 }
@@ -123,7 +129,8 @@ int32_t aspen_blob_put(aspen_node_t* node, const void* data, size_t data_size,
                               aspen::blob::PutOptions{.replicas = given.replicas,
                                                       .pin = in.optional_text("pin", given.pin),
                                                       .ttl = in.duration("ttl_ns", given.ttl_ns),
-                                                      .channel = in.optional_text("channel", given.channel)}},
+                                                      .channel = in.optional_text("channel", given.channel),
+                                                      .code = in.optional_text("code", given.code)}},
                    &export_blob_info);
 }
 
@@ -144,7 +151,8 @@ int32_t aspen_blob_create(aspen_node_t* node, const aspen_blob_put_options_t* op
                    std::tuple{aspen::blob::PutOptions{.replicas = given.replicas,
                                                       .pin = in.optional_text("pin", given.pin),
                                                       .ttl = in.duration("ttl_ns", given.ttl_ns),
-                                                      .channel = in.optional_text("channel", given.channel)}},
+                                                      .channel = in.optional_text("channel", given.channel),
+                                                      .code = in.optional_text("code", given.code)}},
                    &kBlobWriterKind);
 }
 
@@ -222,6 +230,18 @@ int32_t aspen_blob_unpin(aspen_node_t* node, const char* digest, const char* nam
                    &export_blob_info);
 }
 
+int32_t aspen_blob_convert(aspen_node_t* node, const char* digest,
+                           const aspen_blob_convert_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                           aspen_op_t** op) {
+  capi::ModuleCall in({.name = "blob_convert", .blocks = true}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::blob::Blobs::convert,
+                   std::tuple{in.text("digest", digest),
+                              aspen::blob::ConvertOptions{.code = in.optional_text("code", given.code),
+                                                          .replicas = given.replicas}},
+                   &export_blob_info);
+}
+
 int32_t aspen_blob_collect(aspen_node_t* node, const aspen_blob_collect_options_t* options, aspen_cq_t* queue,
                            uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "blob_collect", .blocks = true}, node, queue, tag, op);
@@ -239,7 +259,8 @@ int32_t aspen_blob_link(aspen_node_t* node, const char* location, const aspen_bl
                               aspen::blob::PutOptions{.replicas = given.replicas,
                                                       .pin = in.optional_text("pin", given.pin),
                                                       .ttl = in.duration("ttl_ns", given.ttl_ns),
-                                                      .channel = in.optional_text("channel", given.channel)}},
+                                                      .channel = in.optional_text("channel", given.channel),
+                                                      .code = in.optional_text("code", given.code)}},
                    &export_blob_info);
 }
 

@@ -14,12 +14,14 @@ import (
 
 // A stored blob.
 type apiBlobInfo struct {
-	digest   string
-	size     uint64
-	replicas uint32
-	holders  []string
-	pins     []string
-	location string
+	digest       string
+	size         uint64
+	replicas     uint32
+	holders      []string
+	pins         []string
+	location     string
+	code         string
+	shardHolders []string
 }
 
 func apiCopyBlobInfo(from *C.aspen_blob_info_t, texts *apiTexts) apiBlobInfo {
@@ -30,6 +32,8 @@ func apiCopyBlobInfo(from *C.aspen_blob_info_t, texts *apiTexts) apiBlobInfo {
 		apiStrings(from.holders, from.holders_count),
 		apiStrings(from.pins, from.pins_count),
 		texts.get(1, from.location),
+		texts.get(2, from.code),
+		apiStrings(from.shard_holders, from.shard_holders_count),
 	}
 }
 
@@ -88,8 +92,9 @@ func (h *apiBlobFiles) close() {
 
 func (h *apiBlobFiles) free() { C.aspen_blob_files_free(h.pointer) }
 
-// apiBlobPut stores a blob. Completes when a majority of its replicas is synced.
-func apiBlobPut(ctx context.Context, node *Node, data []byte, replicas uint32, pin string, ttl time.Duration, channel string) (result apiBlobInfo, err error) {
+// apiBlobPut stores a blob. Completes when a majority of its replicas is synced, or with a code all
+// shards.
+func apiBlobPut(ctx context.Context, node *Node, data []byte, replicas uint32, pin string, ttl time.Duration, channel string, code string) (result apiBlobInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cData := lend(data)
@@ -97,11 +102,13 @@ func apiBlobPut(ctx context.Context, node *Node, data []byte, replicas uint32, p
 	cPin := in.optionalText("pin", pin)
 	cTtlNs := C.int64_t(ttl)
 	cChannel := in.optionalText("channel", channel)
+	cCode := in.optionalText("code", code)
 	options := C.aspen_blob_put_options_t{struct_size: C.sizeof_aspen_blob_put_options_t, timeout_ns: timeout(ctx)}
 	options.replicas = cReplicas
 	options.pin = cPin
 	options.ttl_ns = cTtlNs
 	options.channel = cChannel
+	options.code = cCode
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_blob_put(node.pointer, unsafe.Pointer(&cData[0]), C.size_t(len(data)), &options, queue, tag, op)
 	})
@@ -134,18 +141,20 @@ func apiBlobGet(ctx context.Context, node *Node, digest string, offset uint64, l
 }
 
 // apiBlobCreate starts a blob that is written in parts.
-func apiBlobCreate(ctx context.Context, node *Node, replicas uint32, pin string, ttl time.Duration, channel string) (result *apiBlobWriter, err error) {
+func apiBlobCreate(ctx context.Context, node *Node, replicas uint32, pin string, ttl time.Duration, channel string, code string) (result *apiBlobWriter, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cReplicas := C.uint32_t(replicas)
 	cPin := in.optionalText("pin", pin)
 	cTtlNs := C.int64_t(ttl)
 	cChannel := in.optionalText("channel", channel)
+	cCode := in.optionalText("code", code)
 	options := C.aspen_blob_put_options_t{struct_size: C.sizeof_aspen_blob_put_options_t, timeout_ns: timeout(ctx)}
 	options.replicas = cReplicas
 	options.pin = cPin
 	options.ttl_ns = cTtlNs
 	options.channel = cChannel
+	options.code = cCode
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_blob_create(node.pointer, &options, queue, tag, op)
 	})
@@ -175,7 +184,8 @@ func apiBlobWriterWrite(ctx context.Context, handle *apiBlobWriter, data []byte)
 	return nil
 }
 
-// apiBlobWriterFinish ends the blob. Completes when a majority of its replicas is synced.
+// apiBlobWriterFinish ends the blob. Completes when a majority of its replicas is synced, or with a code
+// all shards.
 func apiBlobWriterFinish(ctx context.Context, handle *apiBlobWriter) (result apiBlobInfo, err error) {
 	var in apiInputs
 	defer in.release(handle)
@@ -313,6 +323,27 @@ func apiBlobUnpin(ctx context.Context, node *Node, digest string, name string) (
 	return apiCopyBlobInfo(C.aspen_op_blob_info(op.result.op), nil), nil
 }
 
+// apiBlobConvert changes a blob to an erasure code or to full copies. It keeps its digest, and stays
+// readable.
+func apiBlobConvert(ctx context.Context, node *Node, digest string, code string, replicas uint32) (result apiBlobInfo, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cDigest := in.text("digest", digest)
+	cCode := in.optionalText("code", code)
+	cReplicas := C.uint32_t(replicas)
+	options := C.aspen_blob_convert_options_t{struct_size: C.sizeof_aspen_blob_convert_options_t, timeout_ns: timeout(ctx)}
+	options.code = cCode
+	options.replicas = cReplicas
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_blob_convert(node.pointer, cDigest, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopyBlobInfo(C.aspen_op_blob_info(op.result.op), nil), nil
+}
+
 // apiBlobCollect deletes the blobs that have no pin now.
 func apiBlobCollect(ctx context.Context, node *Node, grace time.Duration) (result apiBlobsCollected, err error) {
 	var in apiInputs
@@ -332,7 +363,7 @@ func apiBlobCollect(ctx context.Context, node *Node, grace time.Duration) (resul
 
 // apiBlobLink adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is
 // an RPC service.
-func apiBlobLink(ctx context.Context, node *Node, location string, replicas uint32, pin string, ttl time.Duration, channel string) (result apiBlobInfo, err error) {
+func apiBlobLink(ctx context.Context, node *Node, location string, replicas uint32, pin string, ttl time.Duration, channel string, code string) (result apiBlobInfo, err error) {
 	var in apiInputs
 	defer in.release(node)
 	cLocation := in.text("location", location)
@@ -340,11 +371,13 @@ func apiBlobLink(ctx context.Context, node *Node, location string, replicas uint
 	cPin := in.optionalText("pin", pin)
 	cTtlNs := C.int64_t(ttl)
 	cChannel := in.optionalText("channel", channel)
+	cCode := in.optionalText("code", code)
 	options := C.aspen_blob_put_options_t{struct_size: C.sizeof_aspen_blob_put_options_t, timeout_ns: timeout(ctx)}
 	options.replicas = cReplicas
 	options.pin = cPin
 	options.ttl_ns = cTtlNs
 	options.channel = cChannel
+	options.code = cCode
 	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
 		return C.aspen_blob_link(node.pointer, cLocation, &options, queue, tag, op)
 	})

@@ -1653,11 +1653,14 @@ typedef struct aspen_blob_info {
   const char* digest; /* BLAKE3 in hex, as b3sum prints it */
   uint64_t size;
   uint32_t replicas;          /* the copies wanted; 0 if it is only in outside storage */
-  const char* const* holders; /* node ids; the members that have a copy */
+  const char* const* holders; /* node ids; the members that have a full copy */
   size_t holders_count;
   const char* const* pins;
   size_t pins_count;
-  const char* location; /* STORE:PATH of a linked blob */
+  const char* location;             /* STORE:PATH of a linked blob */
+  const char* code;                 /* its erasure code, such as 4+2; empty for full copies */
+  const char* const* shard_holders; /* node ids; the members that have a shard */
+  size_t shard_holders_count;
 } aspen_blob_info_t;
 ASPEN_API const aspen_blob_info_t* aspen_op_blob_info(const aspen_op_t* op);
 ASPEN_API const aspen_blob_info_t* const* aspen_op_blob_info_list(const aspen_op_t* op, size_t* count);
@@ -1694,12 +1697,13 @@ typedef struct aspen_blob_put_options {
   const char* pin;     /* the name of the pin that keeps it; empty: `default` */
   int64_t ttl_ns;      /* of the pin; 0: until it is removed */
   const char* channel; /* on which the digest is published once the blob is durable */
+  const char* code;    /* an erasure code such as 4+2, instead of replicas */
 } aspen_blob_put_options_t;
 ASPEN_API void aspen_blob_put_options_init(aspen_blob_put_options_t* options, size_t struct_size);
 
-/* Stores a blob. Completes when a majority of its replicas is synced. `data`: at most
- * ASPEN_LIMIT_BLOB_CALL_BYTES. Result: aspen_op_blob_info. Errors: LIMIT_EXCEEDED, QUOTA_EXCEEDED,
- * UNAVAILABLE, PERMISSION_DENIED. */
+/* Stores a blob. Completes when a majority of its replicas is synced, or with a code all shards. `data`:
+ * at most ASPEN_LIMIT_BLOB_CALL_BYTES. Result: aspen_op_blob_info. Errors: LIMIT_EXCEEDED,
+ * QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED. */
 ASPEN_API int32_t aspen_blob_put(aspen_node_t* node, const void* data, size_t data_size,
                                  const aspen_blob_put_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                  aspen_op_t** op);
@@ -1727,8 +1731,8 @@ ASPEN_API int32_t aspen_blob_writer_write(aspen_blob_writer_t* blob_writer, cons
                                           size_t data_size, const aspen_blob_options_t* options,
                                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
-/* Ends the blob. Completes when a majority of its replicas is synced. Result: aspen_op_blob_info. Errors:
- * QUOTA_EXCEEDED, UNAVAILABLE. */
+/* Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards. Result:
+ * aspen_op_blob_info. Errors: QUOTA_EXCEEDED, UNAVAILABLE. */
 ASPEN_API int32_t aspen_blob_writer_finish(aspen_blob_writer_t* blob_writer,
                                            const aspen_blob_options_t* options, aspen_cq_t* queue,
                                            uint64_t tag, aspen_op_t** op);
@@ -1776,6 +1780,20 @@ ASPEN_API int32_t aspen_blob_pin(aspen_node_t* node, const char* digest, const c
 ASPEN_API int32_t aspen_blob_unpin(aspen_node_t* node, const char* digest, const char* name,
                                    const aspen_blob_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                    aspen_op_t** op);
+
+typedef struct aspen_blob_convert_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  const char* code;   /* an erasure code such as 4+2; empty: full copies */
+  uint32_t replicas;  /* without a code: 1 to 7; 0: three, or all members of a smaller cluster */
+} aspen_blob_convert_options_t;
+ASPEN_API void aspen_blob_convert_options_init(aspen_blob_convert_options_t* options, size_t struct_size);
+
+/* Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. Result:
+ * aspen_op_blob_info. Errors: NOT_FOUND, QUOTA_EXCEEDED, UNAVAILABLE, UNSUPPORTED, PERMISSION_DENIED. */
+ASPEN_API int32_t aspen_blob_convert(aspen_node_t* node, const char* digest,
+                                     const aspen_blob_convert_options_t* options, aspen_cq_t* queue,
+                                     uint64_t tag, aspen_op_t** op);
 
 typedef struct aspen_blob_collect_options {
   uint32_t struct_size;

@@ -253,11 +253,15 @@ export interface BlobInfo {
   size: bigint;
   /** the copies wanted; 0 if it is only in outside storage */
   replicas: number;
-  /** the members that have a copy */
+  /** the members that have a full copy */
   holders: string[];
   pins: string[];
   /** STORE:PATH of a linked blob */
   location: string;
+  /** its erasure code, such as 4+2; empty for full copies */
+  code: string;
+  /** the members that have a shard */
+  shardHolders: string[];
 }
 
 /** What a garbage collection deleted. */
@@ -267,9 +271,9 @@ export interface BlobsCollected {
   bytes: bigint;
 }
 
-/** Stores a blob. Completes when a majority of its replicas is synced. */
+/** Stores a blob. Completes when a majority of its replicas is synced, or with a code all shards. */
 export function blobPut(
-  node: NodeHandle, tag: number, timeoutNs: number, data: Uint8Array, replicas: number, pin: string, ttlNs: number, channel: string,
+  node: NodeHandle, tag: number, timeoutNs: number, data: Uint8Array, replicas: number, pin: string, ttlNs: number, channel: string, code: string,
 ): Promise<BlobInfo>;
 
 /** Reads `length` verified bytes from `offset`, or fewer at the end. A `length` of 0 means all the rest. */
@@ -279,7 +283,7 @@ export function blobGet(
 
 /** Starts a blob that is written in parts. */
 export function blobCreate(
-  node: NodeHandle, tag: number, timeoutNs: number, replicas: number, pin: string, ttlNs: number, channel: string,
+  node: NodeHandle, tag: number, timeoutNs: number, replicas: number, pin: string, ttlNs: number, channel: string, code: string,
 ): Promise<BlobWriterHandle>;
 
 /** Appends bytes, in the order of the calls. Completes when the holders keep up. An error ends the blob. */
@@ -287,7 +291,7 @@ export function blobWriterWrite(
   blobWriter: BlobWriterHandle, tag: number, timeoutNs: number, data: Uint8Array,
 ): Promise<void>;
 
-/** Ends the blob. Completes when a majority of its replicas is synced. */
+/** Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards. */
 export function blobWriterFinish(
   blobWriter: BlobWriterHandle, tag: number, timeoutNs: number,
 ): Promise<BlobInfo>;
@@ -328,6 +332,11 @@ export function blobUnpin(
   node: NodeHandle, tag: number, timeoutNs: number, digest: string, name: string,
 ): Promise<BlobInfo>;
 
+/** Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. */
+export function blobConvert(
+  node: NodeHandle, tag: number, timeoutNs: number, digest: string, code: string, replicas: number,
+): Promise<BlobInfo>;
+
 /** Deletes the blobs that have no pin now. */
 export function blobCollect(
   node: NodeHandle, tag: number, timeoutNs: number, graceNs: number,
@@ -336,7 +345,7 @@ export function blobCollect(
 /** Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
  * service. */
 export function blobLink(
-  node: NodeHandle, tag: number, timeoutNs: number, location: string, replicas: number, pin: string, ttlNs: number, channel: string,
+  node: NodeHandle, tag: number, timeoutNs: number, location: string, replicas: number, pin: string, ttlNs: number, channel: string, code: string,
 ): Promise<BlobInfo>;
 
 /** Provides the outside storage `store` from the files under `directory`. */

@@ -191,7 +191,7 @@ exports.objectRemove = native.objectRemove;
 /** @param {unknown[]} flat */
 function readBlobInfo(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 8) {
     records.push({
       digest: flat[at + 0],
       size: flat[at + 1],
@@ -199,6 +199,8 @@ function readBlobInfo(flat) {
       holders: flat[at + 3],
       pins: flat[at + 4],
       location: flat[at + 5],
+      code: flat[at + 6],
+      shardHolders: flat[at + 7],
     });
   }
   return records[0];
@@ -207,7 +209,7 @@ function readBlobInfo(flat) {
 /** @param {unknown[]} flat */
 function readBlobInfoList(flat) {
   const records = [];
-  for (let at = 0; at < flat.length; at += 6) {
+  for (let at = 0; at < flat.length; at += 8) {
     records.push({
       digest: flat[at + 0],
       size: flat[at + 1],
@@ -215,6 +217,8 @@ function readBlobInfoList(flat) {
       holders: flat[at + 3],
       pins: flat[at + 4],
       location: flat[at + 5],
+      code: flat[at + 6],
+      shardHolders: flat[at + 7],
     });
   }
   return records;
@@ -254,6 +258,8 @@ exports.blobList = (...args) => native.blobList(...args).then(readBlobInfoList);
 exports.blobPin = (...args) => native.blobPin(...args).then(readBlobInfo);
 /** @param {unknown[]} args */
 exports.blobUnpin = (...args) => native.blobUnpin(...args).then(readBlobInfo);
+/** @param {unknown[]} args */
+exports.blobConvert = (...args) => native.blobConvert(...args).then(readBlobInfo);
 /** @param {unknown[]} args */
 exports.blobCollect = (...args) => native.blobCollect(...args).then(readBlobsCollected);
 /** @param {unknown[]} args */

@@ -408,6 +408,8 @@ void flatten_blob_info(FlatArray& to, const aspen_blob_info_t& from) {
   to.add(from.holders, from.holders_count);
   to.add(from.pins, from.pins_count);
   to.add(from.location);
+  to.add(from.code);
+  to.add(from.shard_holders, from.shard_holders_count);
 }
 
 void flatten_blobs_collected(FlatArray& to, const aspen_blobs_collected_t& from) {
@@ -425,6 +427,7 @@ Napi::Value blob_put(Info info) {
   const auto c_pin = in.text("pin");
   const auto c_ttl_ns = in.number<int64_t>("ttlNs");
   const auto c_channel = in.text("channel");
+  const auto c_code = in.text("code");
   if (!in.valid()) return in.throw_error();
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -433,6 +436,7 @@ Napi::Value blob_put(Info info) {
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_blob_put(node, c_data.data(), c_data.size(), &options, queue, tag, op);
   };
@@ -467,6 +471,7 @@ Napi::Value blob_create(Info info) {
   const auto c_pin = in.text("pin");
   const auto c_ttl_ns = in.number<int64_t>("ttlNs");
   const auto c_channel = in.text("channel");
+  const auto c_code = in.text("code");
   if (!in.valid()) return in.throw_error();
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -475,6 +480,7 @@ Napi::Value blob_create(Info info) {
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_blob_create(node, &options, queue, tag, op);
   };
@@ -636,6 +642,27 @@ Napi::Value blob_unpin(Info info) {
       .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
 }
 
+Napi::Value blob_convert(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_digest = in.text("digest");
+  const auto c_code = in.text("code");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  if (!in.valid()) return in.throw_error();
+  aspen_blob_convert_options_t options;
+  aspen_blob_convert_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.code = c_code;
+  options.replicas = c_replicas;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_blob_convert(node, c_digest, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_blob_info, flatten_blob_info>, start);
+}
+
 Napi::Value blob_collect(Info info) {
   Inputs in(info);
   auto* handle = in.external<HandlePtr>("node");
@@ -664,6 +691,7 @@ Napi::Value blob_link(Info info) {
   const auto c_pin = in.text("pin");
   const auto c_ttl_ns = in.number<int64_t>("ttlNs");
   const auto c_channel = in.text("channel");
+  const auto c_code = in.text("code");
   if (!in.valid()) return in.throw_error();
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -672,6 +700,7 @@ Napi::Value blob_link(Info info) {
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
     return aspen_blob_link(node, c_location, &options, queue, tag, op);
   };
@@ -6742,6 +6771,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "blobList", blob_list);
   add_function(exports, "blobPin", blob_pin);
   add_function(exports, "blobUnpin", blob_unpin);
+  add_function(exports, "blobConvert", blob_convert);
   add_function(exports, "blobCollect", blob_collect);
   add_function(exports, "blobLink", blob_link);
   add_function(exports, "blobServeFiles", blob_serve_files);

@@ -590,19 +590,20 @@ class BlobFiles:
 
 def take_blob_files(op: Op, /) -> BlobFiles: ...
 
-def read_blob_info(op: Op, /) -> tuple[str, int, int, list[str], list[str], str]:
-    """(digest, size, replicas, holders, pins, location)"""
+def read_blob_info(op: Op, /) -> tuple[str, int, int, list[str], list[str], str, str, list[str]]:
+    """(digest, size, replicas, holders, pins, location, code, shard_holders)"""
 
-def read_blob_info_list(op: Op, /) -> list[tuple[str, int, int, list[str], list[str], str]]:
-    """(digest, size, replicas, holders, pins, location)"""
+def read_blob_info_list(op: Op, /) -> list[tuple[str, int, int, list[str], list[str], str, str, list[str]]]:
+    """(digest, size, replicas, holders, pins, location, code, shard_holders)"""
 
 def read_blobs_collected(op: Op, /) -> tuple[int, int]:
     """(blobs, bytes)"""
 
 def blob_put(
-    node: Node, data: bytes, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, data: bytes, replicas: int, pin: str, ttl_ns: int, channel: str, code: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Stores a blob. Completes when a majority of its replicas is synced. Result: read_blob_info."""
+    """Stores a blob. Completes when a majority of its replicas is synced, or with a code all shards.
+    Result: read_blob_info."""
 
 def blob_get(
     node: Node, digest: str, offset: int, length: int, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -611,7 +612,7 @@ def blob_get(
     rest. Result: Op.reply."""
 
 def blob_create(
-    node: Node, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, replicas: int, pin: str, ttl_ns: int, channel: str, code: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Starts a blob that is written in parts. Result: take_blob_writer."""
 
@@ -624,7 +625,8 @@ def blob_writer_write(
 def blob_writer_finish(
     blob_writer: BlobWriter, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
-    """Ends the blob. Completes when a majority of its replicas is synced. Result: read_blob_info."""
+    """Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards.
+    Result: read_blob_info."""
 
 def blob_open(
     node: Node, digest: str, timeout_ns: int, queue: Queue | None, tag: int, /
@@ -664,13 +666,19 @@ def blob_unpin(
     """Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. Result:
     read_blob_info."""
 
+def blob_convert(
+    node: Node, digest: str, code: str, replicas: int, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable.
+    Result: read_blob_info."""
+
 def blob_collect(
     node: Node, grace_ns: int, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Deletes the blobs that have no pin now. Result: read_blobs_collected."""
 
 def blob_link(
-    node: Node, location: str, replicas: int, pin: str, ttl_ns: int, channel: str, timeout_ns: int, queue: Queue | None, tag: int, /
+    node: Node, location: str, replicas: int, pin: str, ttl_ns: int, channel: str, code: str, timeout_ns: int, queue: Queue | None, tag: int, /
 ) -> Op:
     """Adds a blob whose bytes stay in outside storage. `location` is STORE:PATH, where STORE is an RPC
     service. Result: read_blob_info."""

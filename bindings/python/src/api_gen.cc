@@ -310,7 +310,8 @@ using BlobFiles = Handle<aspen_blob_files_t, aspen_blob_files_free>;
 py::tuple blob_info_tuple(const aspen_blob_info_t& from) {
   return py::make_tuple(to_python(from.digest), to_python(from.size), to_python(from.replicas),
                         to_python(from.holders, from.holders_count), to_python(from.pins, from.pins_count),
-                        to_python(from.location));
+                        to_python(from.location), to_python(from.code),
+                        to_python(from.shard_holders, from.shard_holders_count));
 }
 
 py::tuple blobs_collected_tuple(const aspen_blobs_collected_t& from) {
@@ -318,12 +319,13 @@ py::tuple blobs_collected_tuple(const aspen_blobs_collected_t& from) {
 }
 
 Op blob_put(Node& node, const py::bytes& data, uint32_t replicas, const py::str& pin, int64_t ttl_ns,
-            const py::str& channel, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+            const py::str& channel, const py::str& code, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_data = std::string_view(data);
   const auto c_replicas = replicas;
   const auto c_pin = c_text("pin", pin);
   const auto c_ttl_ns = ttl_ns;
   const auto c_channel = c_text("channel", channel);
+  const auto c_code = c_text("code", code);
   const auto c_timeout_ns = timeout_ns;
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -332,6 +334,7 @@ Op blob_put(Node& node, const py::bytes& data, uint32_t replicas, const py::str&
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_blob_put(node.handle(), c_data.data(), c_data.size(), &options, queue_of({queue, tag}), tag, &op);
@@ -354,11 +357,12 @@ Op blob_get(Node& node, const py::str& digest, uint64_t offset, uint64_t length,
 }
 
 Op blob_create(Node& node, uint32_t replicas, const py::str& pin, int64_t ttl_ns, const py::str& channel,
-               int64_t timeout_ns, Queue* queue, uint64_t tag) {
+               const py::str& code, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_replicas = replicas;
   const auto c_pin = c_text("pin", pin);
   const auto c_ttl_ns = ttl_ns;
   const auto c_channel = c_text("channel", channel);
+  const auto c_code = c_text("code", code);
   const auto c_timeout_ns = timeout_ns;
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -367,6 +371,7 @@ Op blob_create(Node& node, uint32_t replicas, const py::str& pin, int64_t ttl_ns
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   aspen_op_t* op = nullptr;
   const int32_t status = aspen_blob_create(node.handle(), &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_blob_create");
@@ -484,6 +489,23 @@ Op blob_unpin(Node& node, const py::str& digest, const py::str& name, int64_t ti
   return made(status, op, "aspen_blob_unpin");
 }
 
+Op blob_convert(Node& node, const py::str& digest, const py::str& code, uint32_t replicas, int64_t timeout_ns,
+                Queue* queue, uint64_t tag) {
+  const auto c_digest = c_text("digest", digest);
+  const auto c_code = c_text("code", code);
+  const auto c_replicas = replicas;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_blob_convert_options_t options;
+  aspen_blob_convert_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.code = c_code;
+  options.replicas = c_replicas;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_blob_convert(node.handle(), c_digest, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_blob_convert");
+}
+
 Op blob_collect(Node& node, int64_t grace_ns, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_grace_ns = grace_ns;
   const auto c_timeout_ns = timeout_ns;
@@ -497,12 +519,13 @@ Op blob_collect(Node& node, int64_t grace_ns, int64_t timeout_ns, Queue* queue, 
 }
 
 Op blob_link(Node& node, const py::str& location, uint32_t replicas, const py::str& pin, int64_t ttl_ns,
-             const py::str& channel, int64_t timeout_ns, Queue* queue, uint64_t tag) {
+             const py::str& channel, const py::str& code, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   const auto c_location = c_text("location", location);
   const auto c_replicas = replicas;
   const auto c_pin = c_text("pin", pin);
   const auto c_ttl_ns = ttl_ns;
   const auto c_channel = c_text("channel", channel);
+  const auto c_code = c_text("code", code);
   const auto c_timeout_ns = timeout_ns;
   aspen_blob_put_options_t options;
   aspen_blob_put_options_init(&options, sizeof options);
@@ -511,6 +534,7 @@ Op blob_link(Node& node, const py::str& location, uint32_t replicas, const py::s
   options.pin = c_pin;
   options.ttl_ns = c_ttl_ns;
   options.channel = c_channel;
+  options.code = c_code;
   aspen_op_t* op = nullptr;
   const int32_t status =
       aspen_blob_link(node.handle(), c_location, &options, queue_of({queue, tag}), tag, &op);
@@ -5311,6 +5335,7 @@ void bind_api(py::module_& module) {
   module.def("blob_list", &blob_list);
   module.def("blob_pin", &blob_pin);
   module.def("blob_unpin", &blob_unpin);
+  module.def("blob_convert", &blob_convert);
   module.def("blob_collect", &blob_collect);
   module.def("blob_link", &blob_link);
   module.def("blob_serve_files", &blob_serve_files);

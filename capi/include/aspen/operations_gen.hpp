@@ -331,9 +331,11 @@ struct BlobInfo {
   std::string digest{};  // BLAKE3 in hex, as b3sum prints it
   uint64_t size{};
   uint32_t replicas{};  // the copies wanted; 0 if it is only in outside storage
-  Strings holders{};    // the members that have a copy
+  Strings holders{};    // the members that have a full copy
   Strings pins{};
-  std::string location{};  // STORE:PATH of a linked blob
+  std::string location{};   // STORE:PATH of a linked blob
+  std::string code{};       // its erasure code, such as 4+2; empty for full copies
+  Strings shard_holders{};  // the members that have a shard
 };
 
 template <>
@@ -344,7 +346,9 @@ struct detail::From<BlobInfo> {
             c.replicas,
             to_text_list(c.holders, c.holders_count),
             to_text_list(c.pins, c.pins_count),
-            c.location};
+            c.location,
+            c.code,
+            to_text_list(c.shard_holders, c.shard_holders_count)};
   }
   static BlobInfo read(aspen_op_t* op) { return convert(*aspen_op_blob_info(op)); }
   static constexpr auto list = aspen_op_blob_info_list;
@@ -377,6 +381,7 @@ struct BlobPutOptions {
   std::string pin{};      // the name of the pin that keeps it; empty: `default`
   Duration ttl{};         // of the pin; 0: until it is removed
   std::string channel{};  // on which the digest is published once the blob is durable
+  std::string code{};     // an erasure code such as 4+2, instead of replicas
 };
 
 namespace detail {
@@ -388,6 +393,24 @@ inline aspen_blob_put_options_t blob_put_options(Arguments& in, const BlobPutOpt
   c.pin = in.optional_text(options.pin);
   c.ttl_ns = options.ttl.count();
   c.channel = in.optional_text(options.channel);
+  c.code = in.optional_text(options.code);
+  return c;
+}
+}  // namespace detail
+
+struct BlobConvertOptions {
+  Duration timeout{};   // 0: the default
+  std::string code{};   // an erasure code such as 4+2; empty: full copies
+  uint32_t replicas{};  // without a code: 1 to 7; 0: three, or all members of a smaller cluster
+};
+
+namespace detail {
+inline aspen_blob_convert_options_t blob_convert_options(Arguments& in, const BlobConvertOptions& options) {
+  aspen_blob_convert_options_t c;
+  aspen_blob_convert_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.code = in.optional_text(options.code);
+  c.replicas = options.replicas;
   return c;
 }
 }  // namespace detail
@@ -3962,8 +3985,8 @@ class BlobWriter : public detail::Handle<aspen_blob_writer_t, aspen_blob_writer_
     });
   }
 
-  // Ends the blob. Completes when a majority of its replicas is synced. Errors: QUOTA_EXCEEDED,
-  // UNAVAILABLE.
+  // Ends the blob. Completes when a majority of its replicas is synced, or with a code all shards. Errors:
+  // QUOTA_EXCEEDED, UNAVAILABLE.
   Op<BlobInfo> finish(const Options& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::blob_options(in, options);
@@ -5275,8 +5298,8 @@ class ModuleOperations {
     });
   }
 
-  // Stores a blob. Completes when a majority of its replicas is synced. Errors: LIMIT_EXCEEDED,
-  // QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED.
+  // Stores a blob. Completes when a majority of its replicas is synced, or with a code all shards. Errors:
+  // LIMIT_EXCEEDED, QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED.
   Op<BlobInfo> blob_put(std::string_view data, const BlobPutOptions& options = {}) const {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::blob_put_options(in, options);
@@ -5344,6 +5367,15 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::blob_options(in, options);
       return aspen_blob_unpin(handle(), in.text(digest), in.text(name), &c, nullptr, 0, op);
+    });
+  }
+
+  // Changes a blob to an erasure code or to full copies. It keeps its digest, and stays readable. Errors:
+  // NOT_FOUND, QUOTA_EXCEEDED, UNAVAILABLE, UNSUPPORTED, PERMISSION_DENIED.
+  Op<BlobInfo> blob_convert(std::string_view digest, const BlobConvertOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::blob_convert_options(in, options);
+      return aspen_blob_convert(handle(), in.text(digest), &c, nullptr, 0, op);
     });
   }
 

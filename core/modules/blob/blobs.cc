@@ -16,7 +16,18 @@ Info info_of(const Entry& entry) {
   Info info{entry.digest, entry.size, entry.replicas, {entry.holders.begin(), entry.holders.end()}};
   for (const Pin& pin : entry.pins) info.pins.push_back(pin.name);
   info.location = entry.location;
+  if (!entry.coding || !entry.coding->wanted) return info;
+  info.code = entry.coding->code.text();
+  for (const std::optional<NodeId>& holder : entry.coding->holders) {
+    if (holder) info.shard_holders.push_back(*holder);
+  }
   return info;
+}
+
+Result<std::optional<ErasureCode>> code_of(const std::string& text, uint32_t replicas) {
+  if (text.empty()) return std::nullopt;
+  if (replicas != 0) return fail(Code::INVALID_ARGUMENT, "a blob has either a code or replicas; give one");
+  return ErasureCode::parse(text);
 }
 
 std::unexpected<Error> closed_handle(const char* what) {
@@ -40,7 +51,7 @@ class BlobModule final : public Blobs {
         outside_lane_(context.disk->open_lane()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    net::Subprotocol blob{.id = module::kBlob, .version_max = kLinksVersion};
+    net::Subprotocol blob{.id = module::kBlob, .version_max = kCodesVersion};
     blob.required_roles = crypto::kRoleClient;
     if (is_member()) blob.on_stream = [this](net::Stream& stream) { server_.accept(stream); };
     return {blob};
@@ -99,12 +110,13 @@ class BlobModule final : public Blobs {
                      data.size(), kCallBytesMax);
     }
     ASPEN_CO_CHECK(check_channel(options.channel));
+    ASPEN_CO_TRY(const std::optional<ErasureCode> code, co_await prepare_code(cx, options));
     ASPEN_CO_TRY(const auto permit, co_await puts_.acquire(cx));
     const auto shared = std::make_shared<const Bytes>(std::move(data));
     Applied applied = Applied::NO;
     for (Retries retries(cx);;) {
       const Result<Entry> entry = co_await upload(cx, shared, options);
-      if (entry) co_return co_await announce(cx, *entry, options.channel);
+      if (entry) co_return co_await complete(cx, *entry, code, options.channel);
       applied = std::max(applied, entry.error().applied);
       Result<> again = co_await retries.after(cx, entry.error());
       if (!again) co_return std::unexpected(Error(again.error().code, applied, again.error().message));
@@ -118,12 +130,13 @@ class BlobModule final : public Blobs {
 
   rt::Task<Result<uint64_t>> create(rt::Cx& cx, PutOptions options) override {
     ASPEN_CO_CHECK(check_channel(options.channel));
+    ASPEN_CO_TRY(const std::optional<ErasureCode> code, co_await prepare_code(cx, options));
     for (Retries retries(cx); writers_.size() < kWritersMax;) {
       const auto writer = co_await Writer::open(cx, parts_, options);
       if (!writer) {
         ASPEN_CO_CHECK(co_await retries.after(cx, writer.error()));
       } else if (writers_.size() < kWritersMax) {
-        writers_[++last_handle_] = {*writer, options.channel};
+        writers_[++last_handle_] = {*writer, options.channel, code};
         co_return last_handle_;
       }
     }
@@ -149,7 +162,7 @@ class BlobModule final : public Blobs {
     found->second.writer->seal();
     return [this, open = found->second](rt::Cx& cx) -> rt::Task<Result<Info>> {
       ASPEN_CO_TRY(const Entry entry, co_await open.writer->finish(cx));
-      co_return co_await announce(cx, entry, open.channel);
+      co_return co_await complete(cx, entry, open.code, open.channel);
     };
   }
 
@@ -185,7 +198,10 @@ class BlobModule final : public Blobs {
     if (!after.empty()) {
       ASPEN_CO_TRY(after, parse_digest(std::move(after)));
     }
-    ASPEN_CO_TRY(const Page page, co_await parts_.members.ask<Page>(cx, ListBlobs{after}));
+    ASPEN_CO_TRY(Page page, co_await parts_.members.ask<Page>(cx, ListBlobs{after}));
+    for (size_t i = 0; page.codings && i < std::min(page.codings->size(), page.entries.size()); ++i) {
+      if (const std::optional<Coding>& coding = (*page.codings)[i]) page.entries[i].coding = *coding;
+    }
     std::vector<Info> infos;
     for (const Entry& entry : page.entries) infos.push_back(info_of(entry));
     co_return infos;
@@ -198,6 +214,14 @@ class BlobModule final : public Blobs {
     return set_pin(cx, {std::move(digest), std::move(name), 0, true});
   }
 
+  rt::Task<Result<Info>> convert(rt::Cx& cx, std::string digest, ConvertOptions options) override {
+    ASPEN_CO_TRY(digest, parse_digest(std::move(digest)));
+    ASPEN_CO_TRY(const std::optional<ErasureCode> code, code_of(options.code, options.replicas));
+    if (options.replicas > kReplicasMax)
+      co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas, kReplicasMax);
+    co_return co_await ask_info(cx, Convert{digest, code, options.replicas});
+  }
+
   rt::Task<Result<Collected>> collect(rt::Cx& cx, DurationNs grace) override {
     ASPEN_CO_TRY(const Freed freed,
                  co_await parts_.members.ask<Freed>(cx, Collect{std::min(grace, kTtlMax)}));
@@ -205,8 +229,8 @@ class BlobModule final : public Blobs {
   }
 
   rt::Task<Result<Info>> link(rt::Cx& cx, std::string location, PutOptions options) override {
-    if (options.replicas != 0)
-      co_return fail(Code::INVALID_ARGUMENT, "a linked blob has no replicas; put it instead");
+    if (options.replicas != 0 || !options.code.empty())
+      co_return fail(Code::INVALID_ARGUMENT, "a linked blob has no replicas and no code; put it instead");
     ASPEN_CO_CHECK(store_of(location));
     ASPEN_CO_CHECK(check_channel(options.channel));
     ASPEN_CO_TRY(const std::string pin, authorize_pin(ticket(), options.pin, options.ttl));
@@ -245,6 +269,7 @@ class BlobModule final : public Blobs {
   struct OpenWriter {
     std::shared_ptr<Writer> writer;
     std::string channel;
+    std::optional<ErasureCode> code;
   };
 
   bool is_member() const { return parts_.context.disk->has_home(); }
@@ -260,6 +285,29 @@ class BlobModule final : public Blobs {
     ASPEN_CO_TRY(const auto writer, co_await Writer::open(cx, parts_, options));
     writer->append(std::move(data));
     co_return co_await writer->finish(cx);
+  }
+
+  // A coded blob is uploaded as full copies, which sets `options.replicas`, and is then converted.
+  rt::Task<Result<std::optional<ErasureCode>>> prepare_code(rt::Cx& cx, PutOptions& options) {
+    ASPEN_CO_TRY(const std::optional<ErasureCode> code, code_of(options.code, options.replicas));
+    if (!code) co_return code;
+    Result<Done> fits = co_await parts_.members.ask<Done>(cx, CheckCode{*code});
+    if (!fits) co_return std::unexpected(Error(fits.error().code, Applied::NO, fits.error().message));
+    options.replicas = code->replicas();
+    co_return code;
+  }
+
+  rt::Task<Result<Info>> complete(rt::Cx& cx, Entry entry, std::optional<ErasureCode> code, std::string channel) {
+    if (code) {
+      Result<Found> found = co_await parts_.members.ask<Found>(cx, Convert{entry.digest, code, 0, true});
+      if (!found) {
+        co_return std::unexpected(Error(found.error().code, Applied::MAYBE,
+                                        fmt::format("blob {} is stored and pinned, but as full copies: {}",
+                                                    entry.digest, found.error().message)));
+      }
+      entry = std::move(found->entry);
+    }
+    co_return co_await announce(cx, entry, channel);
   }
 
   rt::Task<Result<Info>> announce(rt::Cx& cx, const Entry& entry, const std::string& name) {

@@ -39,7 +39,7 @@ class Blobs : public module::Module {
                                      channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
                                      QuotasOver quotas_over);
 
-  // Completes when a majority of the replicas is synced. Errors: LIMIT_EXCEEDED; QUOTA_EXCEEDED when the
+  // Completes when a majority of the replicas is synced, or with a code all shards. Errors: LIMIT_EXCEEDED; QUOTA_EXCEEDED when the
   // members are full; UNAVAILABLE; IO.
   virtual rt::Task<Result<Info>> put(rt::Cx& cx, Bytes data, PutOptions options) = 0;
   // Verified bytes from `offset`; fewer than `length` only at the end. A `length` of 0 means all the rest.
@@ -65,6 +65,9 @@ class Blobs : public module::Module {
   virtual rt::Task<Result<Info>> pin(rt::Cx& cx, std::string digest, std::string name, DurationNs ttl) = 0;
   // Succeeds also if the blob has no such pin.
   virtual rt::Task<Result<Info>> unpin(rt::Cx& cx, std::string digest, std::string name) = 0;
+  // Changes a blob to an erasure code or to full copies, and completes when the new form is synced. It stays
+  // readable throughout. Errors: QUOTA_EXCEEDED, after which it keeps its form; UNAVAILABLE; UNSUPPORTED.
+  virtual rt::Task<Result<Info>> convert(rt::Cx& cx, std::string digest, ConvertOptions options) = 0;
   // Deletes the blobs that have had no pin for `grace`. Members do so by themselves after a day.
   virtual rt::Task<Result<Collected>> collect(rt::Cx& cx, DurationNs grace) = 0;
 

@@ -11,6 +11,7 @@ struct StoredEntry {
   static void fields(auto& self, auto& field) {
     Entry::fields(self.entry, field);
     field("links", self.entry.links, {.count = kLinksMax});
+    field("coding", self.entry.coding);
   }
 };
 
@@ -27,10 +28,13 @@ Bytes entry_key(std::string_view digest) {
 Result<Entry> decode_entry(BytesView row) {
   ASPEN_TRY(StoredEntry stored, codec::decode<StoredEntry>(row, "blob entry"));
   ASPEN_CHECK(parse_digest(stored.entry.digest));
+  if (stored.entry.coding && !stored.entry.coding->valid())
+    return fail(Code::PROTOCOL, "blob {} has an invalid code", stored.entry.digest);
   return std::move(stored.entry);
 }
 
 Bytes encode_entry(Entry entry) {
+  if (entry.coding) entry.spell_links();
   return codec::encode(StoredEntry{std::move(entry)});
 }
 
@@ -94,6 +98,20 @@ rt::Task<Result<Page>> Catalog::page(rt::Cx& cx, std::string after, From from) {
   }
   if (reply.more && !page.entries.empty()) page.next = page.entries.back().digest;
   co_return page;
+}
+
+rt::Task<Result<>> Catalog::require_codes(rt::Cx& cx) {
+  if (has_codes_) co_return Result<>();
+  // The leader checks the version of both branches, and this comparison never holds.
+  Entry entry{.digest = std::string(kDigestSize, '0')};
+  entry.spell_links();
+  const Bytes key = entry_key(entry.digest);
+  kv::Transaction probe{.compares = {kv::mod_revision_is(key, 1)}};
+  probe.then = {{.key = key, .value = encode_entry(entry), .nested = {}}};
+  const auto write = [&](rt::Cx& task) { return store_.write(task, std::move(probe)); };
+  ASPEN_CO_CHECK(co_await rt::timeout(cx, kStoreTime, write));
+  has_codes_ = true;
+  co_return Result<>();
 }
 
 rt::Task<Result<Entry>> Catalog::update(rt::Cx& cx, std::string digest, Edit edit, const Layout* fresh) {

@@ -28,6 +28,8 @@ class Catalog {
   rt::Task<Result<std::optional<Entry>>> find(rt::Cx& cx, std::string digest, From from);
   rt::Task<Result<Layout>> layout(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<Page>> page(rt::Cx& cx, std::string after, From from);
+  // Errors: UNSUPPORTED while the cluster version has no erasure codes.
+  rt::Task<Result<>> require_codes(rt::Cx& cx);
 
   // Changes the entry atomically, calling `edit` again after a conflict; if it returns false, the entry is
   // erased. A missing entry is made from `fresh`, or without that is NOT_FOUND. Writes even if nothing
@@ -40,6 +42,7 @@ class Catalog {
   rt::Task<Result<std::optional<kv::Record>>> row(rt::Cx& cx, Bytes key, From from);
 
   module::SystemStore& store_;
+  bool has_codes_ = false;
 };
 
 }  // namespace aspen::blob

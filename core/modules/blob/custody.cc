@@ -77,7 +77,7 @@ rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeN
       module::Shortfall one;
       judge_copies(basis, entry, one);
       if (one.lacking.count + one.lost.count == 0) continue;
-      const bool settles = settling.size() < kSettlingMax && std::ranges::includes(basis.live, entry.holders);
+      const bool settles = settling.size() < kSettlingMax && std::ranges::includes(basis.live, entry.nodes());
       settles ? settling.push_back(entry.digest) : judge_copies(basis, entry, found);
     }
   } while (!page.next.empty());
@@ -94,12 +94,29 @@ rt::Task<Result<module::Shortfall>> Custody::scan(rt::Cx& cx, Basis basis, TimeN
   co_return found;
 }
 
+size_t Custody::count_shards(const Entry& entry, std::set<NodeId> nodes) const {
+  const std::optional<Shard> own = entry.coding->shard_of(parts_.self());
+  if (own && !parts_.files.has(own->file(entry.digest))) nodes.erase(parts_.self());
+  return entry.coding->count(nodes);
+}
+
 void Custody::judge_copies(const Basis& basis, const Entry& entry, module::Shortfall& found) const {
   if (entry.collectable(parts_.wall_now(), 0)) return;
   std::set<NodeId> holders = among(entry.holders, basis.members);
   const bool has_file = parts_.files.has(entry.digest);
-  if (holders.empty() && !has_file && entry.location.empty())
+  if (const std::optional<Coding>& coding = entry.coding) {
+    const size_t left = count_shards(entry, basis.members);
+    if (holders.empty() && !has_file && entry.location.empty() && left < coding->code.data) {
+      return found.lost.add(entry.digest, fmt::format("has {} shards left, and needs {}", left, coding->code.data));
+    }
+    if (coding->wanted && basis.members.size() >= coding->code.shards()) {
+      if (const size_t up = count_shards(entry, basis.live); up < coding->code.shards())
+        found.lacking.add(entry.digest, fmt::format("has {} of {} shards", up, coding->code.shards()));
+      return;
+    }
+  } else if (holders.empty() && !has_file && entry.location.empty()) {
     return found.lost.add(entry.digest, "has no copy left");
+  }
   if (!has_file) holders.erase(parts_.self());
   const size_t copies = among(holders, basis.live).size();
   const size_t wanted = std::min<size_t>(entry.replicas, basis.members.size());
@@ -110,13 +127,17 @@ void Custody::judge_departure(const Basis& basis, const Entry& entry, module::Sh
   const NodeId& node = basis.departure->node;
   const bool has_file = parts_.files.has(entry.digest);
   const bool is_self = node == parts_.self();
-  if (is_self ? !has_file : !entry.holders.contains(node)) return;
-  std::set<NodeId> others = among(entry.holders, basis.members);
-  std::erase_if(others, [&](const NodeId& one) { return one == node || basis.leaving.contains(one); });
-  const bool listed_wrongly = !has_file && others.erase(parts_.self()) > 0;
-  const bool at_risk = others.empty() && entry.location.empty() && !entry.collectable(parts_.wall_now(), 0);
+  const bool has_shard = entry.coding && entry.coding->shard_of(node);
+  if (!has_shard && (is_self ? !has_file : !entry.holders.contains(node))) return;
+  std::set<NodeId> staying = basis.members;
+  std::erase_if(staying, [&](const NodeId& one) { return one == node || basis.leaving.contains(one); });
+  std::set<NodeId> others = among(entry.holders, staying);
+  const bool listed_wrongly = (!has_file && others.erase(parts_.self()) > 0) ||
+                              (entry.coding && count_shards(entry, staying) < entry.coding->count(staying));
+  const bool decodable = entry.coding && count_shards(entry, staying) >= entry.coding->code.data;
+  const bool at_risk = others.empty() && !decodable && entry.location.empty() && !entry.collectable(parts_.wall_now(), 0);
   if (!basis.departure->moves) {
-    if (at_risk) found.lost.add(entry.digest, "has no other copy");
+    if (at_risk) found.lost.add(entry.digest, entry.coding ? "has too few other shards" : "has no other copy");
     return;
   }
   if (!listed_wrongly && !(is_self && keeper_.has_to_hand_over(entry))) return;

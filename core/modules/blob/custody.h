@@ -38,6 +38,8 @@ class Custody final : public module::Custodian {
   };
 
   rt::Task<Result<module::Shortfall>> scan(rt::Cx& cx, Basis basis, TimeNs settle_until);
+  // Those on `nodes`; this member's only if it has the file. Requires: a coded blob.
+  size_t count_shards(const Entry& entry, std::set<NodeId> nodes) const;
   void judge_copies(const Basis& basis, const Entry& entry, module::Shortfall& found) const;
   void judge_departure(const Basis& basis, const Entry& entry, module::Shortfall& found);
 

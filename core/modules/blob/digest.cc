@@ -66,8 +66,18 @@ std::string Hasher::digest() const {
   return hex_of(hash());
 }
 
+Bytes Layout::seal(size_t chunk, BytesView piece) const {
+  Hasher hasher;
+  hasher.add(fmt::format("{} {} {}\n", digest, chunk, chunks()));
+  hasher.add(piece);
+  return hasher.hash();
+}
+
 bool Layout::matches(size_t chunk, BytesView bytes) const {
   if (bytes.size() != length(chunk)) return false;
+  if (sealed) {
+    return bytes.size() > kHashBytes && bytes.ends_with(seal(chunk, bytes.substr(0, bytes.size() - kHashBytes)));
+  }
   if (index.empty()) return hex_of(hash_of(bytes)) == digest;
   return hash_of(bytes) == BytesView(index).substr(chunk * kHashBytes, kHashBytes);
 }

@@ -38,12 +38,15 @@ struct Layout {
   uint64_t size = 0;
   uint64_t chunk_bytes = 0;
   Bytes index = {};  // the hashes of the chunks; empty if there is at most one, whose hash is the digest
+  bool sealed = false;  // a shard (erasure.h): `digest` is its file's name, and each chunk ends with its seal
 
   size_t chunks() const { return (size + chunk_bytes - 1) / chunk_bytes; }
   size_t index_bytes() const { return chunks() > 1 ? chunks() * kHashBytes : 0; }
   uint64_t offset(size_t chunk) const { return chunk * chunk_bytes; }
   size_t length(size_t chunk) const { return std::min(chunk_bytes, size - offset(chunk)); }
   bool matches(size_t chunk, BytesView bytes) const;
+  // The hash that follows `piece` in that chunk.
+  Bytes seal(size_t chunk, BytesView piece) const;
 };
 
 // Computes the layout of a blob that arrives chunk by chunk.

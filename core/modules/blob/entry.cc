@@ -8,6 +8,44 @@ using crypto::Permission;
 
 constexpr WallNs kUnpinned = 1;  // as Pin::expires: over by any clock
 
+std::optional<Shard> Coding::shard_of(const NodeId& node) const {
+  for (uint32_t number = 0; number < holders.size(); ++number) {
+    if (holders[number] == node) return Shard{code, number};
+  }
+  return std::nullopt;
+}
+
+std::set<NodeId> Coding::nodes() const {
+  std::set<NodeId> all;
+  for (const std::optional<NodeId>& holder : holders) {
+    if (holder) all.insert(*holder);
+  }
+  return all;
+}
+
+size_t Coding::count(const std::set<NodeId>& among) const {
+  return std::ranges::count_if(holders, [&](const auto& holder) { return holder && among.contains(*holder); });
+}
+
+std::set<NodeId> Entry::nodes() const {
+  std::set<NodeId> all = coding ? coding->nodes() : std::set<NodeId>();
+  all.insert(holders.begin(), holders.end());
+  return all;
+}
+
+void Entry::keep_holders(const std::vector<NodeId>& members) {
+  const auto gone = [&](const NodeId& node) { return std::ranges::count(members, node) == 0; };
+  std::erase_if(holders, gone);
+  if (!coding) return;
+  for (std::optional<NodeId>& holder : coding->holders) {
+    if (holder && gone(*holder)) holder.reset();
+  }
+}
+
+void Entry::spell_links() {
+  if (!links) links = location.empty() ? std::vector<Link>() : std::vector{Link{"", location}};
+}
+
 Result<> Entry::pin(const std::string& name, DurationNs ttl, WallNs now, const Pinner& pinner) {
   std::erase_if(pins, [now](const Pin& one) { return !one.live(now); });
   const WallNs expires = ttl == 0 ? 0 : now + ttl;
@@ -91,7 +129,7 @@ void Entry::hide_pins(const crypto::Membership& who, WallNs now) {
            !who.allows(Permission::blob_write, one.name);
   });
   if (location.empty()) return;
-  if (!links) links = std::vector{Link{"", location}};
+  spell_links();
   const auto callable = [&](const Link& one) {
     return who.allows(Permission::call, BytesView(one.location).substr(0, one.location.find(':')));
   };

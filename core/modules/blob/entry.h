@@ -5,8 +5,7 @@
 
 #include "core/module/access.h"
 #include "core/module/codec.h"
-#include "core/modules/blob/digest.h"
-#include "core/modules/blob/limits.h"
+#include "core/modules/blob/erasure.h"
 
 namespace aspen::blob {
 
@@ -47,6 +46,29 @@ struct Pinner {
   }
 };
 
+using Holders = std::vector<std::optional<NodeId>>;  // of each shard, by its number
+
+// The erasure code of a blob. The blob also has full copies during a conversion, and while the cluster has
+// fewer members than the code has shards.
+struct Coding {
+  ErasureCode code;
+  bool wanted = true;  // false while it is converted to full copies
+  Holders holders = {};
+
+  bool valid() const { return code.valid() && holders.size() == code.shards(); }
+  std::optional<Shard> shard_of(const NodeId& node) const;
+  std::set<NodeId> nodes() const;
+  // The shards on those nodes.
+  size_t count(const std::set<NodeId>& among) const;
+
+  bool operator==(const Coding&) const = default;
+  static void fields(auto& self, auto& field) {
+    field("code", self.code);
+    field("wanted", self.wanted);
+    field("holders", self.holders, {.count = kShardsMax});
+  }
+};
+
 struct Entry {
   static constexpr uint64_t kKind = 1;
   std::string digest;
@@ -59,6 +81,7 @@ struct Entry {
   std::string location = {};  // with `links`, that of the first
   codec::Added<std::vector<Link>> links =
       {};  // not a field, because messages hold entries inline (catalog.cc)
+  codec::Added<Coding> coding = {};  // likewise; it follows `links`, so encoding it needs spell_links()
 
   static void fields(auto& self, auto& field) {
     field("digest", self.digest, {.max = kDigestSize, .text = true});
@@ -72,6 +95,12 @@ struct Entry {
   }
 
   Layout layout(Bytes index = {}) const { return {digest, size, chunk_bytes, std::move(index)}; }
+  // The holders of copies and of shards.
+  std::set<NodeId> nodes() const;
+  // Unlists the holders that are not among `members`.
+  void keep_holders(const std::vector<NodeId>& members);
+  // Sets `links` if only `location` says what they are.
+  void spell_links();
   // An existing pin of that name is only ever extended. A `ttl` of 0 is for ever. Errors: LIMIT_EXCEEDED.
   Result<> pin(const std::string& name, DurationNs ttl, WallNs now, const Pinner& pinner = {});
   // The last pin stays listed, as expired, so that the blob counts against its quotas until it is collected.

@@ -14,7 +14,26 @@ Result<> write_chunk(journal::File& file, uint64_t offset, BytesView chunk) {
   return (offset + chunk.size()) / kSyncBytes > offset / kSyncBytes ? file.sync() : Result<>();
 }
 
+Result<> verify_shard(const journal::File& file, const std::string& name, const std::string& path,
+                      const std::function<bool()>& stop, Verified& verified) {
+  Layout layout = Shard::of_file(name)->layout({name.substr(0, kDigestSize), 0, kChunkBytes});
+  ASPEN_TRY(layout.size, file.size());
+  verified.bytes += layout.size;
+  for (size_t chunk = 0; chunk < layout.chunks() && !stop(); ++chunk) {
+    ASPEN_TRY(const Bytes bytes, read_file(file, layout.offset(chunk), layout.length(chunk)));
+    if (!layout.matches(chunk, bytes)) {
+      return fail(Code::CORRUPT, "{}/{} does not match its hashes; a running member repairs it from other shards",
+                  path, name);
+    }
+  }
+  return {};
+}
+
 }  // namespace
+
+std::string_view without_part_suffix(std::string_view name) {
+  return name.ends_with(kPartSuffix) ? name.substr(0, name.rfind('.')) : name;
+}
 
 Result<Bytes> read_file(const journal::File& file, uint64_t offset, size_t length) {
   Bytes bytes;
@@ -44,7 +63,7 @@ rt::Task<Result<>> Files::load(rt::Cx& cx) {
     ASPEN_TRY(const std::vector<std::string> names, for_writes_->list());
     for (const std::string& name : names) {
       if (name.ends_with(kUploadSuffix)) (void)for_writes_->remove(name);
-      if (!is_digest(name.ends_with(kPartSuffix) ? name.substr(0, kDigestSize) : name)) continue;
+      if (!is_digest(without_part_suffix(name)) && !Shard::of_file(without_part_suffix(name))) continue;
       const auto file = for_writes_->open(name);
       sizes[name] = file ? (*file)->size().value_or(0) : 0;
     }
@@ -57,6 +76,21 @@ rt::Task<Result<>> Files::load(rt::Cx& cx) {
   }
   loaded_ = true;
   co_return Result<>();
+}
+
+std::vector<std::string> Files::names_of(const std::string& digest) const {
+  std::vector<std::string> names;
+  for (auto it = held_.lower_bound(digest); it != held_.end() && it->first.starts_with(digest); ++it)
+    names.push_back(it->first);
+  return names;
+}
+
+std::vector<Shard> Files::shards_of(const std::string& digest) const {
+  std::vector<Shard> shards;
+  for (const std::string& name : names_of(digest)) {
+    if (const std::optional<Shard> shard = Shard::of_file(name)) shards.push_back(*shard);
+  }
+  return shards;
 }
 
 void Files::account(const std::string& name, uint64_t size) {
@@ -261,6 +295,7 @@ Result<Verified> verify_files(journal::Directory& directory, const std::string& 
   Verified verified;
   const auto check = [&](const std::string& name) -> Result<> {
     ASPEN_TRY(const auto file, directory.open(name));
+    if (!is_digest(name)) return verify_shard(*file, name, path, stop, verified);
     Hasher hasher;
     for (uint64_t offset = 0; !stop(); offset += kChunkBytes) {
       ASPEN_TRY(const Bytes bytes, read_file(*file, offset, kChunkBytes));
@@ -276,7 +311,7 @@ Result<Verified> verify_files(journal::Directory& directory, const std::string& 
   };
   ASPEN_TRY(const std::vector<std::string> names, directory.list());
   for (const std::string& name : names) {
-    if (!is_digest(name)) continue;
+    if (!is_digest(name) && !Shard::of_file(name)) continue;
     ++verified.blobs;
     if (const Result<> checked = check(name); !checked) verified.problems.push_back(checked.error());
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");

@@ -2,6 +2,7 @@
 //
 //   DIGEST        complete; it was synced before it got this name
 //   DIGEST.part   a copy being fetched, which survives a restart
+//   DIGEST.K+M.N  a shard (erasure.h), which has a .part likewise
 //   NUMBER.upload a blob being received, whose digest is not known yet
 //
 // Reads have a worker thread of their own, so they never wait for a sync.
@@ -12,8 +13,7 @@
 
 #include "core/module/disk.h"
 #include "core/module/module.h"
-#include "core/modules/blob/digest.h"
-#include "core/modules/blob/limits.h"
+#include "core/modules/blob/erasure.h"
 #include "core/rt/mutex.h"
 #include "core/rt/notify.h"
 
@@ -25,6 +25,7 @@ inline constexpr const char* kPartSuffix = ".part";
 using Chunk = std::shared_ptr<Bytes>;
 using ChunkSource = std::function<rt::Task<Result<Chunk>>(rt::Cx&, size_t chunk)>;
 
+std::string_view without_part_suffix(std::string_view name);
 // Fewer bytes than `length` only where the file ends.
 Result<Bytes> read_file(const journal::File& file, uint64_t offset, size_t length);
 
@@ -41,6 +42,9 @@ class Files {
   rt::Task<Result<>> load(rt::Cx& cx);
   bool has(const std::string& name) const { return held_.contains(name); }
   const std::map<std::string, Held>& all() const { return held_; }
+  // All files of a blob, and the complete shards among them.
+  std::vector<std::string> names_of(const std::string& digest) const;
+  std::vector<Shard> shards_of(const std::string& digest) const;
   uint64_t used_bytes() const { return used_bytes_; }
   // The configured capacity, or what the disk has space for beside the store's reserve if that is less.
   uint64_t capacity_bytes() const;

@@ -54,6 +54,8 @@ View Keeper::leaving_view(const std::string& digest) const {
             false,         true,           confirmed_.contains(digest)};
   view.available.erase(parts_.self());
   for (const NodeId& node : leaving()) view.available.erase(node);
+  view.staying = view.available;
+  view.members = staying_members_;
   return view;
 }
 
@@ -133,16 +135,31 @@ void Keeper::update_members() {
   }
   failed_since_ = std::move(failed_since);
   const bool leaves = !check_staying();
-  if (std::exchange(available_, available) == available && was_leaving_ == leaves) return;
+  std::set<NodeId> staying = available;
+  size_t members = available.size();
+  for (const auto& [node, since] : failed_since_) members += !available.contains(node);
+  for (const NodeId& node : leaving()) members -= staying.erase(node) > 0 || failed_since_.contains(node);
+  if (available_ == available && staying_ == staying && staying_members_ == members && was_leaving_ == leaves)
+    return;
+  available_ = std::move(available);
+  staying_ = std::move(staying);
+  staying_members_ = members;
   was_leaving_ = leaves;
   if (!leaves) confirmed_.clear();
   members_changed_ = true;
 }
 
+View Keeper::view_of(const std::string& digest) const {
+  if (!check_staying()) return leaving_view(digest);
+  View view{parts_.self(), available_, parts_.wall_now(), parts_.files.has(digest), heat(digest) >= kHot};
+  view.shards = parts_.files.shards_of(digest);
+  view.staying = staying_;
+  view.members = staying_members_;
+  return view;
+}
+
 Step Keeper::step_for(const std::string& digest, const std::optional<Entry>& entry) const {
-  if (!check_staying()) return next_step(entry, leaving_view(digest));
-  return next_step(
-      entry, {parts_.self(), available_, parts_.wall_now(), parts_.files.has(digest), heat(digest) >= kHot});
+  return next_step(entry, view_of(digest));
 }
 
 rt::Task<Result<>> Keeper::run(rt::Cx& cx) {
@@ -191,9 +208,11 @@ rt::Task<Result<size_t>> Keeper::sweep(rt::Cx& cx) {
         review(entry.digest, 0);
     }
     const auto& files = parts_.files.all();
-    for (auto it = files.upper_bound(after);
-         it != files.end() && (page.next.empty() || it->first <= page.next); ++it) {
-      if (is_digest(it->first) && !listed.contains(it->first)) review(it->first, 0);
+    for (auto it = files.upper_bound(after); it != files.end(); ++it) {
+      const std::string digest = it->first.substr(0, kDigestSize);
+      if (!page.next.empty() && digest > page.next) break;
+      const bool complete = is_digest(it->first) || Shard::of_file(it->first);
+      if (complete && digest != after && !listed.contains(digest)) review(digest, 0);
     }
     after = page.next;
   } while (!after.empty());
@@ -238,14 +257,60 @@ rt::Task<Result<>> Keeper::work_on(rt::Cx& cx, std::string& last) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verify) {
-  if (verify && parts_.files.has(digest)) {
-    const Result<> held = co_await hold(cx, digest, Chore::copy);
+rt::Task<Result<>> Keeper::verify_own(rt::Cx& cx, std::string digest) {
+  if (parts_.files.has(digest)) ASPEN_CO_CHECK(co_await hold(cx, digest, Chore::copy));
+  if (parts_.files.shards_of(digest).empty()) co_return Result<>();
+  ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
+  const std::optional<Shard> shard =
+      entry && entry->coding ? entry->coding->shard_of(parts_.self()) : std::nullopt;
+  if (!shard) co_return Result<>();
+  co_return co_await shards_.hold(cx, {digest, *shard, parts_.self()});
+}
+
+rt::Task<Result<>> Keeper::lead(rt::Cx& cx, std::string digest) {
+  update_members();
+  co_return co_await look_after(cx, digest, false, true);
+}
+
+rt::Task<Result<>> Keeper::encode(rt::Cx& cx, const Entry& entry, const View& view) {
+  std::optional<rt::Semaphore::Permit> permit;
+  if (entry.size > entry.chunk_bytes) {
+    ASPEN_CO_TRY(auto acquired, co_await large_copies_.acquire(cx));
+    permit.emplace(std::move(acquired));
+  }
+  const Result<> encoded = co_await shards_.encode(cx, entry, view);
+  permit.reset();
+  if (!encoded && encoded.error().code == Code::QUOTA_EXCEEDED && !entry.holders.empty())
+    (void)co_await turn_back(cx, entry.digest, false, view);
+  co_return encoded;
+}
+
+rt::Task<Result<>> Keeper::turn_back(rt::Cx& cx, std::string digest, bool to_code, const View& view) {
+  const auto turn = [&](Entry& entry) -> Result<bool> {
+    if (!entry.coding) return true;
+    const size_t copies =
+        std::ranges::count_if(entry.holders, [&](const NodeId& node) { return view.staying.contains(node); });
+    const bool whole = to_code ? entry.coding->count(view.staying) >= entry.coding->code.data
+                               : copies >= copies_wanted(entry, view);
+    if (whole) entry.coding->wanted = to_code;
+    return true;
+  };
+  ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, digest, turn));
+  if (!entry.coding || entry.coding->wanted != to_code) co_return Result<>();
+  log(LogLevel::warn, "the members have no space to convert blob {}, so it keeps its form", digest);
+  co_return co_await (to_code ? shards_.encode(cx, entry, view) : shards_.retire(cx, entry, view));
+}
+
+rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verify, bool leads) {
+  if (verify) {
+    const Result<> held = co_await verify_own(cx, digest);
     if (!held && held.error().code != Code::NOT_FOUND) co_return held;
   }
   for (size_t steps = 0; steps < kHoldersMax; ++steps) {
     ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
-    switch (step_for(digest, entry)) {
+    View view = view_of(digest);
+    view.leads = leads;
+    switch (next_step(entry, view)) {
       case Step::none:
         co_return Result<>();
       case Step::discard:
@@ -254,7 +319,7 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
           review(digest, held->second.keep_until - cx.now());
           co_return Result<>();
         }
-        co_return co_await discard(cx, digest);
+        co_return co_await shards_.discard(cx, digest);
       case Step::collect:
         ASPEN_CO_CHECK(co_await collect(cx, digest, kCollectGrace));
         break;
@@ -266,7 +331,11 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
         ASPEN_CO_CHECK(co_await hold(cx, digest, Chore::copy));
         break;
       case Step::spread:
-        ASPEN_CO_CHECK(co_await spread(cx, *entry, Chore::copy));
+        if (const Result<> copied = co_await spread(cx, *entry, Chore::copy); !copied) {
+          if (copied.error().code == Code::QUOTA_EXCEEDED && entry->coding && !entry->coding->wanted)
+            (void)co_await turn_back(cx, digest, true, view);
+          co_return copied;
+        }
         trust_others(digest);
         break;
       case Step::confirm:
@@ -275,18 +344,27 @@ rt::Task<Result<>> Keeper::look_after(rt::Cx& cx, std::string digest, bool verif
       case Step::leave:
         ASPEN_CO_CHECK(co_await leave(cx, *entry));
         break;
+      case Step::tidy:
+        ASPEN_CO_CHECK(co_await shards_.tidy(cx, *entry, view));
+        break;
+      case Step::encode:
+        ASPEN_CO_CHECK(co_await encode(cx, *entry, view));
+        break;
+      case Step::retire:
+        ASPEN_CO_CHECK(co_await shards_.retire(cx, *entry, view));
+        break;
     }
   }
   co_return fail(Code::UNAVAILABLE, "its holders keep changing");
 }
 
 rt::Task<Result<>> Keeper::tend(rt::Cx& cx, std::string digest, Chore chore) {
-  if (chore == Chore::discard) co_return co_await discard(cx, digest);
+  if (chore == Chore::discard) co_return co_await shards_.discard(cx, digest);
   if (chore >= Chore::confirm) {
     ASPEN_CO_CHECK(check_staying());  // the asker would count on this copy
     co_return co_await hold(cx, digest, chore);
   }
-  if (parts_.files.has(digest)) review(digest, 0, chore == Chore::damaged);
+  if (!parts_.files.names_of(digest).empty()) review(digest, 0, chore == Chore::damaged);
   co_return Result<>();
 }
 
@@ -312,8 +390,7 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   if (had) received_bytes_ += layout.size;  // verifying counts as progress too
   // A removed holder is not waited for.
   Entry sources = *entry;
-  const std::vector<NodeId> members = parts_.members.all();
-  std::erase_if(sources.holders, [&](const NodeId& node) { return std::ranges::count(members, node) == 0; });
+  sources.keep_holders(parts_.members.all());
   Reader reader(parts_, std::move(sources), layout, true);
   const auto from_others = [&](rt::Cx& task, size_t chunk) {
     received_bytes_ += layout.length(chunk);
@@ -350,15 +427,6 @@ rt::Task<Result<>> Keeper::hold(rt::Cx& cx, std::string digest, Chore chore) {
   co_return Result<>();
 }
 
-rt::Task<Result<>> Keeper::discard(rt::Cx& cx, std::string digest) {
-  ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, digest));
-  ASPEN_CO_TRY(const std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::quorum));
-  if (entry) co_return Result<>();
-  parts_.files.remove(digest);
-  parts_.files.remove(digest + kPartSuffix);
-  co_return co_await parts_.files.settle(cx);
-}
-
 rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationNs grace) {
   bool keep = true;
   const auto erase = [&](Entry& entry) -> Result<bool> {
@@ -371,9 +439,10 @@ rt::Task<Result<bool>> Keeper::collect(rt::Cx& cx, std::string digest, DurationN
   if (!entry && entry.error().code != Code::NOT_FOUND) co_return forward_error(std::move(entry));
   if (!entry || keep) co_return false;
   ++parts_.totals.collected;
+  const std::set<NodeId> holders = entry->nodes();
   for (const NodeId& node : parts_.members.all()) {
     // A holder that misses this finds the file in its next sweep.
-    if (entry->holders.contains(node) && !parts_.members.shunned(node))
+    if (holders.contains(node) && !parts_.members.shunned(node))
       (void)co_await parts_.members.tend(cx, node, {digest, Chore::discard});
   }
   co_return true;
@@ -387,7 +456,8 @@ rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
   }
   Result<> copied = fail(Code::UNAVAILABLE, "no other member is available");
   for (const NodeId& node : parts_.members.all()) {
-    if (node == parts_.self() || entry.holders.contains(node) || !available_.contains(node) ||
+    // Only for a coded blob can this member be without a copy.
+    if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) || !available_.contains(node) ||
         leaving().contains(node))
       continue;
     copied = co_await parts_.members.tend(cx, node, {entry.digest, chore});
@@ -446,7 +516,7 @@ rt::Task<Result<>> Keeper::shed(rt::Cx& cx) {
   for (const auto& [used, digest] : coldest) {
     if (files.check_space(0, kLowWater) || refusals == kPageEntriesMax || urgent_) break;
     ASPEN_CO_TRY(std::optional<Entry> entry, co_await parts_.catalog.find(cx, digest, From::replica));
-    if (!entry || std::ranges::includes(entry->holders, available_)) continue;
+    if (!entry || entry->coding || std::ranges::includes(entry->holders, available_)) continue;
     heat_.erase(digest);
     const Result<> accepted = co_await spread(cx, *entry, Chore::accept);
     refusals += !accepted;
@@ -457,6 +527,32 @@ rt::Task<Result<>> Keeper::shed(rt::Cx& cx) {
   co_return urgent_ ? Result<>() : files.check_space(0, kLowWater);
 }
 
+rt::Task<Result<bool>> Keeper::is_intact(rt::Cx& cx, std::string name) {
+  if (const std::optional<Shard> shard = Shard::of_file(name)) {
+    ASPEN_CO_TRY(const std::optional<Entry> entry,
+                 co_await parts_.catalog.find(cx, name.substr(0, kDigestSize), From::replica));
+    if (!entry) co_return true;
+    const Layout layout = shard->layout(entry->layout());
+    for (size_t chunk = 0; chunk < layout.chunks(); ++chunk) {
+      const Result<Bytes> bytes =
+          co_await parts_.files.read(cx, name, layout.offset(chunk), layout.length(chunk));
+      const auto check = [&]() -> Result<bool> { return bytes && layout.matches(chunk, *bytes); };
+      ASPEN_CO_TRY(const bool intact, co_await parts_.hashing->run(cx, check));
+      if (!intact) co_return false;
+      ASPEN_CO_CHECK(co_await cx.sleep(kScrubPause / shard->code.data));
+    }
+    co_return true;
+  }
+  if (!is_digest(name)) co_return true;
+  Hasher hasher;
+  for (uint64_t offset = 0;; offset += kChunkBytes) {
+    const Result<Bytes> bytes = co_await parts_.files.read(cx, name, offset, kChunkBytes);
+    if (bytes) (void)co_await parts_.hashing->run(cx, [&] { return hasher.add(*bytes), Result<>(); });
+    ASPEN_CO_CHECK(co_await cx.sleep(kScrubPause));
+    if (!bytes || bytes->size() < kChunkBytes) co_return hasher.digest() == name;
+  }
+}
+
 rt::Task<Result<>> Keeper::scrub(rt::Cx& cx) {
   for (DurationNs pause = kScrubDelay;; pause = kScrubPeriod) {
     ASPEN_CO_CHECK(co_await cx.sleep(pause));
@@ -464,15 +560,9 @@ rt::Task<Result<>> Keeper::scrub(rt::Cx& cx) {
     const auto& files = parts_.files.all();
     for (auto it = files.begin(); it != files.end(); it = files.upper_bound(name)) {
       name = it->first;
-      if (!is_digest(name)) continue;
-      Hasher hasher;
-      for (uint64_t offset = 0;; offset += kChunkBytes) {
-        const Result<Bytes> bytes = co_await parts_.files.read(cx, name, offset, kChunkBytes);
-        if (bytes) (void)co_await parts_.hashing->run(cx, [&] { return hasher.add(*bytes), Result<>(); });
-        ASPEN_CO_CHECK(co_await cx.sleep(kScrubPause));
-        if (!bytes || bytes->size() < kChunkBytes) break;
-      }
-      if (parts_.files.has(name) && hasher.digest() != name) review(name, 0, true);
+      const Result<bool> intact = co_await is_intact(cx, name);
+      ASPEN_CO_CHECK(cx.checkpoint());
+      if (parts_.files.has(name) && !intact.value_or(false)) review(name.substr(0, kDigestSize), 0, true);
     }
   }
 }

@@ -5,12 +5,11 @@
 // does the step that plan.h names, and backs off if that fails.
 //
 // Invariant: a copy of a listed blob is deleted only after `replicas` other holders have verified theirs,
-// and only if those are still listed when this member unlists itself.
+// and only if those are still listed when this member unlists itself. shards.h has the rule for coded blobs.
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include "core/modules/blob/parts.h"
-#include "core/modules/blob/plan.h"
+#include "core/modules/blob/shards.h"
 #include "core/rt/backoff.h"
 
 namespace aspen::blob {
@@ -33,7 +32,7 @@ class Keeper {
   // As module::Custodian says.
   void leave_until(const NodeId& node, TimeNs until);
   void retain_since(WallNs time) { retain_since_ = time; }
-  uint64_t received_bytes() const { return received_bytes_; }
+  uint64_t received_bytes() const { return received_bytes_ + shards_.received_bytes(); }
   // The members that are being removed.
   std::set<NodeId> leaving() const;
   // Those that are up, including this one.
@@ -50,6 +49,9 @@ class Keeper {
   size_t sole_uploads = 0;  // under way, and acknowledged with no other copy than this member's
 
   rt::Task<Result<>> tend(rt::Cx& cx, std::string digest, Chore chore);
+  // Takes all steps that the blob needs now, as if this member were in charge of it.
+  rt::Task<Result<>> lead(rt::Cx& cx, std::string digest);
+  Shards& shards() { return shards_; }
   // Adds this member to the holders. Errors: LIMIT_EXCEEDED.
   Result<> enlist(Entry& entry) const;
   // Erases the entry and the copies in reach, unless the blob has had a pin within `grace`.
@@ -70,6 +72,7 @@ class Keeper {
 
   double heat(const std::string& digest) const;
   void update_members();
+  View view_of(const std::string& digest) const;
   Step step_for(const std::string& digest, const std::optional<Entry>& entry) const;
   // Returns the number of pages in the catalog.
   rt::Task<Result<size_t>> sweep(rt::Cx& cx);
@@ -77,9 +80,13 @@ class Keeper {
   rt::Task<Result<>> work(rt::Cx& cx);
   // Takes the due blobs after `last`, which it shares with the other workers.
   rt::Task<Result<>> work_on(rt::Cx& cx, std::string& last);
-  rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify);
+  rt::Task<Result<>> look_after(rt::Cx& cx, std::string digest, bool verify, bool leads = false);
+  rt::Task<Result<>> verify_own(rt::Cx& cx, std::string digest);
+  rt::Task<Result<>> encode(rt::Cx& cx, const Entry& entry, const View& view);
+  // Ends a conversion that has run out of space, if the earlier form is still whole.
+  rt::Task<Result<>> turn_back(rt::Cx& cx, std::string digest, bool to_code, const View& view);
+  rt::Task<Result<bool>> is_intact(rt::Cx& cx, std::string name);
   rt::Task<Result<>> hold(rt::Cx& cx, std::string digest, Chore chore);
-  rt::Task<Result<>> discard(rt::Cx& cx, std::string digest);
   rt::Task<Result<>> spread(rt::Cx& cx, const Entry& entry, Chore chore);
   rt::Task<Result<>> leave(rt::Cx& cx, const Entry& entry);
   rt::Task<Result<>> confirm_other(rt::Cx& cx, const Entry& entry);
@@ -87,8 +94,11 @@ class Keeper {
 
   Parts& parts_;
   mesh::Mesh& mesh_;
+  Shards shards_{parts_, mesh_};
   DurationNs repair_after_ = kRepairAfter;
   std::set<NodeId> available_;
+  std::set<NodeId> staying_;  // as in View
+  size_t staying_members_ = 0;
   std::map<NodeId, TimeNs> failed_since_;
   std::map<NodeId, TimeNs> leaving_;  // until then
   bool members_changed_ = false;      // since the last sweep

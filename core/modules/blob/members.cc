@@ -11,6 +11,7 @@ constexpr DurationNs kRedialPause = 250 * kMillisecond;
 bool takes_long(const Request& request) {
   const Tend* tend = std::get_if<Tend>(&request);
   return std::holds_alternative<Collect>(request) || std::holds_alternative<LinkOutside>(request) ||
+         std::holds_alternative<Convert>(request) || std::holds_alternative<HoldShard>(request) ||
          (tend != nullptr && tend->chore >= Chore::confirm);
 }
 
@@ -113,13 +114,17 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
   if (!connection->version(module::kBlob) || !connection->membership().is_member()) {
     co_return fail(Code::UNAVAILABLE, "node {} does not serve blobs; upgrade it", node.short_string());
   }
+  const bool about_codes = std::visit([](const auto& one) { return one.kKind >= ReadShard::kKind; }, request);
+  if (about_codes && connection->version(module::kBlob) < kCodesVersion) {
+    co_return fail(Code::UNSUPPORTED, "erasure codes need cluster version 4; upgrade node {}", node.short_string());
+  }
   ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(module::kBlob));
   const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, kPipeLimits, std::move(arrived));
   pipe->send(codec::encode(request));
   co_return OpenPipe(pipe.get(), module::EndPipe{pipe});
 }
 
-rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Read request) {
+rt::Task<Result<Bytes>> Members::read(rt::Cx& cx, NodeId node, Request request) {
   ASPEN_CO_TRY(const auto permit, co_await asks_.acquire(cx));
   ASPEN_CO_TRY(const OpenPipe pipe, co_await open(cx, node, std::move(request)));
   const Result<Bytes> head = co_await pipe->next(cx, kAnswerTime);
@@ -158,6 +163,10 @@ rt::Task<Result<Bytes>> Members::ask_any(rt::Cx& cx, Request request) {
 }
 
 rt::Task<Result<>> Members::tend(rt::Cx& cx, NodeId node, Tend request) {
+  return order(cx, node, std::move(request));
+}
+
+rt::Task<Result<>> Members::order(rt::Cx& cx, NodeId node, Request request) {
   ASPEN_CO_CHECK(co_await ask_one(cx, node, std::move(request)));
   co_return Result<>();
 }

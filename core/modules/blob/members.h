@@ -51,8 +51,10 @@ class Members {
   // Sends the first frame of a stream. Errors: UNAVAILABLE, OVERLOADED.
   rt::Task<Result<OpenPipe>> open(rt::Cx& cx, NodeId node, Request request,
                                   std::shared_ptr<rt::Notify> arrived = nullptr);
-  rt::Task<Result<Bytes>> read(rt::Cx& cx, NodeId node, Read request);
+  rt::Task<Result<Bytes>> read(rt::Cx& cx, NodeId node, Request request);
   rt::Task<Result<>> tend(rt::Cx& cx, NodeId node, Tend request);
+  // Any request that Done answers.
+  rt::Task<Result<>> order(rt::Cx& cx, NodeId node, Request request);
   // tend() in the background, unless too many are under way.
   void tell(const NodeId& node, Tend request);
   // Asks one member after the other until one gives a definite answer.

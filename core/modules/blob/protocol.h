@@ -8,6 +8,8 @@ namespace aspen::blob {
 
 // The version of the subprotocol from which Found may have `links`.
 inline constexpr uint32_t kLinksVersion = 2;
+// Likewise for everything about erasure codes.
+inline constexpr uint32_t kCodesVersion = 3;
 
 // Answered by Found.
 struct Lookup {
@@ -113,6 +115,67 @@ struct Tend {
   }
 };
 
+// Answered like Read, from a shard's file.
+struct ReadShard {
+  static constexpr uint64_t kKind = 9;
+  std::string digest;
+  Shard shard = {};
+  uint64_t offset = 0;
+  uint64_t length = 0;
+  static void fields(auto& self, auto& field) {
+    field("digest", self.digest, {.max = kDigestSize, .text = true});
+    field("shard", self.shard);
+    field("offset", self.offset, {.max = kBlobBytesMax});
+    field("length", self.length, {.max = kChunkBytes});
+  }
+};
+
+// Answered by Done if the members can hold the code now.
+struct CheckCode {
+  static constexpr uint64_t kKind = 10;
+  ErasureCode code;
+  static void fields(auto& self, auto& field) { field("code", self.code); }
+};
+
+// Answered by Found.
+struct Convert {
+  static constexpr uint64_t kKind = 11;
+  std::string digest;
+  std::optional<ErasureCode> code = {};
+  uint32_t replicas = 0;  // without a code
+  bool for_put = false;   // a blob that survives as many failures already keeps its form
+  static void fields(auto& self, auto& field) {
+    field("digest", self.digest, {.max = kDigestSize, .text = true});
+    field("code", self.code);
+    field("replicas", self.replicas, {.max = kReplicasMax});
+    field("for_put", self.for_put);
+  }
+};
+
+// Between members: make the shard, or verify and repair it. Answered by Done once it is synced and listed.
+struct HoldShard {
+  static constexpr uint64_t kKind = 12;
+  std::string digest;
+  Shard shard = {};
+  std::optional<NodeId> replaces = {};  // who is listed for it, as far as the sender knows
+  static void fields(auto& self, auto& field) {
+    field("digest", self.digest, {.max = kDigestSize, .text = true});
+    field("shard", self.shard);
+    field("replaces", self.replaces);
+  }
+};
+
+// Between members: delete the full copy if these shards are still listed. Answered by Done.
+struct DropCopy {
+  static constexpr uint64_t kKind = 13;
+  std::string digest;
+  Coding verified = {};
+  static void fields(auto& self, auto& field) {
+    field("digest", self.digest, {.max = kDigestSize, .text = true});
+    field("verified", self.verified);
+  }
+};
+
 struct Done {
   static constexpr uint64_t kKind = 16;
   static void fields(auto& /*self*/, auto& /*field*/) {}
@@ -132,6 +195,7 @@ struct Found {
     field("entry", self.entry);
     field("index", self.index, {.max = kChunksMax * kHashBytes});
     field("links", self.entry.links, {.count = kLinksMax});
+    field("coding", self.entry.coding);
   }
 };
 
@@ -139,9 +203,11 @@ struct Page {
   static constexpr uint64_t kKind = 19;
   std::vector<Entry> entries;
   std::string next = {};  // the `after` of the following page; empty at the end
+  codec::Added<std::vector<std::optional<Coding>>> codings = {};  // of the entries, if any has one
   static void fields(auto& self, auto& field) {
     field("entries", self.entries, {.count = kPageEntriesMax});
     field("next", self.next, {.max = kDigestSize, .text = true});
+    field("codings", self.codings, {.count = kPageEntriesMax});
   }
 };
 
@@ -155,7 +221,7 @@ struct Freed {
   }
 };
 
-using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend>;
+using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend, ReadShard, CheckCode, Convert, HoldShard, DropCopy>;
 using Reply = std::variant<Done, Failed, Found, Page, Freed>;
 
 // A record of a backup: one chunk, or an empty blob. A blob's chunks follow each other.

@@ -22,7 +22,7 @@ std::vector<NodeId> sources_of(Parts& parts, const Entry& entry, size_t chunk) {
     std::rotate(nodes.begin(), nodes.begin() + (chunk + parts.self().key.front()) % good, shunned.begin());
   if (parts.files.has(entry.digest) || entry.holders.contains(parts.self()))
     nodes.insert(nodes.begin(), parts.self());
-  if (entry.replicas == 0) return nodes;
+  if (entry.replicas == 0 || entry.coding) return nodes;
   for (const NodeId& node : parts.members.all()) {
     if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
   }
@@ -35,7 +35,7 @@ size_t chunks_ahead(Parts& parts, const Entry& entry) {
   const net::Connection* sole =
       entry.holders.size() == 1 ? parts.context.peers.find(*entry.holders.begin()) : nullptr;
   return sole != nullptr && sole->round_trip() < kNearRoundTrip ? kNearWindowChunks
-                                                                : parts.window_chunks(entry.holders);
+                                                                : parts.window_chunks(entry.nodes());
 }
 
 rt::Task<Result<Chunk>> verify_chunk(rt::Cx& cx, Parts& parts, const Layout& layout, size_t number,
@@ -47,6 +47,63 @@ rt::Task<Result<Chunk>> verify_chunk(rt::Cx& cx, Parts& parts, const Layout& lay
   ++parts.totals.damaged_chunks;
   log(LogLevel::warn, "chunk {} of blob {} is damaged in {}", number, layout.digest, source);
   co_return fail(Code::CORRUPT, "it is damaged in {}", source);
+}
+
+rt::Task<Result<Bytes>> fetch_piece(rt::Cx& cx, Parts& parts, const Layout& blob, Shard shard, NodeId node,
+                                    size_t number) {
+  const Layout layout = shard.layout(blob);
+  const ReadShard request{blob.digest, shard, layout.offset(number), layout.length(number)};
+  Result<Bytes> bytes = co_await parts.members.read(cx, node, request);
+  const Result<Chunk> piece = co_await verify_chunk(cx, parts, layout, number, std::move(bytes),
+                                                    "the shard on node " + node.short_string());
+  if (!piece && piece.error().code == Code::CORRUPT) parts.members.tell(node, {blob.digest, Chore::damaged});
+  if (!piece) co_return std::unexpected(piece.error());
+  (*piece)->resize((*piece)->size() - kHashBytes);
+  co_return std::move(**piece);
+}
+
+// Errors: UNAVAILABLE if enough shards may return, otherwise CORRUPT; PERMISSION_DENIED.
+rt::Task<Result<Chunk>> join_chunk(rt::Cx& cx, Parts& parts, const Coding& coding, const Layout& layout,
+                                   size_t number) {
+  if (!coding.valid()) co_return fail(Code::PROTOCOL, "a member sent an invalid code");
+  std::deque<uint32_t> untried;
+  for (const bool shunned : {false, true}) {
+    for (uint32_t i = 0; i < coding.holders.size(); ++i) {
+      if (coding.holders[i] && parts.members.shunned(*coding.holders[i]) == shunned) untried.push_back(i);
+    }
+  }
+  std::map<uint32_t, Bytes> pieces;
+  std::vector<Error> errors;
+  const auto fetch = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    while (!untried.empty() && !task.cancelled()) {
+      const uint32_t i = untried.front();
+      untried.pop_front();
+      Result<Bytes> piece =
+          co_await fetch_piece(task, parts, layout, {coding.code, i}, *coding.holders[i], number);
+      if (piece) {
+        pieces[i] = *std::move(piece);
+        break;
+      }
+      errors.push_back(piece.error());
+    }
+    co_return Result<>();
+  };
+  rt::Region fetching(cx);
+  for (uint32_t i = 0; i < coding.code.data; ++i) fetching.spawn("blob piece", fetch);
+  co_await fetching.close();
+  ASPEN_CO_CHECK(cx.checkpoint());
+  if (pieces.size() == coding.code.data) {
+    const auto join = [&] { return coding.code.join(pieces, layout.length(number)); };
+    Result<Bytes> bytes = co_await parts.hashing->run(cx, join);
+    co_return co_await verify_chunk(cx, parts, layout, number, std::move(bytes), "its joined shards");
+  }
+  std::string message = fmt::format("{} of the {} required shards are good", pieces.size(), coding.code.data);
+  for (const Error& error : errors) {
+    if (error.code == Code::PERMISSION_DENIED) co_return std::unexpected(error);
+    message += ", " + error.message;
+  }
+  const bool may_pass = pieces.size() + std::ranges::count_if(errors, is_transient) >= coding.code.data;
+  co_return fail(may_pass ? Code::UNAVAILABLE : Code::CORRUPT, "{}", message);
 }
 
 rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<const Entry> entry,
@@ -63,6 +120,12 @@ rt::Task<Result<Chunk>> fetch_chunk(rt::Cx& cx, Parts& parts, std::shared_ptr<co
     const bool damaged = chunk.error().code == Code::CORRUPT;
     if (damaged) parts.members.tell(node, {layout->digest, Chore::damaged});
     if (!damaged && !entry->holders.contains(node)) continue;
+    may_pass |= is_transient(chunk.error());
+    reasons.push_back(chunk.error().message);
+  }
+  if (entry->coding) {
+    Result<Chunk> chunk = co_await join_chunk(cx, parts, *entry->coding, *layout, number);
+    if (chunk || chunk.error().code == Code::PERMISSION_DENIED) co_return chunk;
     may_pass |= is_transient(chunk.error());
     reasons.push_back(chunk.error().message);
   }
@@ -147,14 +210,14 @@ rt::Task<Result<Chunk>> Reader::chunk(rt::Cx& cx, size_t number, size_t last_wan
 
 rt::Task<Result<Chunk>> Reader::insist(rt::Cx& cx, size_t number, size_t last_wanted) {
   for (Retries retries(cx);;) {
-    const std::set<NodeId> holders = entry_->holders;
+    const std::shared_ptr<const Entry> before = entry_;
     Result<Chunk> got = co_await chunk(cx, number, last_wanted);
     if (got) co_return got;
     Result<Found> found = co_await parts_.members.ask<Found>(cx, Lookup{layout_->digest});
     if (!found && !is_transient(found.error())) co_return forward_error(std::move(found));
     if (!found && !is_transient(got.error())) got = std::unexpected(found.error());  // it may have moved
     if (found) entry_ = std::make_shared<Entry>(std::move(found->entry));
-    if (entry_->holders == holders) ASPEN_CO_CHECK(co_await retries.after(cx, got.error()));
+    if (entry_->holders == before->holders && entry_->coding == before->coding) ASPEN_CO_CHECK(co_await retries.after(cx, got.error()));
   }
 }
 

@@ -2,6 +2,7 @@
 //
 // Consecutive chunks come from different holders, and are fetched ahead of a sequential reader. A chunk that
 // is damaged or does not arrive is taken from the next holder, so a read continues when a holder fails.
+// Without a full copy, a chunk of a coded blob is joined from the pieces of k shards, data shards first.
 //
 // Thread safety: none; the engine thread.
 #pragma once

@@ -1,7 +1,9 @@
 #include "core/modules/blob/server.h"
 
 #include "core/module/peer_table.h"
+#include "core/modules/blob/conversion.h"
 #include "core/modules/blob/outside.h"
+#include "core/modules/blob/reader.h"
 
 namespace aspen::blob {
 namespace {
@@ -10,13 +12,18 @@ Result<> authorize_some_read(const crypto::Membership& who) {
   return reads_all_blobs(who) ? Result<>() : who.require_some(crypto::Permission::blob_read);
 }
 
+Result<> authorize_upkeep(const crypto::Membership& who) {
+  if (who.is_member()) return {};
+  return fail(Code::PERMISSION_DENIED, "only members move and delete copies of blobs");
+}
+
 }  // namespace
 
 void Server::accept(net::Stream& stream) {
   const net::Connection& connection = stream.connection();
   const Result<std::shared_ptr<Pipe>> pipe = admission_.accept(stream);
   if (!pipe) return stream.reset(pipe.error().code, pipe.error().message);
-  const Call call{*pipe, connection.membership(), stream.version() >= kLinksVersion};
+  const Call call{*pipe, connection.membership(), stream.version()};
   parts_.context.background.spawn("blob request", [this, call](rt::Cx& cx) { return serve(cx, call); });
 }
 
@@ -31,19 +38,23 @@ rt::Task<Result<>> Server::dispatch(rt::Cx& cx, const Call& call) {
   ASPEN_CO_TRY(const Bytes frame, co_await call.pipe->next(cx, kAnswerTime));
   ASPEN_CO_TRY(const Request request, codec::decode<Request>(frame, "blob request"));
   const auto well_named = [](const auto& one) {
+    if constexpr (requires { one.shard; }) {
+      if (!one.shard.valid()) return false;
+    }
     if constexpr (requires { one.digest; }) return is_digest(one.digest);
     return true;
   };
   if (!std::visit(well_named, request))
-    co_return fail(Code::PROTOCOL, "a blob request has an invalid digest");
+    co_return fail(Code::PROTOCOL, "a blob request has an invalid digest or shard");
   co_return co_await std::visit([&](const auto& one) { return this->answer(cx, call, one); }, request);
 }
 
 Entry Server::shown(const Call& call, Entry entry) {
   entry.hide_pins(call.who, parts_.wall_now());
-  if (!call.takes_links || (entry.links && entry.links->size() < 2)) entry.links.reset();
-  const std::vector<NodeId> members = parts_.members.all();
-  std::erase_if(entry.holders, [&](const NodeId& node) { return std::ranges::count(members, node) == 0; });
+  if (call.version < kLinksVersion || (entry.links && entry.links->size() < 2)) entry.links.reset();
+  if (call.version < kCodesVersion) entry.coding.reset();
+  if (entry.coding) entry.spell_links();
+  entry.keep_holders(parts_.members.all());
   return entry;
 }
 
@@ -66,12 +77,38 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Lookup& re
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Read& request) {
+  return send_range(cx, call, request, request.digest);
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ReadShard& request) {
+  return send_range(cx, call, {request.digest, request.offset, request.length}, request.shard.file(request.digest));
+}
+
+rt::Task<Result<Bytes>> Server::read_coded(rt::Cx& cx, Read range) {
+  ASPEN_CO_TRY(std::optional<Entry> entry,
+               co_await parts_.catalog.find(cx, range.digest, Catalog::From::quorum));
+  if (!entry || !entry->coding) co_return fail(Code::NOT_FOUND, "node {} has no copy", parts_.self().short_string());
+  ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));
+  if (range.length == 0) co_return Bytes();
+  entry->keep_holders(parts_.members.all());
+  entry->links.reset();  // the caller's ticket decides about those
+  entry->location.clear();
+  Reader reader(parts_, *std::move(entry), layout, true);
+  const size_t number = range.offset / layout.chunk_bytes;
+  if (range.offset >= layout.size) co_return Bytes();
+  ASPEN_CO_TRY(const Chunk chunk, co_await reader.chunk(cx, number, number));
+  co_return chunk->substr(range.offset - layout.offset(number), range.length);
+}
+
+rt::Task<Result<>> Server::send_range(rt::Cx& cx, const Call& call, Read request, std::string file) {
   if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
-  Result<Bytes> bytes = co_await parts_.files.read(cx, request.digest, request.offset, request.length);
+  Result<Bytes> bytes = co_await parts_.files.read(cx, file, request.offset, request.length);
+  if (!bytes && call.version < kCodesVersion && !parts_.files.shards_of(request.digest).empty())
+    bytes = co_await read_coded(cx, request);
   if (!bytes && bytes.error().code == Code::IO) keeper_.review(request.digest, 0, true);
   if (!bytes) co_return forward_error(std::move(bytes));
-  parts_.files.touch(request.digest);
+  parts_.files.touch(file);
   parts_.totals.served_bytes += bytes->size();
   call.pipe->send(codec::encode(Done{}));
   call.pipe->send(*std::move(bytes));
@@ -141,6 +178,7 @@ rt::Task<Result<>> Server::receive(rt::Cx& cx, const Call& call, Upload request,
     if (late || (entry.released != 0 && !call.pipe->take()))
       return fail(Code::UNAVAILABLE, "blob {} was unpinned during a slow put; put it again", entry.digest);
     entry.replicas = std::max(entry.replicas, request.replicas);
+    if (entry.coding && request.replicas > entry.coding->code.replicas()) entry.coding->wanted = false;
     ASPEN_CHECK(keeper_.enlist(entry));
     ASPEN_CHECK(entry.pin(request.pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
     return true;
@@ -170,6 +208,10 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ListBlobs&
   }
   if (!page.next.empty()) page.next = page.entries.back().digest;
   for (Entry& entry : page.entries) entry = shown(call, std::move(entry));
+  if (std::ranges::any_of(page.entries, [](const Entry& entry) { return entry.coding.has_value(); })) {
+    page.codings.emplace();
+    for (const Entry& entry : page.entries) page.codings->push_back(entry.coding ? std::optional(*entry.coding) : std::nullopt);
+  }
   call.pipe->send(codec::encode(page));
   co_return Result<>();
 }
@@ -189,9 +231,10 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     // Otherwise a pin would give access to any blob whose digest the caller knows.
     if (!visible) ASPEN_CHECK(entry.authorize_read(call.who, parts_.wall_now()));
     // Without a pin, it may have lost its copies in a restore or with a member.
-    const auto holds = [&](const crypto::TicketPeer& member) { return entry.holders.contains(member.node); };
-    const bool held = entry.holders.contains(parts_.context.identity.id()) ||
-                      std::ranges::any_of(parts_.context.peers.members(), holds);
+    std::set<NodeId> members{parts_.self()};
+    for (const crypto::TicketPeer& member : parts_.context.peers.members()) members.insert(member.node);
+    const bool held = std::ranges::any_of(members, [&](const NodeId& node) { return entry.holders.contains(node); }) ||
+                      (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
     if (!held && entry.location.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));
@@ -259,11 +302,43 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const LinkOutsid
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Tend& request) {
-  if (!call.who.is_member() && request.chore != Chore::damaged)
-    co_return fail(Code::PERMISSION_DENIED, "only members move and delete copies of blobs");
+  if (request.chore != Chore::damaged) ASPEN_CO_CHECK(authorize_upkeep(call.who));
   if (!reads_all_blobs(call.who)) ASPEN_CO_CHECK(co_await readable(cx, call, request.digest));
   ASPEN_CO_CHECK(co_await parts_.files.load(cx));
   ASPEN_CO_CHECK(co_await keeper_.tend(cx, request.digest, request.chore));
+  call.pipe->send(codec::encode(Done{}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const CheckCode& request) {
+  ASPEN_CO_CHECK(call.who.require_some(crypto::Permission::blob_write));
+  ASPEN_CO_CHECK(co_await check_code(cx, parts_, keeper_, request.code));
+  call.pipe->send(codec::encode(Done{}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Convert& request) {
+  ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  ASPEN_CO_TRY(Entry entry, co_await convert_blob(cx, parts_, keeper_, call.who, request));
+  call.pipe->send(codec::encode(Found{shown(call, std::move(entry))}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const HoldShard& request) {
+  ASPEN_CO_CHECK(authorize_upkeep(call.who));
+  ASPEN_CO_CHECK(keeper_.check_staying());  // the asker would count on this shard
+  ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  const Result<> held = co_await keeper_.shards().hold(cx, request);
+  if (!held) keeper_.review(request.digest, kSecond);  // its file may be left unlisted
+  ASPEN_CO_CHECK(held);
+  call.pipe->send(codec::encode(Done{}));
+  co_return Result<>();
+}
+
+rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const DropCopy& request) {
+  ASPEN_CO_CHECK(authorize_upkeep(call.who));
+  ASPEN_CO_CHECK(co_await parts_.files.load(cx));
+  ASPEN_CO_CHECK(co_await keeper_.shards().drop_copy(cx, request));
   call.pipe->send(codec::encode(Done{}));
   co_return Result<>();
 }

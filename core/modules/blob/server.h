@@ -19,7 +19,7 @@ class Server {
   struct Call {
     std::shared_ptr<Pipe> pipe;
     crypto::Membership who;
-    bool takes_links;
+    uint32_t version;  // of the subprotocol
   };
   rt::Task<Result<>> serve(rt::Cx& cx, Call call);
   rt::Task<Result<>> dispatch(rt::Cx& cx, const Call& call);
@@ -31,6 +31,15 @@ class Server {
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Collect& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const LinkOutside& request);
   rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Tend& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const ReadShard& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const CheckCode& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const Convert& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const HoldShard& request);
+  rt::Task<Result<>> answer(rt::Cx& cx, const Call& call, const DropCopy& request);
+  // Sends a range of `file`, which is the blob's copy or a shard.
+  rt::Task<Result<>> send_range(rt::Cx& cx, const Call& call, Read range, std::string file);
+  // For a caller of a release without erasure codes. Errors: NOT_FOUND unless the blob has a code.
+  rt::Task<Result<Bytes>> read_coded(rt::Cx& cx, Read range);
   rt::Task<Result<>> receive(rt::Cx& cx, const Call& call, Upload request, Admission::Upload& upload);
   // Errors: QUOTA_EXCEEDED, unless collecting the caller's unpinned blobs makes room.
   rt::Task<Result<>> make_room(rt::Cx& cx, const Call& call, const std::string& pin);

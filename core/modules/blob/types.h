@@ -14,6 +14,12 @@ struct PutOptions {
   std::string pin = {};      // empty: "default", after the prefix of the node's ticket
   DurationNs ttl = 0;        // of the pin; 0: until it is removed
   std::string channel = {};  // on which the digest is published once the blob is durable
+  std::string code = {};  // such as "4+2", instead of `replicas`
+};
+
+struct ConvertOptions {
+  std::string code = {};  // empty: full copies
+  uint32_t replicas = 0;
 };
 
 struct Info {
@@ -23,6 +29,8 @@ struct Info {
   std::vector<NodeId> holders = {};
   std::vector<std::string> pins = {};  // those that the caller may see
   std::string location = {};           // "STORE:PATH" of bytes in outside storage
+  std::string code = {};
+  std::vector<NodeId> shard_holders = {};
 };
 
 struct Collected {
