@@ -53,6 +53,9 @@ class Arguments {
   // A required pointer was NULL or a struct_size is unknown: the call makes no operation.
   bool malformed() const { return malformed_; }
   void set_malformed(const char* name);
+  void set_error(const Result<>& checked) {
+    if (!checked && !error_) error_ = checked.error();
+  }
 
  private:
   bool refuse(Code code, const std::string& message);

@@ -254,6 +254,58 @@ TEST_F(Hpp, ADaemonKeepsItsStateAcrossVersions) {
   EXPECT_EQ(node.daemon_call("t", "x", {.timeout = 60s}).get(), "3000005 from 1");
 }
 
+struct Tally : aspen::Actor {
+  std::string call(const aspen::ActorCall&) override { return std::to_string(++total); }
+  std::string snapshot() override { return std::to_string(total); }
+  void restore(const std::string& state, uint32_t) override { total = std::stoi(state); }
+
+  int total = 0;
+};
+
+TEST_F(Hpp, ANamedStoreHasItsOwnKeysJobsAndDaemons) {
+  node.store_create("orders").get();
+  const aspen::Node orders = node.store("orders");
+  const aspen::Held lock = orders.lock_acquire({"l"}).get();
+  const aspen::KvOptions fence{.fence_name = "l", .fence_token = lock.info().get().token};
+  orders.kv_put("in orders", "v", fence).get();
+  EXPECT_FALSE(node.kv_get("in orders").get());
+  EXPECT_EQ(node.kv_put("in orders", "v", fence).result().error().code, Code::kInvalidArgument);
+
+  const aspen::Server worker = orders.work("echo", [](aspen::Job& job) { return job.payload; });
+  EXPECT_EQ(orders.jobs_result(orders.jobs_submit("echo", {"x"}, false).get().at(0).id).get().data, "x");
+  const aspen::Server host = orders.host<Tape>("reel");
+  orders.daemon_spawn("reel", "r").get();
+  EXPECT_EQ(orders.daemon_call("r", "ab").get(), "2 from 0");
+  EXPECT_EQ(node.daemon_get("r").result().error().code, Code::kNotFound);
+}
+
+TEST_F(Hpp, PartitionsSpreadKeysAQueueAndActors) {
+  EXPECT_EQ(aspen::partition_of("order/7", 12), 10U);
+  const aspen::Partitions parts(node, "p", 3, {.create = true});
+  EXPECT_EQ(thrown([&] { aspen::Partitions(node, "p", 2); }).code, Code::kInvalidArgument);
+  const std::string keys = "abcdefghijkl";
+  for (const char key : keys) {
+    parts.of({&key, 1}).kv_put({&key, 1}, "").get();
+    parts.queue_put("q", {""}, {.key = {key}}).get();
+  }
+  const auto scan = [&](const aspen::RangeOptions& options) {
+    std::string found;
+    for (const aspen::Entry& entry : parts.kv_scan(options)) found += entry.key;
+    return found;
+  };
+  EXPECT_EQ(scan({.limit = 2}), keys);
+  EXPECT_EQ(scan({.start = "j", .reverse = true}), "lkj");
+  {
+    std::latch taken(std::ssize(keys));
+    const auto workers = parts.consume("q", [&](const aspen::QueueItem&) { taken.count_down(); });
+    taken.wait();
+    const auto hosts = parts.host_actors<Tally>("tally");
+    EXPECT_EQ(parts.of("a").actor_call("tally", "a", "add", "[]").get(), "1");
+  }
+  node.store_delete("p-1").get();
+  EXPECT_EQ(thrown([&] { scan({}); }).code, Code::kNotFound);
+}
+
 TEST_F(Hpp, JobsAreRetriedUnlessTheErrorIsPermanent) {
   const aspen::Server worker = node.work("double", [](aspen::Job& job) {
     if (job.payload.empty()) throw aspen::PermanentError("empty");

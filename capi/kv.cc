@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "capi/kv_call.h"
+#include "capi/same_store.h"
 #include "capi/steps.h"
 
 using aspen::Bytes;
@@ -94,6 +95,7 @@ int32_t aspen_kv_delete_range(aspen_node_t* node, const void* start, size_t star
   Result<> valid = check_call(call);
   if (valid) valid = aspen::capi::check_bound(start_size);
   if (valid) valid = aspen::capi::check_bound(end_size);
+  if (valid) valid = check_store(*node->handle, "the fence", call.fence_token);
   if (!valid) return refuse(*state, valid.error());
   auto fences = aspen::capi::fence_ops(call.fence_name, call.fence_token);
   if (!fences) return refuse(*state, fences.error());

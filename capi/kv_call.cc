@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "capi/same_store.h"
 #include "capi/steps.h"
 #include "core/base/limits.h"
 
@@ -269,6 +270,8 @@ int32_t submit_write(aspen_node_t* node, kv::Command command, const aspen_call_o
   }
   Result<> valid = check_call(options);
   if (valid) valid = kv::validate(command);
+  if (valid) valid = check_store(*node->handle, "the fence", options.fence_token);
+  if (valid) valid = check_store(*node->handle, command.transaction);
   if (!valid) return refuse(*state, valid.error());
   auto id = node->handle->node->write(std::move(command), timeout_or_default(options.timeout_ns),
                                       [state, keys = std::move(keys)](Result<kv::WriteReply> reply) {

@@ -16,6 +16,7 @@
 #include "capi/options.h"
 #include "capi/publish_buffer.h"
 #include "capi/records.h"
+#include "capi/same_store.h"
 
 namespace aspen::channel {
 struct PublishOptions;
@@ -217,6 +218,8 @@ class ModuleCall : public ModuleTarget {
   // Moves from `inputs`.
   template <typename T, typename As, typename Call, typename Inputs>
   int32_t start(As as, Call call, Inputs& inputs) {
+    if (node_ != nullptr)
+      std::apply([&](const auto&... each) { (set_error(check_store(*node_, each)), ...); }, inputs);
     std::optional<ModuleCompletion> admitted = admit();
     if (!admitted) return malformed() ? ASPEN_INVALID_ARGUMENT : ASPEN_OK;
     const std::shared_ptr<OpState> state = admitted->state;

@@ -28,6 +28,10 @@ void aspen_store_options_init(aspen_store_options_t* options, size_t struct_size
   capi::init_options(options, struct_size);
 }
 
+void aspen_store_partitions_options_init(aspen_store_partitions_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
 int32_t aspen_store_create(aspen_node_t* node, const char* name, const aspen_store_create_options_t* options,
                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
   capi::ModuleCall in({.name = "store_create"}, node, queue, tag, op);
@@ -48,4 +52,14 @@ int32_t aspen_store_list(aspen_node_t* node, const aspen_store_options_t* option
   capi::ModuleCall in({.name = "store_list", .read_only = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::stores::Stores::list, std::tuple{}, &export_store_info);
+}
+
+int32_t aspen_store_partitions(aspen_node_t* node, const char* name, uint32_t count,
+                               const aspen_store_partitions_options_t* options, aspen_cq_t* queue,
+                               uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "store_partitions"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::stores::Stores::check_partitions,
+                   std::tuple{in.text("name", name), count, given.create != 0, given.replicas},
+                   capi::Plain{});
 }

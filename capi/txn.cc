@@ -1,5 +1,6 @@
 // Optimistic transactions and branches (aspen_txn_*).
 #include "capi/kv_call.h"
+#include "capi/same_store.h"
 #include "capi/steps.h"
 #include "core/kv_service/shared_draft.h"
 
@@ -46,6 +47,16 @@ Result<> add_step(aspen_txn_t& txn, Result<kv::Op> step) {
   return txn.draft->add_step(*std::move(step));
 }
 
+Result<> add_fence(aspen_txn_t& txn, const char* name, uint64_t token) {
+  ASPEN_CHECK(check_store(*txn.node.handle, "the fence", token));
+  return add_step(txn, aspen::capi::fence_op(name, token));
+}
+
+Result<> add_pin(aspen_txn_t& txn, Result<kv::Op> pin) {
+  ASPEN_CHECK(check_store(*txn.node.handle, "a blob's pin", txn.node.handle->root));
+  return add_step(txn, std::move(pin));
+}
+
 std::shared_ptr<OpState> begin(aspen_txn_t* txn, const aspen_call_options_t* options,
                                aspen_call_options_t* copied, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
@@ -74,6 +85,8 @@ int32_t aspen_txn_branch(aspen_node_t* node, aspen_txn_t* parent, const void* pr
   if (state == nullptr) return ASPEN_INVALID_ARGUMENT;
   Result<> valid = aspen::capi::check_call(call);
   if (valid) valid = check_bound(prefix_size);
+  if (valid && parent != nullptr && &parent->node.handle->root == &node->handle->root)
+    valid = check_store(*node->handle, "the parent branch", *parent->node.handle);
   if (!valid) return aspen::capi::refuse(*state, valid.error());
   auto draft = SharedDraft::branch(parent != nullptr ? parent->draft : nullptr, copy(prefix, prefix_size));
   if (!draft) return aspen::capi::refuse(*state, draft.error());
@@ -147,8 +160,9 @@ int32_t aspen_txn_put(aspen_txn_t* txn, const void* key, size_t key_size, const 
                       size_t value_size, uint64_t lease) {
   if (!usable_txn(txn) || !readable(key, key_size) || !readable(value, value_size))
     return ASPEN_INVALID_ARGUMENT;
-  Result<> sizes = check_sizes(key_size, value_size);
-  return changed(*txn, sizes ? txn->draft->put(view(key, key_size), view(value, value_size), lease) : sizes);
+  Result<> valid = check_sizes(key_size, value_size);
+  if (valid) valid = check_store(*txn->node.handle, "the lease", lease);
+  return changed(*txn, valid ? txn->draft->put(view(key, key_size), view(value, value_size), lease) : valid);
 }
 
 int32_t aspen_txn_delete(aspen_txn_t* txn, const void* key, size_t key_size) {
@@ -168,7 +182,7 @@ int32_t aspen_txn_delete_range(aspen_txn_t* txn, const void* start, size_t start
 
 int32_t aspen_txn_fence(aspen_txn_t* txn, const char* name, uint64_t token) {
   if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
-  return changed(*txn, add_step(*txn, aspen::capi::fence_op(name, token)));
+  return changed(*txn, add_fence(*txn, name, token));
 }
 
 int32_t aspen_txn_enqueue(aspen_txn_t* txn, const char* queue, const void* data, size_t size,
@@ -184,12 +198,12 @@ int32_t aspen_txn_ack(aspen_txn_t* txn, const char* queue, const char* receipt) 
 
 int32_t aspen_txn_pin(aspen_txn_t* txn, const char* digest, const char* name, int64_t ttl_ns) {
   if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
-  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, ttl_ns, false)));
+  return changed(*txn, add_pin(*txn, aspen::capi::pin_op(digest, name, ttl_ns, false)));
 }
 
 int32_t aspen_txn_unpin(aspen_txn_t* txn, const char* digest, const char* name) {
   if (!usable_txn(txn)) return ASPEN_INVALID_ARGUMENT;
-  return changed(*txn, add_step(*txn, aspen::capi::pin_op(digest, name, 0, true)));
+  return changed(*txn, add_pin(*txn, aspen::capi::pin_op(digest, name, 0, true)));
 }
 
 const char* aspen_txn_message(const aspen_txn_t* txn) {
@@ -205,7 +219,7 @@ int32_t aspen_txn_commit(aspen_txn_t* txn, const aspen_call_options_t* options, 
     return aspen::capi::refuse(*state, valid.error());
   }
   if (call.fence_name != nullptr || call.fence_token != 0) {
-    const Result<> fenced = add_step(*txn, aspen::capi::fence_op(call.fence_name, call.fence_token));
+    const Result<> fenced = add_fence(*txn, call.fence_name, call.fence_token);
     if (!fenced) return aspen::capi::refuse(*state, fenced.error());
   }
   const auto fill = [](SharedDraft::Committed& committed, OpResult& result) {

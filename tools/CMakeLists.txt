@@ -48,7 +48,7 @@ if(ASPEN_TESTS)
   add_test(NAME tools COMMAND tools_test --gtest_brief=1)
   aspen_fuzzer(tests/json_input_fuzz.cc aspen_tools)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli find_cli input_cli job_cli member_cli node_cli plugin_cli process_cli sim_cli worker_cli)
+  foreach(cli stored_data admin_cli aspen_cli blob_cli channel_cli collection_cli find_cli in_store_cli input_cli job_cli member_cli node_cli plugin_cli process_cli sim_cli worker_cli)
     add_test(NAME ${cli}
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/${cli}_test.py $<TARGET_FILE:aspen_command>)
     set_tests_properties(${cli} PROPERTIES TIMEOUT 300)

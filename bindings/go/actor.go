@@ -44,7 +44,7 @@ func (a *Actors) Call(ctx context.Context, kind, id, method string, args ...any)
 		return Body{}, err
 	}
 	var caller uint64
-	if running := CurrentActor(ctx); running != nil && running.host.node == a.node {
+	if running := CurrentActor(ctx); running != nil && running.host.node.storeHandle == a.node.storeHandle {
 		caller = running.work
 	}
 	op := Operation{Kind: OperationActorCall, Name: kind + "." + method}

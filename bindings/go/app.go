@@ -26,6 +26,7 @@ const defaultGrace = 25 * time.Second // Kubernetes kills a process after 30
 type App struct {
 	Grace        time.Duration // the time that running work has after a stop; 0: 25 s; negative: none
 	Interceptors []Interceptor // installed on the node at the start
+	Store        string        // the named store of its jobs, workflows and consumers; empty: the default one
 
 	mu              sync.Mutex
 	methods         map[string]Methods // by service
@@ -40,7 +41,7 @@ type App struct {
 // Job declares a handler as in Jobs.Worker. TypedJob makes one that gets its payload decoded.
 func (a *App) Job(kind string, handler func(context.Context, *JobAttempt) (any, error), options ...JobWorkerOptions) {
 	a.declare("job", kind, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		return working(node.Jobs().Worker(ctx, kind, lastOrZero(options), handler))
+		return working(node.Store(a.Store).Jobs().Worker(ctx, kind, lastOrZero(options), handler))
 	}, "job", "workflow")
 }
 
@@ -51,7 +52,7 @@ func (a *App) Workflow(kind string, handler func(context.Context, *Workflow) (an
 		if o.OnChange == DefaultOnChange {
 			o.OnChange = PauseOnChange
 		}
-		return working(node.Jobs().Workflow(ctx, kind, o, handler))
+		return working(node.Store(a.Store).Jobs().Workflow(ctx, kind, o, handler))
 	}, "job", "workflow")
 }
 
@@ -68,7 +69,7 @@ func (a *App) Consumer(queue string, handler func(context.Context, *QueueItem) e
 		o.Concurrency = 1
 	}
 	a.declare("consumer", queue, handler == nil, func(ctx context.Context, node *Node) (startedHandler, error) {
-		return working(node.Queue(queue, o.Queue).Work(ctx, o.Concurrency, handler))
+		return working(node.Store(a.Store).Queue(queue, o.Queue).Work(ctx, o.Concurrency, handler))
 	}, "consumer")
 }
 

@@ -221,12 +221,15 @@ func (b *Batch) misuse(message string) *Batch {
 
 // refuse has Apply give err, unless there is one already.
 func (b *Batch) refuse(err error) *Batch {
-	outermost := b
-	for outermost.outer != nil {
-		outermost = outermost.outer
-	}
-	if outermost.err == nil {
+	if outermost := b.outermost(); outermost.err == nil {
 		outermost.err = err
+	}
+	return b
+}
+
+func (b *Batch) outermost() *Batch {
+	for b.outer != nil {
+		b = b.outer
 	}
 	return b
 }

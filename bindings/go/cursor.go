@@ -37,6 +37,7 @@ type RangeOptions struct {
 type Cursor struct {
 	ctx          context.Context
 	read         func(c *Cursor, pages uint64) (*operation, error) // fetches a page of so many entries
+	merged       *mergedRange                                      // or else, of partitions, gives its pages
 	options      RangeOptions
 	left         uint64  // entries still to be given
 	page         []Entry // what is left of it
@@ -123,6 +124,11 @@ func (c *Cursor) All() func(yield func(Entry, error) bool) {
 }
 
 func (c *Cursor) fetch() {
+	if c.merged != nil {
+		c.page, c.err = c.merged.next(c.options.Reverse)
+		c.last = len(c.page) == 0
+		return
+	}
 	pages := c.options.PageEntries
 	if c.options.Limit != 0 && (pages == 0 || pages > c.options.Limit) {
 		pages = c.options.Limit

@@ -19,15 +19,23 @@ import (
 // A Node is an open node: a store, a member of a network, or a client of one. Close it when done with it; a node
 // that is garbage collected is closed then.
 type Node struct {
+	*nodeState
+	*storeHandle
+	root *Node // of the one inside a Store, which it keeps from being collected
+}
+
+// nodeState is what a node shares with its stores. It must not point to a Node, which has a finalizer.
+type nodeState struct {
 	id, address string
 
-	mu      sync.RWMutex // held for reading while C is given the pointer
-	pointer *C.aspen_node_t
+	mu      sync.RWMutex // held for reading while C is given a pointer
 	closing bool
 
-	hasServed    atomic.Bool
-	hostsDaemons atomic.Bool
-	interceptor  atomic.Pointer[Interceptor] // all of them, chained; nil: none
+	storesMu sync.Mutex
+	stores   map[uint64]*storeHandle // by serial; 0: the default store
+
+	hasServed   atomic.Bool
+	interceptor atomic.Pointer[Interceptor] // all of them, chained; nil: none
 
 	workers *sync.WaitGroup // of the state machines of its groups
 
@@ -47,6 +55,7 @@ type NodeOptions struct {
 	ClockDriftPPM       uint32        // what a monotonic clock gains or loses at most, for leases; 0: 1,000
 	LeaseReads          bool          // promises the leader not to vote for another, which is what ByLease needs of most members
 	MemberReads         bool          // reads at this node are served by it also when another one leads, and see as much
+	MoveBytesPerSecond  uint64        // limits the copies of logs and named stores that this member sends; 0: the default
 	Mesh                *MeshOptions  // a pointer, so that NodeOptions can be compared
 }
 
@@ -68,6 +77,13 @@ type NetworkOptions struct {
 	PeersFile           string   // remembers peers' addresses across restarts; empty: in Dir, or beside KeyFile
 }
 
+// A SharedSecret admits a node in place of a ticket.
+type SharedSecret struct {
+	File   string   // has the secret that all nodes of the network share
+	Peers  []string // "host:port" of other nodes; this node's own may be among them
+	Expect uint32   // for Join: how many members must meet to form the cluster
+}
+
 // ClientOptions are how a client appears in the mesh.
 type ClientOptions struct {
 	Tags         []string     // labels that Mesh.Find selects by
@@ -76,6 +92,7 @@ type ClientOptions struct {
 	KeyFile      string       // keeps the node id across restarts, created when absent; empty: a new id each time
 	Capabilities Capabilities // typed facts that predicates select by
 	Network      NetworkOptions
+	Secret       *SharedSecret // with an empty ticket; without a member, such clients form a mesh for channels and calls
 }
 
 // MemberOptions are what Found and Join need.
@@ -86,6 +103,8 @@ type MemberOptions struct {
 	Advertise string        // "host:port" the others dial; empty: the address listened on
 	Heartbeat time.Duration // of the consensus leader; 0: 50 ms. The same on all members.
 	Election  time.Duration // silence before an election; 0: 300 ms; at least 4 heartbeats
+	DataOnly  bool          // for Join: holds logs, blobs and named stores, but not the default store
+	Secret    *SharedSecret // for Join, with an empty ticket
 }
 
 // Open opens one store in dir, without a network. A directory that holds one is reopened. At most one NodeOptions.
@@ -115,13 +134,13 @@ func Connect(ctx context.Context, ticket string) (*Node, error) {
 
 // ConnectWith is Connect with options.
 func ConnectWith(ctx context.Context, ticket string, client ClientOptions) (*Node, error) {
-	if ticket == "" {
+	if ticket == "" && client.Secret == nil {
 		ticket = strings.TrimSpace(os.Getenv("ASPEN_TICKET"))
 	}
-	if ticket == "" {
+	if ticket == "" && client.Secret == nil {
 		return nil, localError(ErrInvalidArgument, "Connect needs a ticket: pass one or set ASPEN_TICKET")
 	}
-	given := MemberOptions{Listen: client.Listen, Advertise: client.Advertise}
+	given := MemberOptions{Listen: client.Listen, Advertise: client.Advertise, Secret: client.Secret}
 	given.Mesh = &MeshOptions{Tags: client.Tags, Capabilities: client.Capabilities, Network: client.Network}
 	return open(ctx, C.ASPEN_MODE_CLIENT, given, ticket, client.KeyFile)
 }
@@ -158,6 +177,11 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 	network := options.Mesh.Network
 	nat, peersFile := in.optionalText("NAT", network.NAT), in.optionalText("PeersFile", network.PeersFile)
 	dhtBootstrap := in.textList("an address", network.DHTBootstrap)
+	var secret SharedSecret
+	if options.Secret != nil {
+		secret = *options.Secret
+	}
+	secretFile, peers := in.optionalText("the secret's file", secret.File), in.textList("an address", secret.Peers)
 	if in.err != nil {
 		return nil, in.err
 	}
@@ -188,6 +212,12 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 			dht_bootstrap:          dhtBootstrap,
 			dht_bootstrap_count:    C.size_t(len(network.DHTBootstrap)),
 			peers_file:             peersFile,
+			data_only:              flag(options.DataOnly),
+			secret_file:            secretFile,
+			expect:                 C.uint32_t(secret.Expect),
+			peers:                  peers,
+			peers_count:            C.size_t(len(secret.Peers)),
+			move_bytes_per_second:  C.uint64_t(options.MoveBytesPerSecond),
 		}
 		return C.aspen_go_open(&numbers, texts[0], texts[1], texts[2], texts[3], texts[4], tags, queue, tag)
 	})
@@ -195,17 +225,21 @@ func open(ctx context.Context, mode C.int32_t, options MemberOptions, ticket, ke
 		return nil, err
 	}
 	defer op.free()
-	pointer := C.aspen_op_take_node(op.result.op)
-	node := &Node{
+	return newNode(C.aspen_op_take_node(op.result.op)), nil
+}
+
+func newNode(pointer *C.aspen_node_t) *Node {
+	handle := &storeHandle{pointer: pointer}
+	node := &Node{storeHandle: handle, nodeState: &nodeState{
 		id:      C.GoString(C.aspen_node_id(pointer)),
 		address: C.GoString(C.aspen_node_address(pointer)),
-		pointer: pointer,
+		stores:  map[uint64]*storeHandle{0: handle},
 		workers: new(sync.WaitGroup),
 		closed:  make(chan struct{}),
-	}
+	}}
 	// The last resort of a program that forgot Close. It must not wait in the collector's goroutine.
 	runtime.SetFinalizer(node, (*Node).beginClose)
-	return node, nil
+	return node
 }
 
 // ID is the node's public key as text, 52 characters.
@@ -281,8 +315,10 @@ func (n *Node) Close(ctx context.Context) error {
 	if n.hasServed.Load() {
 		_ = apiRpcDrain(ctx, n) // the node closes even if this fails
 	}
-	if n.hostsDaemons.Load() {
-		_ = apiDaemonHandOver(ctx, n) // daemons that do not move restart on other hosts
+	for _, store := range n.storeHandles() {
+		if store.hostsDaemons.Load() {
+			_ = apiDaemonHandOver(ctx, n.in(store)) // daemons that do not move restart on other hosts
+		}
 	}
 	n.beginClose()
 	select {
@@ -310,7 +346,9 @@ func (n *Node) beginClose() {
 			op.free()
 		}
 		// No call is inside C with the pointer: they begin under the lock, and not while closing.
-		C.aspen_node_free(pointer)
+		for _, store := range n.storeHandles() {
+			C.aspen_node_free(store.pointer)
+		}
 		n.workers.Wait()
 		n.closeErr = err
 		close(n.closed)

@@ -35,6 +35,9 @@ func (b *Batch) Enqueue(queue string, data []byte, options ...ItemOption) *Batch
 
 // Ack acknowledges a queue's item, atomically with the writes. If it is no longer held, Apply returns ErrFenced.
 func (b *Batch) Ack(item *QueueItem) *Batch {
+	if err := b.outermost().kv.node.checkItem(item); err != nil {
+		return b.refuse(err)
+	}
 	return b.add(func(batch *C.aspen_batch_t) C.int32_t {
 		return C.aspen_batch_ack(batch, apiTerminated(item.queue.name), apiTerminated(item.receipt))
 	})
@@ -54,6 +57,9 @@ func (d *draft) Enqueue(queue string, data []byte, options ...ItemOption) error 
 
 // Ack acknowledges a queue's item, as part of the commit. If it is no longer held, the commit returns ErrFenced.
 func (d *draft) Ack(item *QueueItem) error {
+	if err := d.node.checkItem(item); err != nil {
+		return err
+	}
 	return d.change(func() C.int32_t {
 		return C.aspen_txn_ack(d.pointer, apiTerminated(item.queue.name), apiTerminated(item.receipt))
 	})

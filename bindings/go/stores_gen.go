@@ -76,3 +76,25 @@ func apiStoreList(ctx context.Context, node *Node) (result []apiStoreInfo, err e
 	items := C.aspen_op_store_info_list(op.result.op, &count)
 	return apiRecords(items, count, apiCopyStoreInfo), nil
 }
+
+// apiStorePartitions checks that the stores NAME-0, NAME-1 and so on exist, `count` of them and no more.
+// aspen_partition_of picks one for a key.
+func apiStorePartitions(ctx context.Context, node *Node, name string, count uint32, create bool, replicas uint32) error {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cCount := C.uint32_t(count)
+	cCreate := apiFlag(create)
+	cReplicas := C.uint32_t(replicas)
+	options := C.aspen_store_partitions_options_t{struct_size: C.sizeof_aspen_store_partitions_options_t, timeout_ns: timeout(ctx)}
+	options.create = cCreate
+	options.replicas = cReplicas
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_store_partitions(node.pointer, cName, cCount, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}

@@ -114,6 +114,11 @@ func (q *Queue) TakeMany(ctx context.Context, count int) ([]*QueueItem, error) {
 
 // AckMany acknowledges up to 1,000 items: all of them, or after ErrFenced none.
 func (q *Queue) AckMany(ctx context.Context, items []*QueueItem) error {
+	for _, item := range items {
+		if err := q.node.checkItem(item); err != nil {
+			return err
+		}
+	}
 	return apiQueueAck(ctx, q.node, q.name, convertAll(items, func(i *QueueItem) string { return i.receipt }))
 }
 

@@ -336,6 +336,9 @@ ASPEN_API const char* aspen_node_store_name(const aspen_node_t* node);
 /* Equal for two handles of a node exactly if they share their locks, workers and hosts. 0: the default store.
  */
 ASPEN_API uint64_t aspen_node_store_serial(const aspen_node_t* node);
+/* Which of `count` partitions has the key: 0 to count - 1, and 0 if `count` is 0. It is the same in every
+ * release and language (docs/wire.md). */
+ASPEN_API uint32_t aspen_partition_of(const void* key, size_t key_size, uint32_t count);
 
 enum {
   ASPEN_ROLE_CLIENT = 1, /* use the store */
@@ -5601,6 +5604,22 @@ ASPEN_API int32_t aspen_store_delete(aspen_node_t* node, const char* name,
  * UNAVAILABLE. */
 ASPEN_API int32_t aspen_store_list(aspen_node_t* node, const aspen_store_options_t* options,
                                    aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_store_partitions_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint8_t create;     /* creates them if they are new, which needs the admin permission */
+  uint32_t replicas;  /* of each that it creates; 0: 3 */
+} aspen_store_partitions_options_t;
+ASPEN_API void aspen_store_partitions_options_init(aspen_store_partitions_options_t* options,
+                                                   size_t struct_size);
+
+/* Checks that the stores NAME-0, NAME-1 and so on exist, `count` of them and no more. aspen_partition_of
+ * picks one for a key. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED,
+ * UNSUPPORTED. */
+ASPEN_API int32_t aspen_store_partitions(aspen_node_t* node, const char* name, uint32_t count,
+                                         const aspen_store_partitions_options_t* options, aspen_cq_t* queue,
+                                         uint64_t tag, aspen_op_t** op);
 
 /* ---- WebAssembly ------------------------------------------------------------------------------------ */
 

@@ -11,5 +11,6 @@
 #pragma once
 
 #include "aspen/node.hpp"
+#include "aspen/partitions.hpp"
 #include "aspen/task.hpp"
 #include "aspen/tuple.hpp"

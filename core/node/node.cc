@@ -56,6 +56,10 @@ bool Node::has_ended() const {
   return door_.has_ended();
 }
 
+uint64_t Node::store_id() const {
+  return door_.store_id();
+}
+
 void Node::close(Done<void> done) {
   thread_.close(std::move(done));
 }

@@ -80,6 +80,8 @@ class Node {
   std::unique_ptr<Node> store(std::string name);
   // Of such a one: the store that it has used was deleted.
   bool has_ended() const;
+  // Of such a one; 0 until the store is found.
+  uint64_t store_id() const;
 
   OperationId write(kv::Command command, DurationNs timeout, Done<kv::WriteReply> done);
   // A command that is neither a write nor about a session.

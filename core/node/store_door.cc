@@ -28,6 +28,11 @@ bool StoreDoor::has_ended() const {
   return view != nullptr && view->ended;
 }
 
+uint64_t StoreDoor::store_id() const {
+  const stores::View* view = published_view_;
+  return view != nullptr ? view->id : 0;
+}
+
 // Requires: the engine serves.
 bool StoreDoor::is_open() {
   if (!target_ && store_.empty()) target_.emplace(*engine_, engine_->default_store());

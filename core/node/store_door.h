@@ -29,6 +29,7 @@ class StoreDoor {
   void run(Work work);
   void cancel(uint64_t operation);
   bool has_ended() const;
+  uint64_t store_id() const;
 
  private:
   struct Waiting {

@@ -160,9 +160,9 @@ Result<int> run_own_command(const Common& common, PluginArguments& arguments, si
     return std::unexpected(*command.failure);
   }
   if (command.node && *command.node) {
-    TOOLS_CHECK(call(Kind::READ, [&](aspen_op_t** op) {
-      return aspen_node_close((*command.node)->get(), nullptr, 0, op);
-    }));
+    TOOLS_TRY(const Node node, store_of((*command.node)->get(), ""));
+    TOOLS_CHECK(
+        call(Kind::READ, [&](aspen_op_t** op) { return aspen_node_close(node.get(), nullptr, 0, op); }));
   }
   return status;
 }
@@ -289,6 +289,7 @@ Result<Words> add_plugin_command(Program& program, Words words) {
       ->allow_extra_args(false)
       ->check([](const std::string& text) { return text.contains('=') ? "" : "expected NAME=VALUE"; });
   program.add_network(command, "for each step; a stream has none unless it is given");
+  program.add_store(command);
   program.add_log(command);
   if (item) {
     Words known = take_known_options(*command, own);

@@ -30,7 +30,7 @@ constexpr const char* kFooter = R"(First steps:
   aspen kv get greeting
   aspen status
 
---ticket, --timeout and -o may come before the command. `aspen help COMMAND` shows examples.
+--ticket, --store, --timeout and -o may come before the command. `aspen help COMMAND` shows examples.
 Commands with --ticket also take --mdns, --dht-bootstrap, --peers-file, --port-mapping and --nat,
 which `aspen help node` describes.
 Results go to stdout, everything else to stderr. Exit codes:
@@ -38,6 +38,16 @@ Results go to stdout, everything else to stderr. Exit codes:
   1  failed; stderr says why, whether a write may have happened, and what to do
   2  invalid command line
   3  the key was not found, or a condition was false)";
+
+constexpr std::string_view kCommandsInStore[] = {
+    "kv",    "watch",  "lease",  "index",    "dir",    "quota", "collection", "registry",
+    "queue", "job",    "worker", "schedule", "hook",   "lock",  "elect",      "locks",
+    "actor", "daemon", "scope",  "hosts",    "object", "force", "audit"};
+
+bool works_in_store(const CLI::App* command) {
+  while (command->get_parent()->get_parent() != nullptr) command = command->get_parent();
+  return std::ranges::count(kCommandsInStore, command->get_name()) > 0;
+}
 
 // Until parsing has set the format, the arguments tell how a person or program wants to read its failure.
 Format format_of(int argc, char** argv) {
@@ -189,6 +199,7 @@ void Program::add_time(CLI::App* command, const std::string& name, int64_t& time
 void Program::add_network(CLI::App* command, const std::string& timeout) {
   command->add_option("--ticket", common_.ticket, "the network's ticket, or @FILE (default: $ASPEN_TICKET)")
       ->option_text("TICKET");
+  if (works_in_store(command)) add_store(command);
   // The main help describes these once, so they are hidden here.
   command->add_flag("--mdns", common_.mdns)->envname("ASPEN_MDNS")->group("");
   command->add_option("--dht-bootstrap", common_.dht_bootstrap)
@@ -201,6 +212,18 @@ void Program::add_network(CLI::App* command, const std::string& timeout) {
   command->add_option("--nat", common_.nat)->group("");
   add_timeout(command, common_.timeout_ns, "time limit " + timeout + " (default: 10s)");
   add_output(command);
+}
+
+void Program::add_store(CLI::App* command) {
+  const auto take = [this](const std::string& name) {
+    common_.store = name;
+    setenv("ASPEN_STORE", name.c_str(), 1);  // for the program that `aspen lock` or a worker runs
+  };
+  command
+      ->add_option_function<std::string>("--store", take,
+                                         "a named store (default: $ASPEN_STORE, or the default one)")
+      ->envname("ASPEN_STORE")
+      ->option_text("NAME");
 }
 
 void Program::add_fence(CLI::App* command) {
@@ -289,6 +312,8 @@ Result<int> Program::usage_failure(const CLI::ParseError& error) const {
     const std::string name = first.substr(0, first.find('='));
     if (innermost()->get_option_no_throw(name) != nullptr)
       return fail(kUsage, "`{}` must follow the command's name", name);
+    if (name == "--store" && !none_chosen)
+      return fail(kUsage, "this command does not work in a named store; leave out `--store`");
     return fail(kUsage, "there is no option `{}`{}", display(name, 80), did_you_mean(*innermost(), name));
   }
   if (!none_chosen) return fail(kUsage, "unexpected argument `{}`", display(first, 80));

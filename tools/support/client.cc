@@ -92,7 +92,14 @@ Result<Node> open_client(const Common& common, const Deadline& deadline, Kind ki
     if (kind == Kind::WRITE) op.error().maybe_applied = false;
     return std::unexpected(std::move(op).error());
   }
-  return Node(aspen_op_take_node(op->get()));
+  return store_of(Node(aspen_op_take_node(op->get())).get(), common.store);
+}
+
+Result<Node> store_of(aspen_node_t* node, const std::string& name) {
+  aspen_node_t* store = nullptr;
+  if (const int32_t status = aspen_node_store(node, name.c_str(), &store); status != ASPEN_OK)
+    return std::unexpected(refused(status));
+  return Node(store);
 }
 
 aspen_call_options_t write_options(const Common& common, const Deadline& deadline) {

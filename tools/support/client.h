@@ -66,6 +66,7 @@ struct Common {
   std::vector<std::string> dht_bootstrap = {};
   std::string peers_file = {};
   std::string nat = {};
+  std::string store = {};  // empty: the default one
 };
 
 // The time a command may take altogether.
@@ -90,6 +91,8 @@ Result<std::string> ticket_of(const Common& common);
 // A storeless node that uses the network of the ticket. When that fails, what it was wanted for did not
 // happen: a failure for Kind::WRITE says so.
 Result<Node> open_client(const Common& common, const Deadline& deadline, Kind kind = Kind::READ);
+// Another handle, which keeps the node open too. Only that of the default store, "", can be closed.
+Result<Node> store_of(aspen_node_t* node, const std::string& name);
 
 // How a read was asked for.
 struct ReadArguments {

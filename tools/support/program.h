@@ -36,6 +36,8 @@ class Program {
   void add_output(CLI::App* command);
   // --ticket, --timeout (which is for what `timeout` says), -o
   void add_network(CLI::App* command, const std::string& timeout = "for the whole command");
+  // --store. add_network adds it to the built-in commands that work in a store.
+  void add_store(CLI::App* command);
   void add_timeout(CLI::App* command, int64_t& timeout_ns, const std::string& description);
   // An option that is a time, such as 500ms.
   static void add_time(CLI::App* command, const std::string& name, int64_t& time_ns,

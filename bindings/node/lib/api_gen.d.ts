@@ -3182,6 +3182,12 @@ export function storeList(
   node: NodeHandle, tag: number, timeoutNs: number,
 ): Promise<StoreInfo[]>;
 
+/** Checks that the stores NAME-0, NAME-1 and so on exist, `count` of them and no more. aspen_partition_of
+ * picks one for a key. */
+export function storePartitions(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, count: number, create: boolean, replicas: number,
+): Promise<void>;
+
 /** Runs a pool's guests on this node. Closing it migrates its daemons, finishes its calls and gives up its
  * jobs. */
 export interface WasmHostHandle { readonly opaque: 'wasm_host' }

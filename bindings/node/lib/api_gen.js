@@ -2259,6 +2259,7 @@ exports.storeCreate = native.storeCreate;
 exports.storeDelete = native.storeDelete;
 /** @param {unknown[]} args */
 exports.storeList = (...args) => native.storeList(...args).then(readStoreInfoList);
+exports.storePartitions = native.storePartitions;
 
 /** @param {unknown[]} flat */
 function readWasmResult(flat) {

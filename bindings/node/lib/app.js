@@ -13,20 +13,23 @@ const { Node, connect } = require('./node.js');
 const GRACE_MS = 25_000;  // Kubernetes kills a process after 30 s
 const GRACE_MS_MAX = 86_400_000;
 
-/** @type {<T extends object>(options: T | undefined, name: string) => Partial<T>} */
-function onlyOption(options, name) {
+/** @type {<T extends object>(options: T | undefined, ...names: string[]) => Partial<T>} */
+function onlyOptions(options, ...names) {
+  const name = names.join(', ');
   if (options instanceof AbortSignal) throw new TypeError('pass the signal as an option: { signal }');
   if (options !== undefined && (typeof options !== 'object' || options === null)) {
     throw new TypeError(`options must be an object, such as { ${name} }`);
   }
-  const unknown = Object.keys(options ?? {}).find((given) => given !== name);
-  if (unknown !== undefined) throw new TypeError(`unknown option ${JSON.stringify(unknown)}; the only one is ${name}`);
+  const unknown = Object.keys(options ?? {}).find((given) => !names.includes(given));
+  const known = names.length === 1 ? `the only one is ${name}` : `the options are ${name}`;
+  if (unknown !== undefined) throw new TypeError(`unknown option ${JSON.stringify(unknown)}; ${known}`);
   return options ?? {};
 }
 
 /** @implements {aspen.App} */
 class App {
   #interceptors;
+  #store;
   /** @type {WeakSet<aspen.Node>} */
   #intercepted = new WeakSet();
   /** @type {Map<string, Record<string, aspen.Handler>>} by service */
@@ -46,7 +49,9 @@ class App {
 
   /** @param {aspen.AppOptions} [options] */
   constructor(options) {
-    this.#interceptors = [...onlyOption(options, 'interceptors').interceptors ?? []];
+    const { interceptors, store = '' } = onlyOptions(options, 'interceptors', 'store');
+    this.#interceptors = [...interceptors ?? []];
+    this.#store = text(store, 'store');
   }
 
   /** @type {aspen.App['job']} */
@@ -114,7 +119,7 @@ class App {
 
   /** @type {aspen.App['start']} */
   async start(node, options) {
-    const { graceMs = GRACE_MS } = onlyOption(options, 'graceMs');
+    const { graceMs = GRACE_MS } = onlyOptions(options, 'graceMs');
     if (graceMs !== 0) nanoseconds(graceMs, 'graceMs');
     if (graceMs > GRACE_MS_MAX) throw new RangeError(`graceMs is ${graceMs}; at most ${GRACE_MS_MAX}`);
     if (node !== undefined && !(node instanceof Node)) {
@@ -130,6 +135,7 @@ class App {
       closesNode: node === undefined,
       graceMs,
       handlers: this.#declared(),
+      store: this.#store,
       onStart: this.#onStart,
       onStop: this.#onStop,
     });
@@ -138,7 +144,7 @@ class App {
 
   /** @type {aspen.App['stop']} */
   async stop(options) {
-    const { signal } = onlyOption(options, 'signal');
+    const { signal } = onlyOptions(options, 'signal');
     if (signal !== undefined && !(signal instanceof AbortSignal)) throw new TypeError('signal must be an AbortSignal');
     await this.#run?.stop(signal);
   }

@@ -10,7 +10,7 @@ const { fromValue, requestTypes } = require('./rpc_handler.js');
  * `ended` settles when the handler takes no more work. `drain` stops taking work at once, waits for the grace period at
  * most, and hands back the rest; a second call may shorten the first.
  * @typedef {{ ended?: Promise<unknown>, drain: (graceMs: number) => Promise<unknown> }} Started
- * @typedef {(node: aspen.Node) => Promise<Started>} Start
+ * @typedef {(node: aspen.Node, store: aspen.Store) => Promise<Started>} Start
  * @typedef {{ title: string, start: Start }} Declared
  */
 
@@ -37,17 +37,17 @@ const service = (name, methods, options) => async (node) => {
 const working = (worker) => ({ ended: worker.wait(), drain: (graceMs) => worker.drain({ graceMs }) });
 
 /** @type {(kind: string, handler: aspen.JobHandler, options: aspen.JobWorkerOptions) => Start} */
-const job = (kind, handler, options) => async (node) => working(await node.jobs.worker(kind, handler, options));
+const job = (kind, handler, options) => async (_, store) => working(await store.jobs.worker(kind, handler, options));
 
 /** @type {(kind: string, handler: aspen.WorkflowHandler, options: aspen.WorkflowOptions) => Start} */
-const workflow = (kind, handler, options) => async (node) => working(await node.jobs.workflow(kind, handler, options));
+const workflow = (kind, handler, options) => async (_, store) => working(await store.jobs.workflow(kind, handler, options));
 
 /** @type {(queue: string, handler: aspen.ConsumerHandler, options: aspen.ConsumerOptions) => Start} */
-const consumer = (queue, handler, options) => async (node) => working(await node.queue(queue).work(handler, options));
+const consumer = (queue, handler, options) => async (_, store) => working(await store.queue(queue).work(handler, options));
 
 /** @type {(kind: string, Class: aspen.ActorClass, options: { version?: number }) => Start} */
-const actor = (kind, Class, options) => async (node) => {
-  const host = await node.actors.register(kind, Class, options);
+const actor = (kind, Class, options) => async (_, store) => {
+  const host = await store.actors.register(kind, Class, options);
   return {
     ended: host.closed,
     drain(graceMs) {

@@ -13,6 +13,7 @@ const { FailureLog } = require('./failure.js');
  * @property {() => Promise<aspen.Node>} open
  * @property {boolean} closesNode
  * @property {number} graceMs
+ * @property {string} store
  * @property {Declared[]} handlers
  * @property {(() => unknown)[]} onStart
  * @property {(() => unknown)[]} onStop in the order in which they run
@@ -80,7 +81,7 @@ class AppRun {
     this.#checkWanted();
     this.#onStop = this.#plan.onStop;
     for (const { title, start } of this.#plan.handlers) {
-      const started = await start(node).catch((error) => {
+      const started = await start(node, node.store(this.#plan.store)).catch((error) => {
         if (error instanceof Error) error.message += `; while starting ${title}`;
         throw error;
       });

@@ -21,6 +21,10 @@ class Assembly {
   #turn = null;  // null: nothing can be added any more
   #inside = 0;   // functions that are running, or threw
 
+  constructor(store) {
+    this.store = store;  // the handle that it will be applied on
+  }
+
   // The batch, for `builder` to add to.
   batch(builder) {
     if (this.#turn !== builder) {
@@ -102,12 +106,12 @@ class Operations {
   }
 
   enqueue(queue, data, options) {
-    native.batchEnqueue(this.#assembly.batch(this), ...enqueueStep(queue, data, options));
+    native.batchEnqueue(this.#assembly.batch(this), ...enqueueStep(this.#assembly.store, queue, data, options));
     return this;
   }
 
   ack(item) {
-    const { queue, receipt } = QueueItem.delivery(item);
+    const { queue, receipt } = QueueItem.delivery(item, this.#assembly.store);
     native.batchAck(this.#assembly.batch(this), queue, receipt);
     return this;
   }
@@ -174,8 +178,8 @@ class Batch extends Conditional {
   #assembly;
   #apply;
 
-  constructor(apply) {
-    const assembly = new Assembly();
+  constructor(store, apply) {
+    const assembly = new Assembly(store);
     super(assembly);
     assembly.begin(this);
     this.#assembly = assembly;

@@ -33,6 +33,7 @@ import type { Blobs } from './types/blob.js';
 import type { Plugins } from './types/plugin.js';
 import type { SecretsMethods } from './types/secrets.js';
 import type { SqlMethods } from './types/sql.js';
+import type { StoreMethods } from './types/store.js';
 import type { Wasm } from './types/wasm.js';
 import type { Registry } from './types/registry.js';
 import type { Capabilities, ConnectionMethods, Mesh, NetworkOptions } from './types/mesh.js';
@@ -69,6 +70,7 @@ export * from './types/event_log.js';
 export * from './types/fold.js';
 export * from './types/supervision.js';
 export * from './types/scope.js';
+export * from './types/store.js';
 export * from './types/handle.js';
 export * from './types/collections.js';
 export * from './types/blob.js';
@@ -466,7 +468,7 @@ export class Node {
 
 export interface Node
   extends ChannelMethods, EventLogMethods, MonitorMethods, LockMethods, NumberMethods, QueueMethods, RevocationMethods,
-    ConnectionMethods, InterceptorMethods, RpcMethods, SecretsMethods, SqlMethods {
+    ConnectionMethods, InterceptorMethods, RpcMethods, SecretsMethods, SqlMethods, StoreMethods {
   /** Signs up to 4 MiB with this node's key, for `verifySignature` with the same `purpose`. */
   sign(purpose: string, data: Bytes, options?: CallOptions): Promise<Buffer>;
   readonly blobs: Blobs;
@@ -548,6 +550,21 @@ export interface MemberOptions extends NodeOptions, NetworkOptions {
   leaseReads?: boolean | undefined;
   /** Reads at this node are served by it also when another one leads, and see as much. */
   memberReads?: boolean | undefined;
+  /** Limits the copies of logs and named stores that this member sends. */
+  moveBytesPerSecond?: number | undefined;
+}
+
+/** In place of a ticket. */
+export interface SecretOptions {
+  /** A file with the secret that all nodes of the network share. */
+  secretFile: string;
+  /** The "host:port" of other nodes; this node's own may be among them. */
+  peers?: readonly string[] | undefined;
+}
+
+export interface JoinOptions extends MemberOptions {
+  /** Holds logs, blobs and named stores, but not the default store. */
+  dataOnly?: boolean | undefined;
 }
 
 /** Opens one store in `dir`, without a network. */
@@ -555,7 +572,9 @@ export function open(dir: string, options?: NodeOptions & RestoreOptions): Promi
 /** The first member of a new network. */
 export function found(options: MemberOptions & RestoreOptions): Promise<Node>;
 /** A further member: resolves when it is one and has caught up. */
-export function join(options: MemberOptions & { ticket: string }): Promise<Node>;
+export function join(options: JoinOptions & { ticket: string }): Promise<Node>;
+/** The members that share the secret form one cluster once `expect` of them have met. */
+export function join(options: JoinOptions & SecretOptions & { expect?: number | undefined }): Promise<Node>;
 /**
  * Looks at all of a node's or a backup's directory that no node is using, and changes nothing. What is damaged is in
  * the result. Fails with NOT_FOUND (it is neither), IN_USE.
@@ -563,6 +582,8 @@ export function join(options: MemberOptions & { ticket: string }): Promise<Node>
 export function verify(dir: string, options?: { signal?: AbortSignal | undefined }): Promise<Verification>;
 /** A client: uses the network, stores nothing. The default ticket is $ASPEN_TICKET. */
 export function connect(ticket?: string, options?: ClientOptions): Promise<Node>;
+/** A client with the shared secret. Without a member, such nodes form a mesh for channels and calls. */
+export function connect(options: ClientOptions & SecretOptions): Promise<Node>;
 
 /**
  * Keys of typed values, in the order of the values: packed, `['user', 9]` is below `['user', 10]`. The bytes are

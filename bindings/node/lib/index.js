@@ -3,6 +3,7 @@
 const native = require('./native.js');
 const { AspenError, ConflictError, RemoteError, errors } = require('./error.js');
 const { Node, open, found, join, connect } = require('./node.js');
+const { partitionOf } = require('./partitions.js');
 const { StatusError, typed, typedParts } = require('./rpc_handler.js');
 const { detached } = require('./rpc_nested.js');
 const { decode, encode } = require('./payload.js');
@@ -37,6 +38,7 @@ exports.join = join;
 exports.connect = connect;
 exports.Node = Node;
 exports.App = App;
+exports.partitionOf = partitionOf;
 exports.KV = KV;
 exports.Batch = Batch;
 exports.Branch = Branch;

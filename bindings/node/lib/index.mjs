@@ -5,6 +5,7 @@ export const {
   open, found, join, connect, Node, KV, Batch, Branch, Transaction, Watch, tuple, Subspace, AspenError, ConflictError,
   errors, parseNodeId, formatNodeId, inspectTicket, logToCallback, logToStderr, limits, version,
   App,
+  partitionOf,
   Lease,
   Directory,
   Group,

@@ -94,7 +94,7 @@ class KV {
   }
 
   batch() {
-    return new Batch((batch, options) => this.#write(options, (...call) => native.apply(...call, batch)));
+    return new Batch(this.#handle, (batch, options) => this.#write(options, (...call) => native.apply(...call, batch)));
   }
 
   async transact(fn, options) {

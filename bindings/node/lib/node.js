@@ -3,24 +3,16 @@
 const api = require('./api_gen.js');
 const native = require('./native.js');
 const { bytes, text, nanoseconds, checkOptions, count, run, runOn } = require('./call.js');
-const { Admin } = require('./admin.js');
 const channels = require('./channel.js');
 const typedStreams = require('./typed_stream.js');
 const { openBus } = require('./bus.js');
-const { Actors } = require('./actor.js');
-const { Daemons } = require('./daemon.js');
 const { handOver } = require('./supervision.js');
 const { EventLog, listEventLogs } = require('./event_log.js');
 const { Memories, Tasks } = require('./model.js');
 const { openGroup } = require('./group.js');
 const { backup, forgetGroup, removeMember, transferLeadership } = require('./keeping.js');
-const { KV } = require('./kv.js');
-const { collections } = require('./collections.js');
 const { Blobs } = require('./blob.js');
-const { Registry } = require('./registry.js');
-const locks = require('./lock.js');
 const { Mesh, capabilityJson, watchConnection } = require('./mesh.js');
-const numbers = require('./number.js');
 const { invoke, knownOptions, tagList } = require('./operation.js');
 const monitor = require('./monitor.js');
 const revocation = require('./revocation.js');
@@ -29,12 +21,11 @@ const { callAll } = require('./rpc_all.js');
 const { drainServices, serve } = require('./service.js');
 const { warnUnknown } = require('./options.js');
 const { handling, install } = require('./interceptors.js');
-const { Jobs } = require('./jobs.js');
-const { openScope } = require('./scope.js');
-const { Queue, QueueItem, itemDetails, listQueues } = require('./queue.js');
+const { QueueItem, itemDetails } = require('./queue.js');
 const { Plugins } = require('./plugin.js');
 const { Secrets } = require('./secrets.js');
-const { sql } = require('./sql.js');
+const { Stored, Stores } = require('./store.js');
+const { openPartitions } = require('./partitions.js');
 const { Wasm } = require('./wasm.js');
 
 const EMBEDDED = 0;
@@ -54,69 +45,54 @@ function roleMask(roles) {
 }
 
 // An open node. See index.d.ts.
-class Node {
+class Node extends Stored {
   #handle;
   #owner;
+  #stores;
   #hasServed = false;
   #closing;
   #loops = new Set();  // of the state machines of its groups
 
   constructor(handle, mode) {
+    const owner = { handle, closed: false, interceptors: undefined };
+    super(owner);
     this.#handle = handle;
-    this.#owner = { handle, closed: false, interceptors: undefined };
+    this.#owner = owner;
+    this.#stores = new Stores(owner);
     const [id, address] = native.identity(handle);
     Object.defineProperties(this, {
       id: { value: id, enumerable: true },
       address: { value: address, enumerable: true },
-      kv: { value: new KV(handle) },
       blobs: { value: new Blobs(this.#owner) },
       wasm: { value: new Wasm(this.#owner) },
-      plugins: { value: new Plugins(this.#owner) },
-      registry: { value: new Registry(this.#owner) },
       mesh: { value: new Mesh(this.#owner) },
-      admin: { value: new Admin(this.#owner) },
-      jobs: { value: new Jobs(this.#owner) },
-      actors: { value: new Actors(this.#owner) },
-      daemons: { value: new Daemons(this.#owner) },
     });
     // A member serves others, like a listening server; others have only their own calls to wait for.
     if (mode === FOUND || mode === JOIN) this.ref();
   }
 
-  scope(options) {
-    return openScope(this.#owner, options);
+  store(name) {
+    return this.#stores.get(name);
+  }
+
+  createStore(name, options) {
+    return this.#stores.create(name, options);
+  }
+
+  deleteStore(name, options) {
+    return this.#stores.delete(name, options);
+  }
+
+  stores(options) {
+    return this.#stores.list(options);
+  }
+
+  partitions(name, partitionCount, options) {
+    return openPartitions(this, this.#owner, name, partitionCount, options);
   }
 
   secrets(vault, options) {
     return new Secrets(new Plugins(this.#owner), vault, options);
-  }
-
-  sql(query, params, options) {
-    return sql(new Plugins(this.#owner), query, params, options);
-  }
-
-  map(name) {
-    return collections.map(this.#owner, name);
-  }
-
-  set(name) {
-    return collections.set(this.#owner, name);
-  }
-
-  list(name) {
-    return collections.list(this.#owner, name);
-  }
-
-  cell(name) {
-    return collections.cell(this.#owner, name);
-  }
-
-  once(name) {
-    return collections.once(this.#owner, name);
-  }
-
-  priorityQueue(name) {
-    return collections.priorityQueue(this.#owner, name);
   }
 
   async status(options) {
@@ -220,44 +196,8 @@ class Node {
     return revocation.wait(this.#owner, options);
   }
 
-  lock(name, options) {
-    return locks.lock(this.#owner, name, options);
-  }
-
-  locks(options) {
-    return locks.listClaims(this.#owner, options);
-  }
-
   watchConnection(options) {
     return watchConnection(this.#owner, options);
-  }
-
-  tryLock(name, options) {
-    return locks.tryLock(this.#owner, name, options);
-  }
-
-  semaphore(name, permits, options) {
-    return locks.semaphore(this.#owner, name, permits, options);
-  }
-
-  election(name, options) {
-    return locks.election(this.#owner, name, options);
-  }
-
-  barrier(name, parties, options) {
-    return locks.barrier(this.#owner, name, parties, options);
-  }
-
-  counter(name) {
-    return numbers.counter(this.#owner, name);
-  }
-
-  sequence(name, options) {
-    return numbers.sequence(this.#owner, name, options);
-  }
-
-  rateLimiter(name, rate, options) {
-    return numbers.rateLimiter(this.#owner, name, rate, options);
   }
 
   async transferLeadership(nodeId, options) {
@@ -289,14 +229,6 @@ class Node {
 
   memories(name, options) {
     return Memories.open(this.#owner, name, options);
-  }
-
-  queue(name, settings) {
-    return new Queue(this.#owner, name, settings);
-  }
-
-  queues(options) {
-    return listQueues(this.#owner, options);
   }
 
   bus(name, options) {
@@ -386,7 +318,8 @@ class Node {
 
   async #close() {
     if (this.#hasServed) await drainServices(this.#owner);
-    if (this.#owner.hostsDaemons) await handOver(this.#owner);
+    const hosts = this.#stores.owners().filter((owner) => owner.hostsDaemons);
+    if (hosts.length > 0) await Promise.all(hosts.map(handOver));
     this.#owner.closed = true;
     for (const close of this.#owner.closers ?? []) close();
     try {
@@ -447,13 +380,20 @@ async function openNode(mode, names, options) {
     relayBytesPerSecond: count(options.relayBytesPerSecond, 'relayBytesPerSecond'),
     portMapping: options.portMapping === true,
     mdns: options.mdns === true,
+    dataOnly: options.dataOnly === true,
+    expect: Math.min(count(options.expect, 'expect') ?? 0, 2 ** 32 - 1),
+    moveBytesPerSecond: count(options.moveBytesPerSecond, 'moveBytesPerSecond'),
   });
-  const { dhtBootstrap = [] } = options;
-  if (!Array.isArray(dhtBootstrap)) throw new TypeError('dhtBootstrap must be an array of strings');
-  request.dhtBootstrap = Array.from(dhtBootstrap, (address) => text(address, 'an address'));
+  for (const name of ['dhtBootstrap', 'peers']) {
+    const { [name]: addresses = [] } = options;
+    if (!Array.isArray(addresses)) throw new TypeError(`${name} must be an array of strings`);
+    request[name] = Array.from(addresses, (address) => text(address, 'an address'));
+  }
+  if (options.secretFile !== undefined) request.secretFile = text(options.secretFile, 'secretFile');
   if (options.nat !== undefined) request.nat = text(options.nat, 'nat');
   if (options.peersFile !== undefined) request.peersFile = text(options.peersFile, 'peersFile');
-  for (const name of names) request[name] = text(options[name], name);
+  const bySecret = options.secretFile !== undefined && options.ticket === undefined;
+  for (const name of names) if (name !== 'ticket' || !bySecret) request[name] = text(options[name], name);
   if (options.advertise !== undefined) request.advertise = text(options.advertise, 'advertise');
   if (options.keyFile !== undefined) request.keyFile = text(options.keyFile, 'keyFile');
   if (mode === CLIENT && options.listen !== undefined) request.listen = text(options.listen, 'listen');
@@ -465,6 +405,8 @@ const found = async (options) => openNode(FOUND, ['dir', 'listen'], checkOptions
 const join = async (options) => openNode(JOIN, ['dir', 'listen', 'ticket'], checkOptions(options));
 
 async function connect(ticket, options) {
+  if (ticket?.secretFile !== undefined && options === undefined) return connect(undefined, ticket);
+  if (options?.secretFile !== undefined) return openNode(CLIENT, ['ticket'], { ...options, ticket });
   ticket ??= process.env.ASPEN_TICKET?.trim() || undefined;
   if (ticket === undefined) throw new TypeError('connect needs a ticket: pass one or set ASPEN_TICKET');
   return openNode(CLIENT, ['ticket'], { ...checkOptions(options), ticket });

@@ -37,7 +37,7 @@ const KNOWN = {
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',
     'objectCapacityBytes',
     'leaseReads', 'memberReads', 'capabilities', 'relay', 'relayBytesPerSecond', 'nat', 'portMapping', 'mdns',
-    'dhtBootstrap', 'peersFile',
+    'dhtBootstrap', 'peersFile', 'dataOnly', 'secretFile', 'expect', 'peers', 'moveBytesPerSecond',
   ],
 };
 

@@ -9,6 +9,7 @@ const { handling, sending } = require('./interceptors.js');
 const { headerList, invoke, knownOptions } = require('./operation.js');
 const { isPermanent } = require('./payload.js');
 const { withDecodedData } = require('./rpc_handler.js');
+const { checkStore } = require('./same_store.js');
 
 /** @import * as aspen from './index.js' */
 /** @import { Owner } from './operation.js' */
@@ -71,9 +72,10 @@ class QueueItem {
     this.headers = item.headers;
   }
 
-  /** @type {(item: unknown) => { queue: string, receipt: string }} */
-  static delivery(item) {
+  /** @type {(item: unknown, store?: object) => { queue: string, receipt: string }} */
+  static delivery(item, store) {
     if (!(item instanceof QueueItem)) throw new TypeError('an item must come from take()');
+    if (store !== undefined) checkStore(store, 'the item', item.#owner.handle);
     return { queue: item.#queue, receipt: item.#receipt };
   }
 
@@ -178,6 +180,13 @@ class Queue {
     ];
   }
 
+  /** @type {(queue: unknown, store: object) => string} */
+  static nameIn(queue, store) {
+    if (!(queue instanceof Queue)) return text(queue, 'queue');
+    checkStore(store, `the queue '${queue.name}'`, queue.#owner.handle);
+    return queue.name;
+  }
+
   /** @type {aspen.Queue['put']} */
   async put(data, options) {
     return (await this.putMany([data], options))[0];
@@ -224,7 +233,7 @@ class Queue {
 
   /** @type {aspen.Queue['ackMany']} */
   async ackMany(items, options) {
-    const receipts = [...items].map((item) => QueueItem.delivery(item).receipt);
+    const receipts = [...items].map((item) => QueueItem.delivery(item, this.#owner.handle).receipt);
     await invoke(api.queueAck, this.#owner.handle, options, this.name, receipts);
   }
 
@@ -293,9 +302,14 @@ async function listQueues(owner, options) {
   return all.map(toInfo);
 }
 
-/** @type {(queue: aspen.Queue | string, data: aspen.Bytes, options?: aspen.EnqueueOptions & aspen.CallOptions) => unknown[]} */
-function enqueueStep(queue, data, options) {
-  const name = queue instanceof Queue ? queue.name : text(queue, 'queue');
+/**
+ * @param {object} store the handle that the transaction is on
+ * @param {aspen.Queue | string} queue
+ * @param {aspen.Bytes} data
+ * @param {aspen.EnqueueOptions & aspen.CallOptions} [options]
+ */
+function enqueueStep(store, queue, data, options) {
+  const name = Queue.nameIn(queue, store);
   return [name, bytes(data, 'data'), ...putOptions(knownOptions(options, 'delayMs', 'key', 'dedupId'))];
 }
 

@@ -61,11 +61,11 @@ class Draft {
   }
 
   enqueue(queue, data, options) {
-    this.#changed(native.txnEnqueue(this._draft(), ...enqueueStep(queue, data, options)));
+    this.#changed(native.txnEnqueue(this._draft(), ...enqueueStep(this.#handle, queue, data, options)));
   }
 
   ack(item) {
-    const { queue, receipt } = QueueItem.delivery(item);
+    const { queue, receipt } = QueueItem.delivery(item, this.#handle);
     this.#changed(native.txnAck(this._draft(), queue, receipt));
   }
 

@@ -44,7 +44,7 @@ struct TextList {
 // open({mode, dir, listen, advertise, ticket, restoreFrom, openTimeoutNs, heartbeatNs, electionNs,
 // historyRevisions, historyNs, deadVoterNs, journalSegmentBytes, cacheBytes, clockDriftPpmMax, leaseReads,
 // memberReads, tags, keyFile, capabilities, relay, relayBytesPerSecond, nat, portMapping, mdns, dhtBootstrap,
-// peersFile}, tag)
+// peersFile, dataOnly, secretFile, expect, peers, moveBytesPerSecond}, tag)
 Napi::Value open(Info info) {
   Napi::Env env = info.Env();
   if (!info[0].IsObject()) return type_error(env, "open: options");
@@ -76,7 +76,7 @@ Napi::Value open(Info info) {
   options.member_reads = get_flag(object.Get("memberReads")) ? 1 : 0;
   auto key_file = get_text(object.Get("keyFile"));
   options.key_file = key_file ? key_file->c_str() : nullptr;
-  for (const char* list : {"tags", "capabilities", "dhtBootstrap"}) {
+  for (const char* list : {"tags", "capabilities", "dhtBootstrap", "peers"}) {
     if (!object.Get(list).IsArray()) return type_error(env, "open: lists");
   }
   const TextList tags(object.Get("tags").As<Napi::Array>());
@@ -96,6 +96,14 @@ Napi::Value open(Info info) {
   options.dht_bootstrap_count = dht_bootstrap.texts.size();
   auto peers_file = get_text(object.Get("peersFile"));
   options.peers_file = peers_file ? peers_file->c_str() : nullptr;
+  options.data_only = get_flag(object.Get("dataOnly")) ? 1 : 0;
+  auto secret_file = get_text(object.Get("secretFile"));
+  options.secret_file = secret_file ? secret_file->c_str() : nullptr;
+  options.expect = static_cast<uint32_t>(get_integer(object.Get("expect")));
+  const TextList peers(object.Get("peers").As<Napi::Array>());
+  options.peers = peers.pointers.data();
+  options.peers_count = peers.texts.size();
+  options.move_bytes_per_second = static_cast<uint64_t>(get_integer(object.Get("moveBytesPerSecond")));
   return Instance::of(env).promise(static_cast<uint64_t>(get_integer(info[1])), convert_node,
                                    [&](aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
                                      return aspen_node_open(&options, queue, tag, op);
@@ -107,6 +115,33 @@ Napi::Value close(Info info) {
   const HandlePtr* handle = get_handle(info[0]);
   if (handle == nullptr) return type_error(info.Env(), "close: node");
   return Instance::of(info.Env()).close(*handle, static_cast<uint64_t>(get_integer(info[1])));
+}
+
+// store(node, name) -> [serial, handle], or the status of a refusal
+Napi::Value store(Info info) {
+  Napi::Env env = info.Env();
+  const HandlePtr* handle = get_handle(info[0]);
+  const auto name = get_text(info[1]);
+  if (handle == nullptr || !name) return type_error(env, "store: arguments");
+  Handle& node = **handle;
+  aspen_node_t* made = nullptr;
+  const int32_t status = node.node == nullptr || node.closing
+                             ? ASPEN_SHUTDOWN
+                             : aspen_node_store(node.node, name->c_str(), &made);
+  if (status != ASPEN_OK) return Napi::Number::New(env, status);
+  const uint64_t serial = aspen_node_store_serial(made);
+  HandlePtr& known = node.stores[serial];
+  if (known == nullptr) {
+    known = std::make_shared<Handle>();
+    known->node = made;
+  } else {
+    aspen_node_free(made);
+  }
+  Napi::Array both = Napi::Array::New(env, 2);
+  both[0u] = Napi::Number::New(env, static_cast<double>(serial));
+  both[1u] = Napi::External<HandlePtr>::New(env, new HandlePtr(known),
+                                            [](Napi::Env, HandlePtr* held) { delete held; });
+  return both;
 }
 
 // hold(node, on)
@@ -277,6 +312,14 @@ Napi::Value verify_signature(Info info) {
                                                    signature->data, signature->size) != 0);
 }
 
+// partitionOf(key, count) -> number
+Napi::Value partition_of(Info info) {
+  const auto key = get_bytes(info[0]);
+  if (!key) return type_error(info.Env(), "partitionOf: key");
+  return Napi::Number::New(
+      info.Env(), aspen_partition_of(key->data, key->size, static_cast<uint32_t>(get_integer(info[1]))));
+}
+
 // formatNodeId(bytes) -> string
 Napi::Value format_node_id(Info info) {
   auto id = get_bytes(info[0]);
@@ -332,6 +375,8 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   env.SetInstanceData<Instance>(new Instance(env));
   add_function(exports, "open", open);
   add_function(exports, "close", close);
+  add_function(exports, "store", store);
+  add_function(exports, "partitionOf", partition_of);
   add_function(exports, "hold", hold);
   add_function(exports, "identity", identity);
   add_function(exports, "ticket", ticket);

@@ -6571,6 +6571,27 @@ Napi::Value store_list(Info info) {
       .promise_on(*handle, c_tag, convert_records<aspen_op_store_info_list, flatten_store_info>, start);
 }
 
+Napi::Value store_partitions(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_count = in.number<uint32_t>("count");
+  const auto c_create = in.flag("create");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  if (!in.valid()) return in.throw_error();
+  aspen_store_partitions_options_t options;
+  aspen_store_partitions_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.create = c_create;
+  options.replicas = c_replicas;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_store_partitions(node, c_name, c_count, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_wasm_result(FlatArray& to, const aspen_wasm_result_t& from) {
   to.add(from.output, from.output_size);
   to.add(from.json);
@@ -7093,6 +7114,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "storeCreate", store_create);
   add_function(exports, "storeDelete", store_delete);
   add_function(exports, "storeList", store_list);
+  add_function(exports, "storePartitions", store_partitions);
   add_function(exports, "wasmStartHost", wasm_start_host);
   add_function(exports, "wasmRun", wasm_run);
   add_function(exports, "wasmDeploy", wasm_deploy);

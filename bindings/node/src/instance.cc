@@ -7,6 +7,17 @@ namespace {
 // JavaScript's tags are safe integers; the addon's own begin above them.
 constexpr uint64_t kOwnTags = uint64_t{1} << 60;
 
+void mark_closing(Handle& handle) {
+  handle.closing = true;
+  for (const auto& [serial, store] : handle.stores) store->closing = true;
+}
+
+void free_node(Handle& handle) {
+  for (const auto& [serial, store] : handle.stores) free_node(*store);
+  aspen_node_free(std::exchange(handle.node, nullptr));
+  handle.instance = nullptr;
+}
+
 }  // namespace
 
 Instance::Instance(Napi::Env env)
@@ -97,7 +108,7 @@ Napi::Value Instance::start(uint64_t tag, Pending pending, const Submit& submit)
     return {env_, promise};
   }
   // It may have completed already, but nobody looks before this thread returns to its event loop.
-  if (pending.closing) pending.closing->closing = true;
+  if (pending.closing) mark_closing(*pending.closing);
   if (pending.held) queue_.hold();
   pending_.emplace(tag, std::move(pending));
   return {env_, promise};
@@ -111,9 +122,7 @@ void Instance::take(const aspen_event_t& event) {
   if (pending.deferred != nullptr && pending.held) queue_.release();
   if (pending.closing) {
     hold(pending.closing, false);
-    aspen_node_free(pending.closing->node);  // closed, so this does not wait
-    pending.closing->node = nullptr;
-    pending.closing->instance = nullptr;
+    free_node(*pending.closing);  // closed, so this does not wait
     nodes_.erase(pending.closing);
   }
   settle(pending, event.status);
@@ -198,7 +207,7 @@ void Instance::abandon(const HandlePtr& handle) {
   pending.closing = handle;
   uint64_t tag = own_tag_++;
   if (aspen_node_close(handle->node, queue_.get(), tag, &pending.op) != ASPEN_OK) return;
-  handle->closing = true;
+  mark_closing(*handle);
   pending_.emplace(tag, std::move(pending));
 }
 
@@ -215,10 +224,6 @@ void Instance::shut_down() {
     draft->instance = nullptr;
   }
   drafts_.clear();
-  for (const HandlePtr& handle : nodes_) {
-    aspen_node_free(handle->node);
-    handle->node = nullptr;
-    handle->instance = nullptr;
-  }
+  for (const HandlePtr& handle : nodes_) free_node(*handle);
   nodes_.clear();
 }

@@ -34,6 +34,8 @@ struct Handle {
   aspen_node_t* node = nullptr;  // null once closed
   bool closing = false;
   bool held = false;  // keeps the event loop alive
+  // Of named stores, by serial. They have no instance, and close with this one.
+  std::unordered_map<uint64_t, std::shared_ptr<Handle>> stores;
 };
 using HandlePtr = std::shared_ptr<Handle>;
 

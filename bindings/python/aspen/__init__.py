@@ -32,7 +32,8 @@ from ._kv._batch import NestedBatch
 from ._blobs._blob_calls import BlobInfo, BlobsCollected
 from ._blobs._blob_io import BlobReader
 from ._blobs._blobs import BlobFiles, Blobs, BlobWriter
-from ._node._node import Batch, KeyValue, Node, connect, found, join, open
+from ._kv._key_value import Batch, KeyValue
+from ._node._node import Node, connect, found, join, open
 from ._node._node import verify
 from ._base._calls import NodeOptions, inspect_ticket
 from ._kv._changes import Event, WatchBatch
@@ -104,6 +105,9 @@ from ._rpc._rpc_nested import detached
 from ._rpc._rpc_node import Duplex, Service, Stream
 from ._rpc._rpc_options import CallOptions
 from ._scope._scope import Scope
+from ._stores._partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
+from ._stores._store_calls import StoreInfo, partition_of
+from ._stores._stores import Store
 from ._payload._codec import decode, encode
 from ._payload._faults import DecodeError, EncodeError
 from ._daemons._supervision import DaemonExits, DaemonGroup
@@ -415,6 +419,13 @@ __all__ = [
     "Revision",
     "RunningApp",
     "Scope",
+    "PartitionedHost",
+    "PartitionedQueue",
+    "PartitionedWorker",
+    "Partitions",
+    "Store",
+    "StoreInfo",
+    "partition_of",
     "Semaphore",
     "Sequence",
     "Service",

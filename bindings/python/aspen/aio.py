@@ -14,7 +14,9 @@ from ._admin._aio_admin import Admin
 from ._blobs._aio_blob_io import BlobReader
 from ._blobs._aio_blobs import BlobFiles, Blobs, BlobWriter
 from ._node._aio_node import *  # programs also reach records and AspenError as `aio.NAME`
-from ._node._aio_node import Batch, KeyValue, Node, connect, found, join, open, verify
+from ._kv._aio_key_value import *
+from ._kv._aio_key_value import Batch, KeyValue
+from ._node._aio_node import Node, connect, found, join, open, verify
 from ._bus._aio_bus import Bus, BusSubscription
 from ._collections._aio_collections import (
     Cell,
@@ -53,6 +55,8 @@ from ._plugins._aio_sql import SqlRows
 from ._queue._aio_queue import Queue, QueueItem, Worker
 from ._rpc._aio_rpc_node import Duplex, Service, Stream
 from ._scope._aio_scope import Scope
+from ._stores._aio_partitions import PartitionedHost, PartitionedQueue, PartitionedWorker, Partitions
+from ._stores._aio_stores import Store
 from ._base._aio_run import Items, Range
 from ._daemons._aio_supervision import DaemonExits, DaemonGroup
 from ._kv._aio_transaction import Branch, Transaction
@@ -120,6 +124,11 @@ __all__ = [
     "ReplicatedMap",
     "ReplicatedSet",
     "Scope",
+    "PartitionedHost",
+    "PartitionedQueue",
+    "PartitionedWorker",
+    "Partitions",
+    "Store",
     "Semaphore",
     "Sequence",
     "Service",

@@ -5127,6 +5127,24 @@ Op store_list(Node& node, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   return made(status, op, "aspen_store_list");
 }
 
+Op store_partitions(Node& node, const py::str& name, uint32_t count, bool create, uint32_t replicas,
+                    int64_t timeout_ns, Queue* queue, uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_count = count;
+  const auto c_create = static_cast<uint8_t>(create);
+  const auto c_replicas = replicas;
+  const auto c_timeout_ns = timeout_ns;
+  aspen_store_partitions_options_t options;
+  aspen_store_partitions_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.create = c_create;
+  options.replicas = c_replicas;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_store_partitions(node.handle(), c_name, c_count, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_store_partitions");
+}
+
 using WasmHost = Handle<aspen_wasm_host_t, aspen_wasm_host_free>;
 
 py::tuple wasm_result_tuple(const aspen_wasm_result_t& from) {
@@ -5868,6 +5886,7 @@ void bind_api(py::module_& module) {
   module.def("store_create", &store_create);
   module.def("store_delete", &store_delete);
   module.def("store_list", &store_list);
+  module.def("store_partitions", &store_partitions);
   bind_handle<WasmHost, aspen_op_take_wasm_host, aspen_wasm_host_close>(module, "WasmHost", "take_wasm_host");
   module.def("read_wasm_result", &read_record<aspen_op_wasm_result, wasm_result_tuple>);
   module.def("read_wasm_deployment", &read_record<aspen_op_wasm_deployment, wasm_deployment_tuple>);

@@ -261,6 +261,9 @@ py::class_<Node> bind_node(py::module_& module) {
   py::class_<Node> node(module, "Node");
   node.def_property_readonly("id", &Node::id)
       .def_property_readonly("address", &Node::address)
+      .def_property_readonly("store_name", [](Node& n) { return aspen_node_store_name(n.handle()); })
+      .def_property_readonly("store_serial", [](Node& n) { return aspen_node_store_serial(n.handle()); })
+      .def("store", &Node::store)
       .def("close", plain_operation<Node>(C_FUNCTION(aspen_node_close)))
       .def("ticket",
            [](Node& n, uint32_t roles, int64_t valid_ns, const py::bytes& prefix,
@@ -301,7 +304,12 @@ py::class_<Node> bind_node(py::module_& module) {
       .def_readwrite("object_capacity_bytes", &NodeOptions::object_capacity_bytes)
       .def_readwrite("clock_drift_ppm_max", &NodeOptions::clock_drift_ppm_max)
       .def_readwrite("lease_reads", &NodeOptions::lease_reads)
-      .def_readwrite("member_reads", &NodeOptions::member_reads);
+      .def_readwrite("member_reads", &NodeOptions::member_reads)
+      .def_readwrite("data_only", &NodeOptions::data_only)
+      .def_readwrite("secret_file", &NodeOptions::secret_file)
+      .def_readwrite("expect", &NodeOptions::expect)
+      .def_readwrite("peers", &NodeOptions::peers)
+      .def_readwrite("move_bytes_per_second", &NodeOptions::move_bytes_per_second);
   module.def("node_open", [](const NodeOptions& options, OptionalQueue queue, uint64_t tag) {
     return Node::open(options, {queue, tag});
   });
@@ -382,6 +390,9 @@ PYBIND11_MODULE(_native, module) {
   module.def("log_pipe", &aspen_log_pipe);
   module.def("node_id_format", &node_id_format);
   module.def("node_id_parse", &node_id_parse);
+  module.def("partition_of", [](std::string_view key, uint32_t count) {
+    return aspen_partition_of(key.data(), key.size(), count);
+  });
   module.def("verify_signature",
              [](const char* node_id, const char* purpose, std::string_view data, std::string_view signature) {
                return aspen_verify_signature(node_id, purpose, data.data(), data.size(), signature.data(),

@@ -221,7 +221,20 @@ Op Node::open(const NodeOptions& options, Completion to) {
   out.clock_drift_ppm_max = options.clock_drift_ppm_max;
   out.lease_reads = options.lease_reads ? 1 : 0;
   out.member_reads = options.member_reads ? 1 : 0;
+  out.data_only = options.data_only ? 1 : 0;
+  if (options.secret_file) out.secret_file = options.secret_file->c_str();
+  out.expect = options.expect;
+  const auto peers = pointers_to(options.peers);
+  out.peers = peers.data();
+  out.peers_count = options.peers.size();
+  out.move_bytes_per_second = options.move_bytes_per_second;
   return start_op(C_FUNCTION(aspen_node_open), to, &out);
+}
+
+Node Node::store(const std::string& name) {
+  aspen_node_t* store = nullptr;
+  require(aspen_node_store(handle(), name.c_str(), &store), "aspen_node_store");
+  return Node(store);
 }
 
 Op Node::ticket(const TicketOptions& options, Completion to) {

@@ -64,8 +64,8 @@ class Op {
 struct NodeOptions {
   int32_t mode = ASPEN_MODE_EMBEDDED;
   std::optional<std::string> dir, listen, advertise, ticket;
-  std::optional<std::string> restore_from, key_file, nat, peers_file;
-  std::vector<std::string> tags, capabilities, dht_bootstrap;
+  std::optional<std::string> restore_from, key_file, nat, peers_file, secret_file;
+  std::vector<std::string> tags, capabilities, dht_bootstrap, peers;
   bool relay = false, port_mapping = false, mdns = false;
   uint64_t relay_bytes_per_second = 0;
   int64_t open_timeout_ns = 0, heartbeat_ns = 0, election_ns = 0;
@@ -73,7 +73,9 @@ struct NodeOptions {
   int64_t history_ns = 0, dead_voter_ns = 0;
   uint64_t journal_segment_bytes = 0, cache_bytes = 0, object_capacity_bytes = 0;
   uint32_t clock_drift_ppm_max = 0;
-  bool lease_reads = false, member_reads = false;
+  bool lease_reads = false, member_reads = false, data_only = false;
+  uint32_t expect = 0;
+  uint64_t move_bytes_per_second = 0;
 };
 
 struct TicketOptions {
@@ -140,6 +142,7 @@ class Node {
   static Op open(const NodeOptions& options, Completion to);
   Op ticket(const TicketOptions& options, Completion to);
   Txn transaction();
+  Node store(const std::string& name);
   aspen_node_t* handle() const { return handle_.get(); }
 
  private:

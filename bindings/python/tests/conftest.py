@@ -24,6 +24,7 @@ for number in signal.valid_signals() - {signal.SIGPIPE, signal.SIGXFSZ}:
 ADAPTED = (aio.Node, aio.KeyValue, aio.Batch, aio.Blobs, aio.Branch, aio.Group, aio.Mesh, aio.Daemons, AsyncHandle)
 ADAPTED += (aio.Job, aio.Jobs, aio.Wasm, aio.Admin)
 ADAPTED += (aio.Actors, aio.QueueItem, aio.Registry, aio.Plugins, aio.Secrets)
+ADAPTED += (aio.Store, aio.Partitions, aio.PartitionedQueue)
 
 
 class Blocking:

@@ -43,6 +43,11 @@ struct NodeOptions {
   std::string nat{};
   Strings dht_bootstrap{};
   std::string peers_file{};
+  bool data_only{};
+  std::string secret_file{};
+  uint32_t expect{};
+  Strings peers{};
+  uint64_t move_bytes_per_second{};
 };
 
 // aspen_ticket_options_t explains each field.
@@ -69,6 +74,15 @@ class Node : public detail::StoreOperations {
 
   std::string id() const { return aspen_node_id(handle()); }
   std::string address() const { return aspen_node_address(handle()); }
+  // The same node, with the keys, objects, jobs, daemons, actors and plug-ins of a named store; "" is the
+  // default one. It does not wait (aspen_node_store). Only the default store's Node can be closed.
+  Node store(std::string_view name) const {
+    detail::Arguments in;
+    aspen_node_t* made = nullptr;
+    detail::check(aspen_node_store(handle(), in.text(name), &made));
+    return Node(std::shared_ptr<aspen_node_t>(made, aspen_node_free));
+  }
+  std::string store_name() const { return aspen_node_store_name(handle()); }
   // A JSON document.
   Op<std::string> status(const Options& options = {}) const {
     return detail::start([&](detail::Arguments&, aspen_op_t** op) {
@@ -234,6 +248,11 @@ inline Op<Node> open_node(const NodeOptions& options) {
     c.dht_bootstrap = in.text_list(options.dht_bootstrap),
     c.dht_bootstrap_count = options.dht_bootstrap.size();
     c.peers_file = in.optional_text(options.peers_file);
+    c.data_only = options.data_only;
+    c.secret_file = in.optional_text(options.secret_file);
+    c.expect = options.expect;
+    c.peers = in.text_list(options.peers), c.peers_count = options.peers.size();
+    c.move_bytes_per_second = options.move_bytes_per_second;
     return aspen_node_open(&c, nullptr, 0, op);
   });
 }
@@ -245,10 +264,11 @@ inline Op<Node> open(std::string_view dir, NodeOptions options = {}) {
   return open_node(options);
 }
 
-// A client, which stores nothing. Without a ticket it reads ASPEN_TICKET.
+// A client, which stores nothing. Without a ticket or options.secret_file it reads ASPEN_TICKET.
 inline Op<Node> connect(std::string_view ticket = {}, NodeOptions options = {}) {
   options.mode = Mode::kClient;
   if (!ticket.empty()) options.ticket = ticket;
+  if (!options.secret_file.empty()) return open_node(options);
   const char* exported = std::getenv("ASPEN_TICKET");
   if (options.ticket.empty() && exported != nullptr) options.ticket = exported;
   if (options.ticket.empty()) {

@@ -3742,6 +3742,24 @@ inline aspen_store_options_t store_options(Arguments&, const Options& options) {
 }
 }  // namespace detail
 
+struct StorePartitionsOptions {
+  Duration timeout{};   // 0: the default
+  bool create{};        // creates them if they are new, which needs the admin permission
+  uint32_t replicas{};  // of each that it creates; 0: 3
+};
+
+namespace detail {
+inline aspen_store_partitions_options_t store_partitions_options(Arguments&,
+                                                                 const StorePartitionsOptions& options) {
+  aspen_store_partitions_options_t c;
+  aspen_store_partitions_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.create = options.create;
+  c.replicas = options.replicas;
+  return c;
+}
+}  // namespace detail
+
 // What a guest wrote.
 struct WasmResult {
   std::string output{};
@@ -7016,6 +7034,17 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::store_options(in, options);
       return aspen_store_list(handle(), &c, nullptr, 0, op);
+    });
+  }
+
+  // Checks that the stores NAME-0, NAME-1 and so on exist, `count` of them and no more. aspen_partition_of
+  // picks one for a key. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED, NOT_FOUND, PERMISSION_DENIED,
+  // UNSUPPORTED.
+  Op<> store_partitions(std::string_view name, uint32_t count,
+                        const StorePartitionsOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::store_partitions_options(in, options);
+      return aspen_store_partitions(handle(), in.text(name), count, &c, nullptr, 0, op);
     });
   }
 

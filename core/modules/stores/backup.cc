@@ -88,9 +88,8 @@ class StoreRestorer {
     id_ = first.id;
     ASPEN_TRY(auto rows, home_.open_store(first.id, kStoreCacheBytes));
     ASPEN_TRY(machine_, kv::StateMachine::open(std::move(rows)));
-    ASPEN_TRY(sink_,
-              machine_->begin_with(
-                  {first.revision + node::kRestoreLeap, first.term, {.members = {self_}}, first.time}));
+    ASPEN_TRY(sink_, machine_->begin_with(
+                         {first.revision + kStoreRestoreLeap, first.term, {.members = {self_}}, first.time}));
     return {};
   }
 

@@ -11,6 +11,9 @@ inline constexpr size_t kStoreNameBytesMax = 128;
 inline constexpr uint32_t kStoreReplicasDefault = 3;
 inline constexpr uint32_t kStoreReplicasMax = 7;
 
+// A restore raises a store's revision by this much, so 64 of them stay within its range (named_store.h).
+inline constexpr uint64_t kStoreRestoreLeap = uint64_t{1} << 36;
+
 // Of one replica, which shares its member with many others.
 inline constexpr size_t kStoreCacheBytes = 32u << 20;  // at the node's default; a sixteenth of its option
 inline constexpr size_t kStoreLogBytesMax = 16u << 20;

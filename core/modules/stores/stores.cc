@@ -285,6 +285,7 @@ rt::Task<Result<std::shared_ptr<View>>> StoresModule::open(rt::Cx& cx, std::stri
   const auto view = std::make_shared<View>();
   place->second = {view, std::make_unique<Access>(ground_, row->entry, nullptr), row->revision};
   Access& access = *place->second.access;
+  view->id = row->entry.id;
   view->client = access.client();
   catalog_.follow(*region_);
   // Modules that are made for each store do not wait when they start.

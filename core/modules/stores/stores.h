@@ -28,6 +28,7 @@ struct StoreInfo {
 
 // This node's use of one store. All users on the node share it. It may be kept and dropped on any thread.
 struct View {
+  uint64_t id = 0;
   node::StoreClient client;         // not to be used once it has ended
   std::atomic<bool> ended = false;  // the store was deleted, or the node is closing
   Error why{Code::SHUTDOWN, Applied::NO, "the node is closing"};
@@ -46,6 +47,11 @@ class Stores : public module::Module {
   virtual rt::Task<Result<std::vector<StoreInfo>>> list(rt::Cx& cx) = 0;
   // Errors: NOT_FOUND, PERMISSION_DENIED, UNSUPPORTED.
   virtual rt::Task<Result<std::shared_ptr<View>>> open(rt::Cx& cx, std::string name) = 0;
+  // Succeeds if NAME-0 to NAME-(count - 1) exist, and no further one. With `create` it makes a set that is
+  // new, or whose making was cut short. Errors: INVALID_ARGUMENT (another count), NOT_FOUND, and those of
+  // create().
+  rt::Task<Result<>> check_partitions(rt::Cx& cx, std::string name, uint32_t count, bool create,
+                                      uint32_t replicas);
   // Fleet::hand_over, in every store that this node uses.
   virtual rt::Task<Result<>> hand_over(rt::Cx& cx) = 0;
 };

@@ -9,6 +9,8 @@ import type { Handler, ServeOptions, TypedHandler } from './rpc.js';
 export interface AppOptions {
   /** Installed on the app's node when it starts. */
   interceptors?: readonly Interceptor[];
+  /** The named store of the app's jobs, workflows, consumers and actors. Default: the default store. */
+  store?: string | undefined;
 }
 
 export type ConsumerHandler = ((item: QueueItem) => unknown) | TypedHandler<QueueItem>;

@@ -44,9 +44,11 @@ class App:
 
     `python -m aspen run MODULE:app` or `start` serves them. Plain handlers run on threads, and async ones on one event
     loop. A handler's first parameter is decoded by its annotation. The decorators return the function unchanged.
+    With a `store`, the jobs, workflows, consumers and actors are those of that named store.
     """
 
-    def __init__(self, *, interceptors: Iterable[Interceptor] = ()) -> None:
+    def __init__(self, *, interceptors: Iterable[Interceptor] = (), store: str = "") -> None:
+        self._store = to_name(store, "store name")
         self._interceptors = list(interceptors)
         self._methods: dict[str, dict[str, Handler]] = {}  # by service
         self._service_options: dict[str, dict[str, Any]] = {}
@@ -238,7 +240,7 @@ class App:
     def _intercepted(self, views: Views) -> Views:
         node = views.blocking
         node.intercept(*(one for one in self._interceptors if one not in node._interceptors))
-        return views
+        return views._replace(store=self._store)
 
     def _end(self) -> None:
         if self._running is not None and self._running._loop.is_running():

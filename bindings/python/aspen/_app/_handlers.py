@@ -44,14 +44,14 @@ async def service(name: str, methods: Mapping[str, Handler], options: Options, n
 
 
 async def job(kind: str, handler: Handler, workflow: bool, options: Options, node: Views, grace: float) -> Started:
-    work = node.aio.jobs.workflow if workflow else node.aio.jobs.worker
+    work = node.stored.jobs.workflow if workflow else node.stored.jobs.worker
     defaults: Options = {"typed": True, "strict": True} if workflow else {"typed": True}
     worker = await work(kind, handler, **{**defaults, **options})
     return Started(worker._fetcher, partial(worker.drain, grace))
 
 
 async def actor(cls: type, node: Views, grace: float) -> Started:
-    host = await node.aio.actors.register(cls)
+    host = await node.stored.actors.register(cls)
 
     async def drain() -> None:
         host.close()
@@ -61,7 +61,7 @@ async def actor(cls: type, node: Views, grace: float) -> Started:
 
 
 async def consumer(name: str, handler: Handler, options: Options, node: Views, grace: float) -> Started:
-    queue: Any = node.aio.queue(name)
+    queue: Any = node.stored.queue(name)
     declared = _declared_type(handler, ItemBase, "the item's type")
     if not _is_envelope(declared, ItemBase):
         handler = _decoding(handler, declared)

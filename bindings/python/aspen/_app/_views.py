@@ -8,6 +8,7 @@ from typing import NamedTuple
 from .._base._lifetime import NodeBase
 from .._node._aio_node import Node as AsyncNode
 from .._node._node import Node
+from .._stores._aio_stores import Stored
 
 
 class _View(NodeBase):
@@ -42,6 +43,12 @@ class _AsyncView(_View, AsyncNode):
 class Views(NamedTuple):
     blocking: Node
     aio: AsyncNode
+    store: str = ""
+
+    @property
+    def stored(self) -> Stored:
+        """The store of the app's jobs, queues and actors."""
+        return self.aio.store(self.store) if self.store else self.aio
 
 
 def views_of(node: Node | AsyncNode) -> Views:

@@ -250,6 +250,8 @@ class NodeOptions:
     """Promises the leader not to vote for another, which is what `lease_read` needs of most members."""
     member_reads: bool = False
     """Reads at this node are served by it also when another one leads, and see as much."""
+    move_bytes_per_second: int | None = None
+    """Limits the copies of logs and named stores that this member sends."""
 
     def _set(self, options: _native.NodeOptions) -> None:
         forever = self.history is not None and math.isinf(self.history)
@@ -262,6 +264,7 @@ class NodeOptions:
         options.clock_drift_ppm_max = min(to_optional_number(self.clock_drift_ppm, "clock_drift_ppm"), 2**32 - 1)
         options.lease_reads = self.lease_reads
         options.member_reads = self.member_reads
+        options.move_bytes_per_second = to_optional_number(self.move_bytes_per_second, "move_bytes_per_second")
 
 
 def _set_network(given: _native.NodeOptions, network: NetworkOptions) -> None:
@@ -291,6 +294,10 @@ def open_node(
     timeout: float | None = None,
     capabilities: Capabilities | None = None,
     network: NetworkOptions | None = None,
+    data_only: bool = False,
+    secret_file: str | os.PathLike[str] | None = None,
+    expect: int | None = None,
+    peers: Iterable[str] | None = None,
 ) -> Call[_native.Node]:
     given = _native.NodeOptions()
     given.mode = mode
@@ -304,6 +311,10 @@ def open_node(
     given.tags = to_tags(tags)
     given.key_file = to_optional_text(key_file, "key_file")
     given.capabilities = [] if capabilities is None else [to_capabilities(capabilities)]
+    given.data_only = bool(data_only)
+    given.secret_file = to_optional_text(secret_file, "secret_file")
+    given.expect = min(to_optional_number(expect, "expect"), 2**32 - 1)
+    given.peers = to_addresses(peers, "peers")
     if network:
         _set_network(given, network)
     given.open_timeout_ns = to_nanoseconds(timeout)
@@ -323,8 +334,10 @@ def connect(
     timeout: float | None,
     capabilities: Capabilities | None,
     network: NetworkOptions,
+    secret_file: str | os.PathLike[str] | None,
+    peers: Iterable[str] | None,
 ) -> Call[_native.Node]:
-    if ticket is None and not (ticket := os.environ.get("ASPEN_TICKET", "").strip()):
+    if ticket is None and secret_file is None and not (ticket := os.environ.get("ASPEN_TICKET", "").strip()):
         raise InvalidArgument("no ticket: pass one to connect() or set ASPEN_TICKET")
     return open_node(
         _native.MODE_CLIENT,
@@ -335,6 +348,8 @@ def connect(
         key_file=key_file,
         capabilities=capabilities,
         network=network,
+        secret_file=secret_file,
+        peers=peers,
         timeout=timeout,
     )
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _calls
 from .. import _native
-from ..errors import Shutdown
+from ..errors import InvalidArgument, Shutdown
 
 if TYPE_CHECKING:
     from .._tracing._interceptors import Interceptor
@@ -26,6 +26,8 @@ _open: weakref.WeakSet[NodeBase] = weakref.WeakSet()
 
 class NodeBase:
     """What the blocking and the asyncio node share."""
+
+    _store_name = ""
 
     def __init__(self, native: _native.Node) -> None:
         self._handle: _native.Node | None = native
@@ -41,6 +43,8 @@ class NodeBase:
         self.address: str = native.address
         # Threads or tasks, of the state machines that serve its groups.
         self._workers: weakref.WeakSet[Any] = weakref.WeakSet()
+        self._store_handles: dict[int, _native.Node] = {}  # by serial
+        self._stores: weakref.WeakValueDictionary[tuple[type, int], NodeBase] = weakref.WeakValueDictionary()
         _open.add(self)
 
     def __repr__(self) -> str:
@@ -57,6 +61,11 @@ class NodeBase:
         if self._handle is None:
             raise Shutdown("the node is closed", applied="no")
         return self._handle
+
+    @property
+    def _root(self) -> NodeBase:
+        """The node itself, also of a named store."""
+        return self
 
     def _refuse_inherited(self) -> None:
         """Call before taking a lock, which a thread of the parent may have held at the fork."""
@@ -88,6 +97,15 @@ class NodeBase:
             closing = self._handle.close(None, 0)
             closing.cancel()  # skips moving daemons, whose threads have stopped
             closing.wait(_EXIT_CLOSE_NS)
+
+
+def check_store(store: str, what: str, owner: NodeBase) -> None:
+    """Refuses `what`, which came from `owner`, in a call on another store."""
+    if owner._store_name != store:
+        its, this = (f"the store {name!r}" if name else "the default store" for name in (owner._store_name, store))
+        raise InvalidArgument(
+            f"{what} belongs to {its}, but the call is on {this}; a transaction, fence or dependency stays in one store"
+        )
 
 
 def _warn(node: NodeBase) -> None:

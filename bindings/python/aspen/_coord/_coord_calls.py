@@ -113,7 +113,7 @@ class HeldBase(Fence):
         self._handle = handle
         self._lost = False
         self._closed = False
-        _held.setdefault(node, set()).add(handle)
+        _held.setdefault(node._root, set()).add(handle)
 
     @property
     def lost(self) -> bool:
@@ -142,7 +142,7 @@ class HeldBase(Fence):
     def _free(self) -> None:
         self._closed = True
         self._handle.close()
-        _held[self._node].discard(self._handle)
+        _held[self._node._root].discard(self._handle)
 
 
 class BarrierBase:

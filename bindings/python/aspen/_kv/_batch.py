@@ -63,9 +63,10 @@ _CHECKS = {
 class Builder:
     """What a batch and the transactions nested in it share."""
 
-    __slots__ = ("_checks", "_depth", "_otherwise", "_steps", "_then")
+    __slots__ = ("_checks", "_depth", "_otherwise", "_steps", "_store", "_then")
 
-    def __init__(self, depth: int = 0) -> None:
+    def __init__(self, store: str, depth: int = 0) -> None:
+        self._store = store
         self._depth = depth
         self._checks: list[_Step] = []
         self._then: list[_Step] = []
@@ -145,12 +146,12 @@ class Builder:
         self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
     ) -> Self:
         """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
-        step = enqueue_step(queue, data, delay, key, dedup_id)
+        step = enqueue_step(self._store, queue, data, delay, key, dedup_id)
         return self._step(lambda batch: batch.enqueue(*step))
 
     def ack(self, item: ItemBase) -> Self:
         """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
-        step = ack_step(item)
+        step = ack_step(self._store, item)
         return self._step(lambda batch: batch.ack(*step))
 
     def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> Self:
@@ -218,7 +219,7 @@ class Builder:
         """
         if self._depth == _DEPTH_MAX:
             raise LimitExceeded(f"transactions are over {_DEPTH_MAX} inside each other")
-        nested = NestedBatch(self._depth + 1)
+        nested = NestedBatch(self._store, self._depth + 1)
         self._step(nested._add_to)
         return nested
 
@@ -300,7 +301,7 @@ class BatchBuilder(Builder):
     __slots__ = ("_node",)
 
     def __init__(self, node: _native.Node) -> None:
-        super().__init__()
+        super().__init__(node.store_name)
         self._node = node
 
     def _call(self, timeout: float | None, fence: Fence | None) -> Call[BatchResult]:

@@ -87,12 +87,12 @@ class Draft:
         self, queue: AnyQueue, data: Bytes, *, delay: float = 0, key: Bytes | None = None, dedup_id: Bytes | None = None
     ) -> None:
         """Appends an item to a queue, atomically with the writes. The options are those of `Queue.put`."""
-        step = enqueue_step(queue, data, delay, key, dedup_id)
+        step = enqueue_step(self._node._store_name, queue, data, delay, key, dedup_id)
         self._changed(self._draft.enqueue(*step))
 
     def ack(self, item: ItemBase) -> None:
         """Acknowledges a queue's item, atomically with the writes. If it is no longer held, all fail with Fenced."""
-        step = ack_step(item)
+        step = ack_step(self._node._store_name, item)
         self._changed(self._draft.ack(*step))
 
     def pin(self, digest: str, name: str | None = None, *, ttl: float | None = None) -> None:

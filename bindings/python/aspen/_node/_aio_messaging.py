@@ -2,33 +2,25 @@
 
 from __future__ import annotations
 
-from .._actors._aio_actors import Actors
-from .._admin._aio_admin import Admin
 from .._base._aio_run import run
 from .._base._handles import opening
 from .._base._types import Bytes
 from .._blobs._aio_blobs import Blobs
 from .._bus._aio_bus import Buses
 from .._channels._aio_pubsub import PubSub
-from .._daemons._aio_daemon_node import Daemons
 from .._event_log._aio_event_log import EventLogs
-from .._jobs._aio_jobs import Jobs
 from .._mesh import _mesh, _revocation
 from .._mesh._aio_mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
-from .._plugins._aio_plugins import Plugins
 from .._plugins._aio_secrets import Secrets
-from .._plugins._aio_sql import Sql
-from .._queue._aio_queue import Queues
 from .._rpc._aio_rpc_node import RpcMethods
-from .._scope._aio_scope import Scoping
 from .._tracing._intercepting import Intercepting
 from .._wasm._aio_wasm import Wasm
 
 
-class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping, Sql):
+class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     """The methods of `aspen.aio.Node` that reach other programs."""
 
     @property
@@ -51,34 +43,9 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
         """As `aspen.Node.wasm`."""
         return Wasm(self)
 
-    @property
-    def plugins(self) -> Plugins:
-        """Shared libraries that run in this node."""
-        return Plugins(self)
-
     def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
         """As `aspen.Node.secrets`."""
         return Secrets(self, vault, fingerprint)
-
-    @property
-    def admin(self) -> Admin:
-        """Forced actions, operators' signatures and the audit log."""
-        return Admin(self)
-
-    @property
-    def jobs(self) -> Jobs:
-        """The jobs of the network."""
-        return Jobs(self)
-
-    @property
-    def actors(self) -> Actors:
-        """The actors of the network."""
-        return Actors(self)
-
-    @property
-    def daemons(self) -> Daemons:
-        """The daemons of the network."""
-        return Daemons(self)
 
     async def health(self, *, timeout: float | None = None) -> Health:
         """As `aspen.Node.health`."""

@@ -3,283 +3,27 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Awaitable, Callable, Collection, Iterable
-from contextlib import suppress
-from typing import Any, Self, TypeVar, Unpack
+from collections.abc import Collection, Iterable
+from typing import Any, Self, Unpack
 
 from .. import _native
 from .._base import _calls, _lifetime
-from .._base._aio_run import Items, Range, run, run_read
+from .._base._aio_run import run
 from .._base._calls import NodeOptions
-from .._base._fence import Fence
 from .._base._network import Capabilities, NetworkOptions
-from .._base._types import BatchResult, Bytes, CasResult, DeleteResult, Entry, Expectation, PutResult, Role, Status
-from .._collections._aio_collections import Collections
-from .._coord._aio_coord import Coordination
+from .._base._types import Bytes, Role, Status
 from .._daemons._aio_supervision import hand_over
 from .._groups._aio_group import Group, open_group
 from .._groups._aio_group_worker import ended
 from .._groups._machine import StateMachine
-from .._kv import _batch, _directory, _index, _leases
-from .._kv._aio_lease import Lease
-from .._kv._aio_transaction import Branch, Transaction, open_branch, transact
-from .._kv._aio_watch import Watch
-from .._kv._changes import watch_call
-from .._kv._directory import Directory, Path
-from .._kv._draft import ATTEMPTS, fenced
-from .._kv._index import IndexEntry, IndexInfo
-from .._kv._leases import LeaseInfo
-from ..errors import AspenError
-from ..tuple import Item
+from .._stores._aio_partitions import Partitioning
 from . import _keeping
 from ._aio_messaging import Messaging
-from ._keeping import Quota, Verification
-
-T = TypeVar("T")
+from ._keeping import Verification
 
 
-class Batch(_batch.BatchBuilder):
-    __doc__ = _batch.BatchBuilder.__doc__
-    __slots__ = ()
-
-    async def apply(self, *, fence: Fence | None = None, timeout: float | None = None) -> BatchResult:
-        """As `aspen.Batch.apply`."""
-        return await run(self._call(timeout, fence))
-
-
-class KeyValue:
-    """The store of a node, as `aspen.KeyValue`: the same calls, results, limits and errors."""
-
-    __slots__ = ("_node",)
-
-    def __init__(self, node: Node) -> None:
-        self._node = node
-
-    async def get(
-        self,
-        key: Bytes,
-        *,
-        revision: int | None = None,
-        stale: bool = False,
-        staleness: float | None = None,
-        lease_read: bool = False,
-        timeout: float | None = None,
-    ) -> Entry | None:
-        """As `aspen.KeyValue.get`."""
-        return await run_read(_calls.get(self._node._native, key, revision, stale, staleness, lease_read, timeout))
-
-    async def put(
-        self,
-        key: Bytes,
-        value: Bytes,
-        *,
-        lease: int | None = None,
-        ttl: float | None = None,
-        previous: bool = False,
-        fence: Fence | None = None,
-        timeout: float | None = None,
-    ) -> PutResult:
-        """As `aspen.KeyValue.put`."""
-        if ttl is None:
-            return await run(_calls.put(self._node._native, key, value, lease, previous, timeout, fence))
-        granted = (await run(_leases.grant_for_put(self._node, key, value, lease, ttl, timeout))).lease
-        try:
-            return await self.put(key, value, lease=granted, previous=previous, fence=fence, timeout=timeout)
-        except AspenError as error:
-            if error.applied == "no":
-                with suppress(AspenError):
-                    await run(_leases.revoke(self._node, granted, timeout))
-            raise
-
-    async def delete(
-        self, key: Bytes, *, previous: bool = False, fence: Fence | None = None, timeout: float | None = None
-    ) -> DeleteResult:
-        """As `aspen.KeyValue.delete`."""
-        return await run(_calls.delete(self._node._native, key, previous, timeout, fence))
-
-    async def delete_range(
-        self,
-        prefix: Bytes | None = None,
-        *,
-        start: Bytes | None = None,
-        end: Bytes | None = None,
-        fence: Fence | None = None,
-        timeout: float | None = None,
-    ) -> int:
-        """As `aspen.KeyValue.delete_range`."""
-        return await run(_calls.delete_range(self._node._native, prefix, start, end, timeout, fence))
-
-    async def attach(self, key: Bytes, lease: int | None, *, timeout: float | None = None) -> bool:
-        """As `aspen.KeyValue.attach`."""
-        return await run(_leases.attach(self._node, key, lease, timeout))
-
-    async def cas(
-        self,
-        key: Bytes,
-        value: Bytes,
-        *,
-        expect: Expectation,
-        lease: int | None = None,
-        fence: Fence | None = None,
-        timeout: float | None = None,
-    ) -> CasResult:
-        """As `aspen.KeyValue.cas`."""
-        return await run(_calls.cas(self._node._native, key, value, expect, lease, timeout, fence))
-
-    def range(
-        self,
-        prefix: Bytes | None = None,
-        *,
-        start: Bytes | None = None,
-        end: Bytes | None = None,
-        limit: int | None = None,
-        reverse: bool = False,
-        keys_only: bool = False,
-        revision: int | None = None,
-        stale: bool = False,
-        staleness: float | None = None,
-        lease_read: bool = False,
-        timeout: float | None = None,
-    ) -> Range:
-        """As `aspen.KeyValue.range`, for `async for`."""
-        node = self._node._native
-        scan = _calls.scan(
-            node, prefix, start, end, limit, reverse, keys_only, revision, stale, staleness, lease_read, timeout
-        )
-        return Range(self._node, scan)
-
-    def batch(self) -> Batch:
-        """As `aspen.KeyValue.batch`; `await` its `apply`."""
-        return Batch(self._node._native)
-
-    async def transact(
-        self,
-        fn: Callable[[Transaction], Awaitable[T] | T],
-        *,
-        attempts: int = ATTEMPTS,
-        fence: Fence | None = None,
-        timeout: float | None = None,
-    ) -> T:
-        """As `aspen.KeyValue.transact`; `fn` is an `async def`, or a function if it has nothing to await."""
-        return await transact(self._node, fenced(fn, fence), attempts, timeout)
-
-    async def branch(self, prefix: Bytes, *, timeout: float | None = None) -> Branch:
-        """As `aspen.KeyValue.branch`: `async with await node.kv.branch("app/") as branch:`."""
-        return await open_branch(self._node, None, prefix, timeout)
-
-    async def watch(
-        self,
-        prefix: Bytes | None = None,
-        *,
-        key: Bytes | None = None,
-        start: Bytes | None = None,
-        end: Bytes | None = None,
-        revision: int | None = None,
-        previous: bool = False,
-        puts: bool = True,
-        deletes: bool = True,
-        progress: float | None = None,
-        buffer: int | None = None,
-        timeout: float | None = None,
-    ) -> Watch:
-        """As `aspen.KeyValue.watch`: `async with await node.kv.watch("user/") as watch:`."""
-        call = watch_call(
-            self._node, prefix, key, start, end, revision, previous, puts, deletes, progress, buffer, timeout
-        )
-        return Watch(self._node, *await run(call))
-
-    async def grant(self, ttl: float, *, timeout: float | None = None) -> Lease:
-        """As `aspen.KeyValue.grant`: `async with await node.kv.grant(10) as lease:`."""
-        return Lease(self._node, (await run(_leases.grant(self._node, ttl, timeout))).lease)
-
-    def lease(self, number: int) -> Lease:
-        """As `aspen.KeyValue.lease`."""
-        return Lease(self._node, number)
-
-    def leases(self, *, timeout: float | None = None) -> Items[LeaseInfo]:
-        """As `aspen.KeyValue.leases`, for `async for`."""
-        return Items(self._node, _leases.Leases(self._node, timeout))
-
-    async def compact(self, revision: int, *, timeout: float | None = None) -> int:
-        """As `aspen.KeyValue.compact`."""
-        return await run(_keeping.compact(self._node, revision, timeout))
-
-    async def set_quota(
-        self,
-        prefix: Bytes,
-        *,
-        bytes_max: int | None = None,
-        keys_max: int | None = None,
-        covers: str = "keys",
-        timeout: float | None = None,
-    ) -> None:
-        """As `aspen.KeyValue.set_quota`."""
-        await run(_keeping.set_quota(self._node, prefix, bytes_max, keys_max, covers, timeout))
-
-    async def quotas(self, *, timeout: float | None = None) -> tuple[Quota, ...]:
-        """As `aspen.KeyValue.quotas`."""
-        return await run(_keeping.quotas(self._node, timeout))
-
-    async def create_index(self, name: str, prefix: Bytes, extractor: str, *, timeout: float | None = None) -> None:
-        """As `aspen.KeyValue.create_index`."""
-        await run(_index.create(self._node, name, prefix, extractor, timeout))
-
-    async def drop_index(self, name: str, *, timeout: float | None = None) -> None:
-        """As `aspen.KeyValue.drop_index`."""
-        await run(_index.drop(self._node, name, timeout))
-
-    async def indexes(self, *, timeout: float | None = None) -> tuple[IndexInfo, ...]:
-        """As `aspen.KeyValue.indexes`."""
-        return await run(_index.indexes(self._node, timeout))
-
-    def scan_index(
-        self,
-        name: str,
-        value: Item | _index.All = _index.ALL,
-        *,
-        start: Item | _index.All = _index.ALL,
-        end: Item | _index.All = _index.ALL,
-        limit: int | None = None,
-        reverse: bool = False,
-        keys_only: bool = False,
-        timeout: float | None = None,
-    ) -> Items[IndexEntry]:
-        """As `aspen.KeyValue.scan_index`."""
-        scan = _index.IndexScan(self._node, name, value, start, end, limit, reverse, keys_only, timeout)
-        return Items(self._node, scan)
-
-    async def directory(
-        self,
-        path: Path,
-        *,
-        create: bool = True,
-        exist_ok: bool = True,
-        layer: Bytes = b"",
-        timeout: float | None = None,
-    ) -> Directory:
-        """As `aspen.KeyValue.directory`."""
-        return await run(_directory.open_directory(self._node, path, create, exist_ok, layer, timeout))
-
-    def directories(self, path: Path = (), *, timeout: float | None = None) -> Items[Directory]:
-        """As `aspen.KeyValue.directories`."""
-        return Items(self._node, _directory.Directories(self._node, path, timeout))
-
-    async def move_directory(self, source: Path, target: Path, *, timeout: float | None = None) -> Directory:
-        """As `aspen.KeyValue.move_directory`."""
-        return await run(_directory.move(self._node, source, target, timeout))
-
-    async def remove_directory(self, path: Path, *, timeout: float | None = None) -> bool:
-        """As `aspen.KeyValue.remove_directory`."""
-        return await run(_directory.remove(self._node, path, timeout))
-
-
-class Node(Collections, Coordination, Messaging):
+class Node(Partitioning, Messaging):
     """As `aspen.Node`, awaited. Closed by `async with` or `close`."""
-
-    @property
-    def kv(self) -> KeyValue:
-        """The replicated key-value store."""
-        return KeyValue(self)
 
     async def status(self, *, timeout: float | None = None) -> Status:
         """As `aspen.Node.status`."""
@@ -326,11 +70,14 @@ class Node(Collections, Coordination, Messaging):
         """As `aspen.Node.close`."""
         try:
             await self._drain_services()
+            for store in list(self._stores.values()):
+                await hand_over(store)
             await hand_over(self)
         finally:
             if not self._closed:
                 self._mark_closed()
                 await run(_calls.close(self._native))
+                self._store_handles.clear()
                 self._handle = None
         for worker in list(self._workers):
             await ended(worker)
@@ -401,8 +148,12 @@ async def found(
 async def join(
     dir: str | os.PathLike[str],
     listen: str,
-    ticket: str,
+    ticket: str | None = None,
     *,
+    data_only: bool = False,
+    secret_file: str | os.PathLike[str] | None = None,
+    expect: int | None = None,
+    peers: Iterable[str] | None = None,
     advertise: str | None = None,
     heartbeat: float | None = None,
     election: float | None = None,
@@ -418,6 +169,10 @@ async def join(
         dir=dir,
         listen=listen,
         ticket=ticket,
+        data_only=data_only,
+        secret_file=secret_file,
+        expect=expect,
+        peers=peers,
         advertise=advertise,
         heartbeat=heartbeat,
         election=election,
@@ -433,6 +188,8 @@ async def join(
 async def connect(
     ticket: str | None = None,
     *,
+    secret_file: str | os.PathLike[str] | None = None,
+    peers: Iterable[str] | None = None,
     tags: Iterable[str] | None = None,
     capabilities: Capabilities | None = None,
     listen: str | None = None,
@@ -442,7 +199,8 @@ async def connect(
     **network: Unpack[NetworkOptions],
 ) -> Node:
     """As `aspen.connect`."""
-    return Node(await run(_calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network)))
+    call = _calls.connect(ticket, tags, listen, advertise, key_file, timeout, capabilities, network, secret_file, peers)
+    return Node(await run(call))
 
 
 async def verify(dir: str | os.PathLike[str]) -> Verification:

@@ -5,32 +5,24 @@ scripts/gen_asyncio writes the asyncio version of this file.
 
 from __future__ import annotations
 
-from .._admin._admin import Admin
 from .._base._run import run
 from .._base._types import Bytes
 from .._blobs._blobs import Blobs
-from .._actors._actors import Actors
 from .._bus._bus import Buses
 from .._channels._pubsub import PubSub
-from .._daemons._daemon_node import Daemons
 from .._event_log._event_log import EventLogs
-from .._jobs._jobs import Jobs
 from .._mesh import _mesh, _revocation
 from .._mesh._mesh_node import ConnectionWatch, Mesh
 from .._mesh._revocation import Belonging, Revocation, RevokedMember
 from .._monitor import _monitor
 from .._monitor._monitor import Finding, Health
-from .._plugins._plugins import Plugins
 from .._plugins._secrets import Secrets
-from .._plugins._sql import Sql
-from .._queue._queue import Queues
 from .._rpc._rpc_node import RpcMethods
-from .._scope._scope import Scoping
 from .._tracing._intercepting import Intercepting
 from .._wasm._wasm import Wasm
 
 
-class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scoping, Sql):
+class Messaging(Buses, EventLogs, Intercepting, PubSub, RpcMethods):
     """The methods of `aspen.Node` that reach other programs."""
 
     @property
@@ -54,34 +46,9 @@ class Messaging(Buses, EventLogs, Intercepting, PubSub, Queues, RpcMethods, Scop
         """Sandboxed WebAssembly guests."""
         return Wasm(self)
 
-    @property
-    def plugins(self) -> Plugins:
-        """Shared libraries that run in this node."""
-        return Plugins(self)
-
     def secrets(self, vault: str, *, fingerprint: str = "") -> Secrets:
         """A vault of secrets, transit keys and CAs. With a `fingerprint`, calls refuse any other vault."""
         return Secrets(self, vault, fingerprint)
-
-    @property
-    def admin(self) -> Admin:
-        """Forced actions, operators' signatures and the audit log."""
-        return Admin(self)
-
-    @property
-    def jobs(self) -> Jobs:
-        """The jobs of the network."""
-        return Jobs(self)
-
-    @property
-    def actors(self) -> Actors:
-        """The actors of the network."""
-        return Actors(self)
-
-    @property
-    def daemons(self) -> Daemons:
-        """The daemons of the network."""
-        return Daemons(self)
 
     def health(self, *, timeout: float | None = None) -> Health:
         """Asks every member to confirm the quorum. An unreachable member is a result, not an error."""

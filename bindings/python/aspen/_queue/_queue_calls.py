@@ -13,7 +13,7 @@ from .. import _native
 from .._base._arguments import require_list, to_name
 from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
 from .._base._keys import to_bytes
-from .._base._lifetime import NodeBase
+from .._base._lifetime import NodeBase, check_store
 from .._base._types import Bytes
 from .._tracing._interceptors import Operation, Sending
 from ..errors import Cancelled, InvalidArgument
@@ -115,6 +115,7 @@ def ack(node: NodeBase, queue: str, items: Iterable[ItemBase], timeout: float | 
     for item in items:
         if not isinstance(item, ItemBase):
             raise TypeError(f"an item is {type(item).__name__}; it must come from take()")
+        check_store(node._store_name, "the item", item._node)
         item._settled = True
         receipts.append(item._receipt)
     return Call(partial(_native.queue_ack, node._native, queue, receipts, to_nanoseconds(timeout)), _nothing)
@@ -242,15 +243,18 @@ def put_options(delay: float, key: Bytes | None, dedup_id: Bytes | None) -> tupl
 
 
 def enqueue_step(
-    queue: AnyQueue, data: Bytes, delay: float, key: Bytes | None, dedup_id: Bytes | None
+    store: str, queue: AnyQueue, data: Bytes, delay: float, key: Bytes | None, dedup_id: Bytes | None
 ) -> tuple[str, bytes, int, str, str]:
+    if isinstance(queue, QueueBase):
+        check_store(store, f"the queue {queue.name!r}", queue._node)
     name = queue.name if isinstance(queue, QueueBase) else to_name(queue, "queue name")
     return name, to_bytes(data, "data"), *put_options(delay, key, dedup_id)
 
 
-def ack_step(item: ItemBase) -> tuple[str, str]:
+def ack_step(store: str, item: ItemBase) -> tuple[str, str]:
     if not isinstance(item, ItemBase):
         raise TypeError(f"an item is {type(item).__name__}; it must come from take()")
+    check_store(store, "the item", item._node)
     item._settled = True
     return item._queue, item._receipt
 

@@ -2,6 +2,7 @@
 #include "core/modules/jobs/board/board.h"
 
 #include "core/base/mutant.h"
+#include "core/kv_service/named_store.h"
 #include "core/module/access.h"
 #include "core/module/object_name.h"
 #include "core/rt/backoff.h"
@@ -55,6 +56,9 @@ Result<> Board::load() {
     ASPEN_TRY(erased, object_.get(key(Table::erased)));
   }
   ASPEN_TRY(state_, State::decode(erased ? *erased : object_.state()));
+  // A named store numbers its jobs within its range of revisions, so no two stores have a job of the same id.
+  if (state_.last_id == 0 && object_.index() >= node::kNamedRevisionsBegin)
+    state_.last_id = object_.index() - (object_.index() % node::kNamedRevisionsApart);
   return {};
 }
 
@@ -69,7 +73,8 @@ Result<> Board::save() {
   const WallNs due = std::min(first_time(state_.timers), first_time(state_.expiries));
   object_.set_due(state_.unserved || overfull ? object_.now() : (due == kNever ? 0 : due));
   // Ids are never used twice, so the state of a kind that had a job stays.
-  const bool needed = state_.last_id > 0 || state_.workers > 0 || state_.schedules > 0 || state_.paused();
+  const bool had_job = state_.last_id % node::kNamedRevisionsApart > 0;
+  const bool needed = had_job || state_.workers > 0 || state_.schedules > 0 || state_.paused();
   object_.state() = needed ? codec::encode(state_) : Bytes();
   return {};
 }
