@@ -101,7 +101,7 @@ func (h *storeHandle) title() string {
 	if h.storeName == "" {
 		return "the default store"
 	}
-	return "the store '" + h.storeName + "'"
+	return `the store "` + h.storeName + `"`
 }
 
 func (h *storeHandle) checkItem(item *QueueItem) error {

@@ -32,7 +32,7 @@ func TestStoresStayApart(t *testing.T) {
 		errorOf(users.Jobs().SubmitWith(ctx, "kind", nil, SubmitOptions{After: []string{job.ID}})),
 		errorOf(users.KV().Batch().Else(func(b *Batch) { b.Ack(item) }).Apply(ctx)),
 	} {
-		wantFailure(t, err, ErrInvalidArgument, "the store 'orders', but the call is on the store 'users'")
+		wantFailure(t, err, ErrInvalidArgument, `the store "orders", but the call is on the store "users"`)
 	}
 
 	wantEqual(t, node.DeleteStore(ctx, "orders"), nil)

@@ -40,7 +40,7 @@ class InStore(Case):
     def test_refusals(self):
         self.assert_fails(self.run_line("--store orders status"), 2, "does not work in a named store")
         self.assert_fails(self.run_line("pub news x --store orders"), 2, "does not work in a named store")
-        self.assert_fails(self.run_line("kv get k --store missing"), 1, "no store 'missing'")
+        self.assert_fails(self.run_line("kv get k --store missing"), 1, 'no store "missing"')
 
 
 if __name__ == "__main__":

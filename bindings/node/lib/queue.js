@@ -183,7 +183,7 @@ class Queue {
   /** @type {(queue: unknown, store: object) => string} */
   static nameIn(queue, store) {
     if (!(queue instanceof Queue)) return text(queue, 'queue');
-    checkStore(store, `the queue '${queue.name}'`, queue.#owner.handle);
+    checkStore(store, `the queue "${queue.name}"`, queue.#owner.handle);
     return queue.name;
   }
 

@@ -18,7 +18,7 @@ function nameStore(handle, name, node) {
 function checkStore(handle, what, its) {
   const names = [its, handle].map((one) => named.get(one)?.name);
   if (names[0] === names[1]) return;
-  const [from, on] = names.map((name) => (name === undefined ? 'the default store' : `the store '${name}'`));
+  const [from, on] = names.map((name) => (name === undefined ? 'the default store' : `the store "${name}"`));
   throw AspenError.local('INVALID_ARGUMENT',
     `${what} belongs to ${from}, but the call is on ${on}; a transaction, fence or dependency stays in one store`);
 }

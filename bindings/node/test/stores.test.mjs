@@ -38,7 +38,7 @@ test('the same names stay apart, and objects of two stores are not combined', as
     () => users.jobs.submit('kind', null, { after: [job] }),
     () => users.kv.transact((txn) => txn.ack(item)),
     async () => users.kv.batch().enqueue(orders.queue('q'), 'x'),
-  ]) await rejects(call(), { code: 'INVALID_ARGUMENT', message: /store 'orders', but the call is on the store 'users'/ });
+  ]) await rejects(call(), { code: 'INVALID_ARGUMENT', message: /store "orders", but the call is on the store "users"/ });
 
   await node.deleteStore('orders');
   assert.equal(await (await node.createStore('orders')).kv.get('k'), null);

@@ -34,7 +34,7 @@ def test_the_same_names_stay_apart(node):
     orders, users = node.create_store("orders"), node.create_store("users", replicas=1)
     assert [(store.name, store.replicas) for store in node.stores()] == [("orders", 3), ("users", 1)]
     for store in orders, users, node.store(""):
-        revision = store.kv.put("k", store.name).revision
+        revision = store.kv.put("k", store.name)
         assert store.kv.get("k", revision=revision).mod_revision == revision
         assert (revision > 2**47) == bool(store.name)
         store.queue("q").put(store.name)
@@ -58,7 +58,7 @@ def test_objects_of_two_stores_are_not_combined(embedded):
     orders.queue("q").put("x")
     item = orders.queue("q").take()
     orders.kv.put("k", "v", fence=lock, lease=lease)
-    for other, title in (users, "the store 'users'"), (embedded, "the default store"):
+    for other, title in (users, 'the store "users"'), (embedded, "the default store"):
         other.jobs.submit("kind")
         with other.lock("l"), other.scope() as scope:
             for call in [
@@ -73,11 +73,11 @@ def test_objects_of_two_stores_are_not_combined(embedded):
                 lambda s: s.jobs.submit("kind", after=[job]),
                 lambda s, scope=scope: scope.submit("kind", after=[job.id]),
             ]:
-                with pytest.raises(aspen.InvalidArgument, match=f"the store 'orders', but the call is on {title}"):
+                with pytest.raises(aspen.InvalidArgument, match=f'the store "orders", but the call is on {title}'):
                     call(other)
     digest = embedded.blobs.put(b"blob").digest
     for call in orders.kv.batch().pin(digest).apply, lambda: orders.kv.transact(lambda txn: txn.pin(digest)):
-        with pytest.raises(aspen.InvalidArgument, match="the default store, but the call is on the store 'orders'"):
+        with pytest.raises(aspen.InvalidArgument, match='the default store, but the call is on the store "orders"'):
             call()
     lock.release()
     assert error_code(orders.kv.put, "k", "late", fence=lock) == "FENCED"
@@ -88,7 +88,7 @@ def test_jobs_daemons_and_actors_run_in_their_store(member):
         for name in "orders", "users":
             store = host.create_store(name)
             store.jobs.worker("where", lambda payload, name=name: name)
-            store.jobs.workflow("flow", lambda payload, flow: flow.child("where").result())
+            store.jobs.workflow("flow", lambda payload, flow: flow.child("where"))
             store.daemons.register("counter", Counter)
             store.actors.register(Tally)
         for count, name in enumerate(["orders", "users"], 1):

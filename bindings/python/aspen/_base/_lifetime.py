@@ -102,7 +102,7 @@ class NodeBase:
 def check_store(store: str, what: str, owner: NodeBase) -> None:
     """Refuses `what`, which came from `owner`, in a call on another store."""
     if owner._store_name != store:
-        its, this = (f"the store {name!r}" if name else "the default store" for name in (owner._store_name, store))
+        its, this = (f'the store "{name}"' if name else "the default store" for name in (owner._store_name, store))
         raise InvalidArgument(
             f"{what} belongs to {its}, but the call is on {this}; a transaction, fence or dependency stays in one store"
         )

@@ -246,7 +246,7 @@ def enqueue_step(
     store: str, queue: AnyQueue, data: Bytes, delay: float, key: Bytes | None, dedup_id: Bytes | None
 ) -> tuple[str, bytes, int, str, str]:
     if isinstance(queue, QueueBase):
-        check_store(store, f"the queue {queue.name!r}", queue._node)
+        check_store(store, f'the queue "{queue.name}"', queue._node)
     name = queue.name if isinstance(queue, QueueBase) else to_name(queue, "queue name")
     return name, to_bytes(data, "data"), *put_options(delay, key, dedup_id)
 
