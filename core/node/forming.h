@@ -13,8 +13,6 @@
 
 namespace aspen::node {
 
-inline constexpr module::SubprotocolId kForming{22};
-
 // With every role. Errors: INVALID_ARGUMENT or LIMIT_EXCEEDED, also about `expect` and `peers`.
 Result<crypto::Ticket> ticket_of_secret(const NodeOptions& options);
 

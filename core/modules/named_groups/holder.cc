@@ -53,7 +53,7 @@ rt::Task<Result<Answer>> call(rt::Cx& cx, const Holder::Ground& ground, const Gr
   }
   request.proof = key.proof(self, node);
   const Result<Bytes> reply =
-      co_await module::exchange(cx, *connection, kCallSubprotocol, codec::encode(request), time);
+      co_await module::exchange(cx, *connection, module::kGroupCall, codec::encode(request), time);
   if (!reply) co_return std::unexpected(Error(reply.error().code, Applied::MAYBE, reply.error().message));
   ASPEN_CO_TRY(Answer answer, codec::decode<Answer>(*reply, "answer about a named group"));
   if (!key.accepts(answer.proof, node, self)) answer.proof.clear();
@@ -177,7 +177,7 @@ rt::Task<Result<Answer>> Holder::answer(rt::Cx& cx, NodeId caller, Call call) {
 }
 
 Result<net::Stream*> Holder::open_link(net::Connection& connection, uint64_t subprotocol) {
-  ASPEN_TRY(net::Stream * stream, connection.open_stream(kLinkSubprotocol));
+  ASPEN_TRY(net::Stream * stream, connection.open_stream(module::kGroupLink));
   const Link link{number_, key_.proof(self(), connection.peer()), subprotocol == node::kSnapshot};
   const Result<> sent = stream->send(codec::encode(link));
   if (sent) return stream;
