@@ -75,9 +75,9 @@ Forming::Forming(const module::Context& context, const NodeOptions& options, Nod
 }
 
 net::Subprotocol Forming::subprotocol() {
-  return {.id = module::kForming, .required_roles = crypto::kRolesAll, .on_stream = [this](net::Stream& stream) {
-            responder_.accept(stream);
-          }};
+  return {.id = module::kForming,
+          .required_roles = crypto::kRolesAll,
+          .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }};
 }
 
 // --- as an acceptor ---
@@ -159,7 +159,8 @@ rt::Task<Result<Forming::Tells>> Forming::ask_all(rt::Cx& cx, Ask ask) {
     if (one.node && *one.node != context_.identity.id()) nodes.insert(*one.node);
   }
   for (net::Connection* connection : context_.peers.connections()) {
-    if (nodes.size() < kAskedMax && connection->version(module::kForming) && connection->membership().is_member())
+    if (nodes.size() < kAskedMax && connection->version(module::kForming) &&
+        connection->membership().is_member())
       nodes.insert(connection->peer());
   }
   rt::Region asking(cx, {.deadline = cx.after(kMeetTime)});
@@ -172,8 +173,8 @@ rt::Task<Result<Forming::Tells>> Forming::ask_all(rt::Cx& cx, Ask ask) {
         tells[node].members = {{node, connection->remote_address()}};
         co_return Result<>();
       }
-      ASPEN_CO_TRY(const Bytes reply,
-                   co_await module::exchange(task, *connection, module::kForming, codec::encode(ask), kMeetTime));
+      ASPEN_CO_TRY(const Bytes reply, co_await module::exchange(task, *connection, module::kForming,
+                                                                codec::encode(ask), kMeetTime));
       ASPEN_CO_TRY(Tell tell, codec::decode<Tell>(reply, "answer about forming"));
       tells[node] = std::move(tell);
       co_return Result<>();

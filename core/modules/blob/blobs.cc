@@ -218,7 +218,8 @@ class BlobModule final : public Blobs {
     ASPEN_CO_TRY(digest, parse_digest(std::move(digest)));
     ASPEN_CO_TRY(const std::optional<ErasureCode> code, code_of(options.code, options.replicas));
     if (options.replicas > kReplicasMax)
-      co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas, kReplicasMax);
+      co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas,
+                     kReplicasMax);
     co_return co_await ask_info(cx, Convert{digest, code, options.replicas});
   }
 
@@ -297,7 +298,8 @@ class BlobModule final : public Blobs {
     co_return code;
   }
 
-  rt::Task<Result<Info>> complete(rt::Cx& cx, Entry entry, std::optional<ErasureCode> code, std::string channel) {
+  rt::Task<Result<Info>> complete(rt::Cx& cx, Entry entry, std::optional<ErasureCode> code,
+                                  std::string channel) {
     if (code) {
       Result<Found> found = co_await parts_.members.ask<Found>(cx, Convert{entry.digest, code, 0, true});
       if (!found) {

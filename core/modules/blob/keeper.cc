@@ -457,8 +457,8 @@ rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
   Result<> copied = fail(Code::UNAVAILABLE, "no other member is available");
   for (const NodeId& node : parts_.members.all()) {
     // Only for a coded blob can this member be without a copy.
-    if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) || !available_.contains(node) ||
-        leaving().contains(node))
+    if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) ||
+        !available_.contains(node) || leaving().contains(node))
       continue;
     copied = co_await parts_.members.tend(cx, node, {entry.digest, chore});
     if (copied || cx.cancelled()) break;

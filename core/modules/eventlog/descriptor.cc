@@ -65,26 +65,26 @@ Result<> allow_all_logs(node::Replica* replica, bool raise) {
 module::Made make_module(const module::Wiring& wiring) {
   module::Host& node = wiring.node;
   const size_t segment_bytes = node.options().journal_segment_bytes;
-  return make_event_logs(wiring.context,
-                         {.placer = [&node]() -> module::Placer& { return node.modules().get<module::Placer>(); },
-                          .groups = [&node]() -> node::Groups& { return *node.groups(); },
-                          .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
-                          .members = [&node]() -> const raft::Config& { return node.roster(); },
-                          .incarnation = [&node] { return node.incarnation(); },
-                          .quotas_over =
-                              [&node](BytesView name) {
-                                return node.replica() != nullptr ? node.replica()->quotas_over(name)
-                                                                 : node.data_member()->quotas_over(name);
-                              },
-                          .local_row =
-                              [&node](Bytes key) {
-                                return node.replica() != nullptr
-                                           ? local_system_row(*node.replica(), std::move(key))
-                                           : node.data_member()->log_use(key);
-                              },
-                          .allow_all_logs = [&node](bool raise) { return allow_all_logs(node.replica(), raise); },
- .log_entries_max = node.options().log_entries_max,
-                          .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
+  return make_event_logs(
+      wiring.context,
+      {.placer = [&node]() -> module::Placer& { return node.modules().get<module::Placer>(); },
+       .groups = [&node]() -> node::Groups& { return *node.groups(); },
+       .journal_groups = [&node] { return node.logs()->writer().logs().groups(); },
+       .members = [&node]() -> const raft::Config& { return node.roster(); },
+       .incarnation = [&node] { return node.incarnation(); },
+       .quotas_over =
+           [&node](BytesView name) {
+             return node.replica() != nullptr ? node.replica()->quotas_over(name)
+                                              : node.data_member()->quotas_over(name);
+           },
+       .local_row =
+           [&node](Bytes key) {
+             return node.replica() != nullptr ? local_system_row(*node.replica(), std::move(key))
+                                              : node.data_member()->log_use(key);
+           },
+       .allow_all_logs = [&node](bool raise) { return allow_all_logs(node.replica(), raise); },
+       .log_entries_max = node.options().log_entries_max,
+       .small_files = segment_bytes > 0 && segment_bytes < (1U << 20U)});
 }
 
 }  // namespace

@@ -25,8 +25,9 @@ class NamedGroupsModule final : public NamedGroups {
       : context_(wiring.context), node_(wiring.node), mesh_(wiring.get<mesh::Mesh>()) {}
 
   std::vector<net::Subprotocol> subprotocols() override {
-    return {{.id = module::kGroupCall, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }},
-            {.id = module::kGroupLink, .on_stream = [this](net::Stream& stream) { accept_link(stream); }}};
+    return {
+        {.id = module::kGroupCall, .on_stream = [this](net::Stream& stream) { responder_.accept(stream); }},
+        {.id = module::kGroupLink, .on_stream = [this](net::Stream& stream) { accept_link(stream); }}};
   }
   Result<> attach(net::Endpoint* endpoint, const std::string& /*address*/,
                   const std::vector<crypto::TicketPeer>& /*ticket_peers*/) override {

@@ -12,7 +12,6 @@ inline constexpr size_t kKeyBytesMax = 1024;
 inline constexpr size_t kGroupsMax = 64;  // that a node opens while it runs; each has two worker threads
 inline constexpr size_t kCallsMax = 256;  // of a node at a time; further ones wait
 
-
 inline constexpr codec::Bounds kProofBounds{.max = 32};
 
 struct Call {

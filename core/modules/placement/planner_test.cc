@@ -32,7 +32,8 @@ struct World {
   void settle_on(Group& group, Ids nodes) const {
     group.ready = group.voters = group.nodes = std::move(nodes);
     std::erase_if(group.ready, [this](Id one) { return !members[one].is_up(); });
-    if (!group.leader || !std::ranges::contains(group.ready, *group.leader)) group.leader = group.ready.at(0);
+    if (!group.leader || !(std::ranges::count(group.ready, *group.leader) > 0))
+      group.leader = group.ready.at(0);
   }
   void set_health(Id member, Health health) {
     members[member].health = health;
@@ -48,7 +49,7 @@ struct World {
       const Plan next = plan(members, groups);
       if (next.empty()) return;
       for (const auto& [group, to] : next.transfers) {
-        ASSERT_TRUE(std::ranges::contains(groups[group].ready, to));
+        ASSERT_TRUE((std::ranges::count(groups[group].ready, to) > 0));
         groups[group].leader = to;
       }
       for (const auto& [group, nodes] : next.moves) {
