@@ -39,7 +39,7 @@ class Adapter extends EventEmitter {
 
   /**
    * @param {aspen.Node} node
-   * @param {AdapterOptions | undefined} options
+   * @param {(AdapterOptions & { timeoutMs?: never }) | undefined} options
    * @param {(adapter: Adapter, stop: AbortController) => Link} makeLink A link fails by aborting `stop`.
    */
   constructor(node, options, makeLink) {

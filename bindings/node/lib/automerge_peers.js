@@ -46,7 +46,8 @@ class PeerLink {
    * @param {AbortController} stop
    */
   constructor(adapter, stop) {
-    [this.#adapter, this.#stop] = [adapter, stop];
+    this.#adapter = adapter;
+    this.#stop = stop;
   }
 
   async run() {

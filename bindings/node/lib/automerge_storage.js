@@ -30,7 +30,10 @@ class AspenStorageAdapter {
     const given = knownOptions(options, 'prefix', 'keyPrefix');
     const { prefix = 'repo/', keyPrefix = `docs/${prefix}#repo/`, timeoutMs = TIMEOUT_MS } = given;
     if (!prefix.endsWith('/')) throw new TypeError('prefix must end in /');
-    [this.#node, this.#prefix, this.#keyPrefix, this.#options] = [node, prefix, keyPrefix, { timeoutMs }];
+    this.#node = node;
+    this.#prefix = prefix;
+    this.#keyPrefix = keyPrefix;
+    this.#options = { timeoutMs };
   }
 
   /** @param {string[]} key */

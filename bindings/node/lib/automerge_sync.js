@@ -36,7 +36,8 @@ class SyncLink {
    * @param {AbortController} stop
    */
   constructor(adapter, stop) {
-    [this.#adapter, this.#stop] = [adapter, stop];
+    this.#adapter = adapter;
+    this.#stop = stop;
     this.#peerId = `aspen:${adapter.node.id}:${adapter.prefix}`;
   }
 
