@@ -62,5 +62,8 @@ class Bundle:
             shutil.copy(licence, folder / "blake3")
         if any(layer.name == "aspen-console.so" for layer in self.layers):  # its page holds npm packages
             shutil.copy(RELEASE / "layers/console/licenses.txt", folder / "console-page")
+        if not any(layer.name == "aspen-docs.so" for layer in self.layers):
+            sys.exit("packages: the documents layer was left out; it needs cargo 1.90 or newer")
+        shutil.copy(RELEASE / "layers/docs/licenses.txt", folder / "docs-crates")
         row = "${Package;-32} apt-get source ${source:Package}=${source:Version}\n"
         (folder / "README").write_text(NOTICE + run("dpkg-query", "--show", "-f", row, *self.packages) + "\n")

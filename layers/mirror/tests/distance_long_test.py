@@ -95,7 +95,7 @@ class Distance(unittest.TestCase):
             c.synced(name)
         expected = content(a)
         self.assertTrue(content(b) == content(c) == expected and all(expected))
-        print("\nequal:", *map(len, expected), "keys, records and blobs;", c.report("keys")["comparisons"], "comparisons")
+        print("\nequal:", *map(len, expected), "keys, records and blobs")
 
         # The middle changes a key, and hides that from its own runner.
         puller = runners[b][0]

@@ -40,10 +40,13 @@ class Operation(unittest.TestCase):
         a.write({"k/1": "1"}), a.append("log", ["1"])
         b.mirror("m", a, "--prefix", "k/"), b.mirror("log", a, "--event-log", "log")
         b.synced("m"), b.synced("log")
-        a.replace_member(), b.replace_member()
-        address = a.members[0].listen.encode()
-        until(lambda: all(address in b.run("kv", "get", f"mirror/secret/mirrors/{n}/peers").stdout for n in ("m", "log")))
+        b.replace_member()
+        address = a.add_member().listen.encode()
+        rows = [f"mirror/secret/mirrors/{name}/peers" for name in ("m", "log")]
+        until(lambda: all(address in b.run("kv", "get", row).stdout for row in rows))
         runner.end()
+        a.ok("member", "remove", a.members[0].id)
+        a.members[0].kill()
         b.ok("backup", b.folder / "backup")
         restored = self.enterContext(Site(restore_from=b.folder / "backup"))
         a.write({"k/2": "2"}), a.append("log", ["2"])
@@ -65,7 +68,7 @@ class Operation(unittest.TestCase):
         b.ok("quota", "set", "k/", "--bytes", "1KiB")
         a.write({"k/2": "x" * 2000})
         b.until("m", "retrying", "quota")
-        b.ok("quota", "remove", "k/")
+        b.ok("quota", "set", "k/", "--bytes", "1MiB")
         until(lambda: b.keys("k/") == a.keys("k/"))
 
     def test_another_format_is_refused(self):

@@ -82,7 +82,7 @@ class Site(Cluster):
         return int(self.json("kv", "txn", "-", stdin=json.dumps({"then": steps}).encode())["revision"])
 
     def keys(self, prefix: str) -> dict[str, str]:
-        entries = self.json("kv", "list", "--prefix", prefix)["entries"]
+        entries = self.json("kv", "list", "--prefix", prefix, "--timeout", "100s")["entries"]
         return {each["key"].removeprefix(prefix): each["value"] for each in entries}
 
     def records(self, log: str) -> list[str]:
