@@ -8,8 +8,10 @@ import subprocess
 import unittest
 from urllib.parse import urlsplit
 
-from console_case import HERE, PYTHON, Console, shop
-from layer_case import Cluster, until
+from console_case import HERE, Console, run_python, shop
+from layer_case import SECONDS_MAX, Cluster, until
+
+CURL = "curl", "-sSN", "--noproxy", "*", "--max-time", str(SECONDS_MAX)
 
 
 class Api(unittest.TestCase):
@@ -115,7 +117,7 @@ class Api(unittest.TestCase):
     def test_curl_calls_publishes_and_subscribes(self):
         def curl(route, *options):
             url = f"http://{self.console.address}/api/v1/{route}"
-            return ["curl", "-sSN", "--noproxy", "*", "--oauth2-bearer", self.console.token, url, *options]
+            return [*CURL, "--oauth2-bearer", self.console.token, url, *options]
 
         request = '{"target": "prices.quote", "json": {"item": "tea"}}'
         reply = json.loads(subprocess.check_output(curl("services/call", "-d", request)))
@@ -148,7 +150,7 @@ class Api(unittest.TestCase):
 
     def test_pages_list_each_job_once_though_they_share_a_time(self):
         program = "import aspen\nwith aspen.connect() as n:\n for k in 'aba': n.jobs.submit_many('p' + k, range(25))"
-        subprocess.run([PYTHON, "-c", program], env=self.cluster.environment(), check=True)
+        run_python(self.cluster, program)
         newest = [f"p{kind}/{n}" for kind, top in (("a", 50), ("b", 25), ("a", 25)) for n in range(top, top - 25, -1)]
         for state in "", "ready":
             listed = [job["id"] for job in self.console.all("jobs/list", state=state, limit=10)]
@@ -159,7 +161,7 @@ class Api(unittest.TestCase):
     def test_pages_keep_their_place_while_jobs_change_state(self):
         console, query = self.console, {"kind": "redo", "state": "cancelled", "limit": 3}
         program = "import aspen\nwith aspen.connect() as n:\n for j in n.jobs.submit_many('redo', range(9)): j.cancel()"
-        subprocess.run([PYTHON, "-c", program], env=self.cluster.environment(), check=True)
+        run_python(self.cluster, program)
         older = [f"redo/{n}" for n in range(6, 0, -1)]
         first = console.get("jobs/list", **query)
         for job in first["items"]:
@@ -179,7 +181,7 @@ with aspen.connect() as n:
         jobs = [job for _ in range(12) for job in n.jobs.submit_many(kind, range(1000), timeout=100)]
         for number in numbers: jobs[number - 1].cancel()"""
         with Cluster(1) as cluster:
-            subprocess.run([PYTHON, "-c", program], env=cluster.environment(), check=True)
+            run_python(cluster, program)
             console = Console(cluster)
             newest = {kind: [f"{kind}/{n}" for n in reversed(numbers[kind])] for kind in reversed(numbers)}
             newest[""] = [job for jobs in newest.values() for job in jobs]
@@ -294,7 +296,7 @@ with aspen.connect() as n:
     def test_up_serves_the_console_of_its_network(self):
         up = self.cluster.start("up", "--ui", "--nodes=3", "-o", "json", ticket="")
         ticket, console = json.loads(up.line())["ticket"], json.loads(up.line())
-        command = ["curl", "-sS", "--noproxy", "*", f"{console['api']}/cluster/status?token={console['token']}"]
+        command = [*CURL, f"{console['api']}/cluster/status?token={console['token']}"]
         self.assertEqual(len(json.loads(subprocess.check_output(command))["members"]), 3)
         self.assertEqual(self.console.refusal("session", token=ticket), "401 TICKET_INVALID")
         self.assertEqual(up.end(signal.SIGINT), 0)
@@ -307,11 +309,19 @@ class Events(unittest.TestCase):
             console, ticket = Console(cluster), cluster.restricted("kv-read:a/")
             console.post("keys/put", key="a/1", text="kept")
             with console.events("keys/watch", token=ticket, prefix="a/") as events:
-                cluster.replace_member()
+                old, new = cluster.members[0], cluster.add_member()
+                cluster.wait_until_healthy()
+                # A client asks for the members only every 2 s. A read shows each of the two nodes the new leader,
+                # before the only member that it knows has gone.
+                cluster.ok("member", "lead", new.id)
+                for token in console.token, ticket:
+                    console.get("keys/get", key="a/1", token=token, timeout_ms=100_000)
+                cluster.ok("member", "remove", old.id)
+                old.kill()
                 console.post("keys/put", key="a/2", text="new")
                 self.assertEqual(next(events)["data"]["key"], "a/2")
             (member,) = console.get("cluster/status")["members"]
-            self.assertEqual(member["node_id"], cluster.members[0].id)
+            self.assertEqual(member["node_id"], new.id)
 
             cluster.ok("log", "append", "orders", "first")
             page = console.get("logs/read", name="orders")
@@ -336,4 +346,4 @@ class Events(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)  # ctest drops an unfinished line of dots at a time-out

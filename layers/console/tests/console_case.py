@@ -6,10 +6,11 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 from urllib.parse import urlencode, urlsplit
 
-from layer_case import SECONDS_MAX, Background
+from layer_case import SECONDS_MAX, Background, Cluster
 
 HERE = Path(__file__).resolve().parent
 PYTHON = HERE.parents[2] / "build/demo/venv/bin/python"  # has the package aspen
@@ -56,16 +57,21 @@ class Console:
 
     def all(self, route, **parameters):
         """The items of all pages."""
-        page = self.post(route, **parameters)
-        return page["items"] + (self.all(route, **parameters | {"after": page["next"]}) if page["next"] else [])
+        items, deadline = [], time.monotonic() + SECONDS_MAX
+        while (page := self.post(route, **parameters))["next"]:
+            assert time.monotonic() < deadline, f"{route} has no last page: {parameters}"
+            items += page["items"]
+            parameters["after"] = page["next"]
+        return items + page["items"]
 
     @contextlib.contextmanager
     def events(self, route, headers=None, token=None, **parameters):
         """Gives an iterator of events, each a dict of its fields with the data decoded."""
 
         def read(response):
-            event = {}
-            for line in response:
+            event, deadline = {}, time.monotonic() + SECONDS_MAX
+            for line in response:  # heartbeats keep the socket from timing out
+                assert time.monotonic() < deadline, f"{route} sent no event and did not end: {self.program.errors()}"
                 name, _, value = line.decode().rstrip("\n").partition(": ")
                 if name:
                     event[name] = json.loads(value) if name == "data" else value
@@ -84,6 +90,9 @@ class Console:
 def shop(cluster, *modes):
     """Runs shop.py, and gives what it printed."""
     assert PYTHON.exists(), "the Python package is missing; run `make demo`"
+    if "hostile" in modes:
+        with Cluster(1) as source:
+            cluster.ok("mirror", "add", "eu", "--from", source.ticket, "--prefix", "<img src=x>/")
     command = [str(PYTHON), str(HERE / "shop.py"), str(cluster.folder), *modes]
     program = Background(command, cluster.environment(), cluster.folder / "shop.log")
     try:
@@ -92,13 +101,18 @@ def shop(cluster, *modes):
         program.kill()
 
 
+def run_python(cluster, program):
+    subprocess.run([PYTHON, "-c", program], env=cluster.environment(), check=True, timeout=SECONDS_MAX)
+
+
 def make_repository(cluster, text=""):
     """The repository `shop` with a pipeline, an issue and a patch, which all hold `text`. Returns the options of a
     console that signs as its maintainer, and the ids."""
     clone, key, author = (cluster.folder / name for name in ("clone", "grace", "ada"))
 
     def git(*words):
-        subprocess.run(["git", *words], cwd=clone, env=cluster.environment(), check=True, capture_output=True)
+        env = cluster.environment()
+        subprocess.run(["git", *words], cwd=clone, env=env, check=True, capture_output=True, timeout=SECONDS_MAX)
 
     def commit(message, files, branch):
         for name, contents in files.items():
