@@ -1,4 +1,4 @@
-// SQL, the forge and CI: methods of those plug-ins, which run on the request's node and so with its ticket.
+// SQL, mirrors, the forge and CI: methods of those plug-ins, which run with the request's node and ticket.
 //
 // Only the listed methods and parameters pass. Others take paths of this machine, such as a key or a
 // checkout's.
@@ -52,6 +52,7 @@ void add_layer_routes(Routes& routes) {
   routes.insert(routes.end(),
                 {
                     {"sql/query", kReads, "query params:json? revision:number?", sql_query},
+                    passed_on("mirror/list", kReads, ""),
                     passed_on("forge/repos", kReads, "after? limit:number?"),
                     passed_on("forge/repo", kReads, "repo"),
                     passed_on("forge/refs", kReads, "repo prefix? after? limit:number?"),

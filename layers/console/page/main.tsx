@@ -17,6 +17,7 @@ import { Commit, Commits, Files, Repos } from './views/forge';
 import { Job } from './views/job';
 import { Jobs, Schedules } from './views/jobs';
 import { Channels, Services } from './views/messages';
+import { Mirrors } from './views/mirrors';
 import { Overview } from './views/overview';
 import { Pipeline, Pipelines } from './views/pipelines';
 import { Queue, Queues } from './views/queues';
@@ -63,6 +64,7 @@ const SECTIONS: Record<string, Section[]> = {
     ],
   ],
   Cluster: [
+    ['Mirrors', { '/mirrors': Mirrors }],
     ['Locks', { '/locks': Locks }],
     ['Quotas', { '/quotas': Quotas }],
     ['Audit log', { '/audit': Audit }],

@@ -115,6 +115,7 @@ export interface Replies {
   'blobs/list': Page<Blob>;
   'blobs/read': Blob & { value: Value };
   'sql/query': { columns: string[]; rows: Cell[][]; summary: Numbers<'revision' | 'rows_read'> };
+  'mirror/list': { mirrors: Mirror[] };
   'forge/repos': { repos: Repo[]; next: string | null };
   'forge/repo': Repo & { refs: number };
   'forge/refs': { refs: Texts<'name' | 'id'>[] };
@@ -131,3 +132,6 @@ export interface Replies {
   'ci/get': Run;
   'ci/log': { text: string; offset: number; done: boolean };
 }
+
+export type Mirror = Texts<'name' | 'kind' | 'into' | 'state' | 'cause' | 'problem'> &
+  Numbers<'lag_ms' | 'behind' | 'received_bytes'> & { path: string[]; last_contact_ms: number | null };

@@ -62,6 +62,11 @@ test('quick: hostile names and payloads stay text', async () => {
   await staysText('/key', { key: 'ticket' }, '<ticket>');
 });
 
+test('quick: a mirror without a runner shows its lag and that it had no contact', async () => {
+  await staysText('/mirrors', {}, '<img src=x>/');
+  for (const text of ['Lag', 'waiting', 'no runner', 'never']) await sees(text, page.getByRole('table'));
+});
+
 test('they do so in every other view', async () => {
   const name = scene.hostile;
   for (const path of ['/jobs', '/daemons', '/actors', '/queues', '/logs', '/locks', '/repos']) await staysText(path);
