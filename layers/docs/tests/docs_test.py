@@ -74,7 +74,8 @@ class Documents(unittest.TestCase):
             self.assertEqual(value(cluster, "plan"), {"text": "We all meet on Friday!", "n": 3})
 
     def test_a_watch_outlives_its_member(self):
-        with Cluster(1) as cluster:
+        # With one member, a slow client might not hear of the new one before the only one that it knows is gone.
+        with Cluster(2) as cluster:
             cluster.ok("doc", "set", "notes", "/n", "1")
             watch = cluster.start("doc", "watch", "notes")
             self.assertEqual(watch.line(), '{"n":1}')

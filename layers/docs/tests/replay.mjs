@@ -2,8 +2,8 @@
 //
 // usage: node layers/docs/tests/replay.mjs TRACE.json.gz...     (after `make demo` and `scripts/setup --lint`)
 //
-// The format is that of github.com/josephg/editing-traces. Each writer has its own node and copy. It stores each
-// transaction as one change, and gets the other writers' changes only from the cluster.
+// The format is that of github.com/josephg/editing-traces. Each writer has its own node and copy. Each transaction
+// becomes one change. A writer stores 20 at once, or fewer when another needs them, and gets others' only from the cluster.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -13,18 +13,27 @@ const requireIn = (folder) => createRequire(new URL(`../../../build/${folder}/`,
 const aspen = requireIn('demo/node')('aspen');
 const A = requireIn('automerge-js')('@automerge/automerge');
 const patience = { timeoutMs: 120_000 };
+const UNSENT_MAX = 20;
 
+// It uses Automerge's backend, because the usual interface builds the whole text again after each change.
 class Writer {
   #has = new Set();
-  #fetched = A.init();
+  #unsent = [];
+  #fetched = A.getBackend(A.init()).fork();
 
   constructor(document, base) {
     this.document = document;
-    this.doc = A.clone(base);
+    this.doc = A.getBackend(base).fork();
+    this.text = this.doc.get('_root', 'text');
+  }
+
+  async store() {
+    if (this.#unsent.length === 0) return;
+    assert.equal((await this.document.apply(Buffer.concat(this.#unsent.splice(0)), patience)).waiting, 0);
   }
 
   // Takes exactly the changes that the transaction's author had seen.
-  async #catchUp(parents, txns, hashes) {
+  async #catchUp(parents, { txns, hashes, writers }) {
     const lacking = [];
     for (const open = [...parents]; open.length > 0;) {
       const index = open.pop();
@@ -34,20 +43,20 @@ class Writer {
       open.push(...txns[index].parents);
     }
     if (lacking.length === 0) return;
-    this.#fetched = A.loadIncremental(this.#fetched, (await this.document.changes(A.getHeads(this.#fetched), patience)).data);
-    [this.doc] = A.applyChanges(this.doc, lacking.map((hash) => A.getBackend(this.#fetched).getChangeByHash(hash)));
+    if (this.#fetched.getMissingDeps(lacking).length > 0) {
+      for (const writer of writers) if (writer !== this) await writer.store();
+      this.#fetched.loadIncremental((await this.document.changes(this.#fetched.getHeads(), patience)).data);
+    }
+    this.doc.applyChanges(lacking.map((hash) => this.#fetched.getChangeByHash(hash)));
   }
 
-  async perform(index, txns, hashes) {
-    await this.#catchUp(txns[index].parents ?? [], txns, hashes);
-    const before = this.doc;
-    this.doc = A.change(before, (doc) => {
-      for (const [position, deleted, inserted] of txns[index].patches) A.splice(doc, ['text'], position, deleted, inserted);
-    });
-    if (this.doc === before) this.doc = A.emptyChange(before);
+  async perform(index, history) {
+    const { parents = [], patches } = history.txns[index];
+    await this.#catchUp(parents, history);
+    for (const [position, deleted, inserted] of patches) this.doc.splice(this.text, position, deleted, inserted);
+    history.hashes[index] = this.doc.commit() ?? this.doc.emptyChange();
     this.#has.add(index);
-    [hashes[index]] = A.getHeads(this.doc);
-    assert.equal((await this.document.apply(A.getLastLocalChange(this.doc), patience)).waiting, 0);
+    if (this.#unsent.push(this.doc.getLastLocalChange()) === UNSENT_MAX) await this.store();
   }
 }
 
@@ -57,8 +66,10 @@ async function replay(file) {
   const nodes = await Promise.all(Array.from({ length: numAgents + 1 }, () => aspen.connect()));
   const [reader, ...documents] = nodes.map((node) => node.docs.open(name));
   await documents[0].apply(A.save(base));
-  const [writers, hashes] = [documents.map((document) => new Writer(document, base)), []];
-  for (const [index, { agent = 0 }] of txns.entries()) await writers[agent].perform(index, txns, hashes);
+  const writers = documents.map((document) => new Writer(document, base));
+  const history = { txns, hashes: [], writers };
+  for (const [index, { agent = 0 }] of txns.entries()) await writers[agent].perform(index, history);
+  for (const writer of writers) await writer.store();
 
   const replayed = Date.now();
   assert.equal((await reader.json(patience)).text, endContent);
