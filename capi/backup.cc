@@ -70,7 +70,8 @@ int32_t aspen_backup(aspen_node_t* node, const char* dir, const aspen_backup_opt
   auto id = node->handle->node->backup(
       {.dir = dir != nullptr ? dir : "",
        .stream = dir != nullptr ? -1 : copy.stream,
-       .stale = copy.consistency == ASPEN_READ_STALE},
+       .stale = copy.consistency == ASPEN_READ_STALE,
+       .code = copy.code != nullptr ? copy.code : ""},
       copy.timeout_ns, [state](Result<BackupManifest> manifest) { complete(*state, std::move(manifest)); });
   aspen::capi::cancel_with(*state, node->handle, id);
   return ASPEN_OK;

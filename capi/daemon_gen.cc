@@ -94,6 +94,13 @@ void export_daemon_stats(capi::RecordStore& store, const aspen::daemon::Statisti
   store.set(from.snapshot_error, to.snapshot_error);
 }
 
+void export_snapshot_blob(capi::RecordStore& store, const aspen::daemon::SnapshotBlob& from,
+                          aspen_snapshot_blob_t& to) {
+  store.set(from.digest, to.digest);
+  store.set(from.position, to.position);
+  store.set(from.size, to.size);
+}
+
 void export_saved_snapshot(capi::RecordStore& store, const aspen::daemon::SavedSnapshot& from,
                            aspen_saved_snapshot_t& to) {
   store.set(from.id, to.id, to.id_size);
@@ -167,6 +174,10 @@ const aspen_saved_snapshot_t* aspen_op_saved_snapshot(const aspen_op_t* op) {
   return capi::record_of<aspen_saved_snapshot_t>(op);
 }
 
+const aspen_snapshot_blob_t* aspen_op_snapshot_blob(const aspen_op_t* op) {
+  return capi::record_of<aspen_snapshot_blob_t>(op);
+}
+
 const aspen_quarantined_event_t* const* aspen_op_quarantined_event_list(const aspen_op_t* op, size_t* count) {
   return capi::records_of<aspen_quarantined_event_t>(op, count);
 }
@@ -176,6 +187,11 @@ const aspen_causal_link_t* const* aspen_op_causal_link_list(const aspen_op_t* op
 }
 
 void aspen_daemon_options_init(aspen_daemon_options_t* options, size_t struct_size) {
+  capi::init_options(options, struct_size);
+}
+
+void aspen_daemon_snapshot_to_blob_options_init(aspen_daemon_snapshot_to_blob_options_t* options,
+                                                size_t struct_size) {
   capi::init_options(options, struct_size);
 }
 
@@ -367,6 +383,20 @@ int32_t aspen_daemon_snapshot_read(aspen_node_t* node, const void* id, size_t id
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::read_snapshot, std::tuple{in.bytes("id", id, id_size), offset},
                    capi::Plain{});
+}
+
+int32_t aspen_daemon_snapshot_to_blob(aspen_node_t* node, const char* name,
+                                      const aspen_daemon_snapshot_to_blob_options_t* options,
+                                      aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+  capi::ModuleCall in({.name = "daemon_snapshot_to_blob"}, node, queue, tag, op);
+  const auto given = in.options(options);
+  return in.submit(&aspen::daemon::Daemons::snapshot_to_blob,
+                   std::tuple{in.text("name", name),
+                              aspen::blob::PutOptions{.replicas = given.replicas,
+                                                      .pin = in.optional_text("pin", given.pin),
+                                                      .ttl = in.duration("ttl_ns", given.ttl_ns),
+                                                      .code = in.optional_text("code", given.code)}},
+                   &export_snapshot_blob);
 }
 
 int32_t aspen_daemon_quarantined(aspen_node_t* node, const char* name, uint64_t after,

@@ -24,7 +24,8 @@ SAME(node_options_first_release, offsetof(aspen_node_options_t, history_revision
 SAME(node_options_drift, offsetof(aspen_node_options_t, clock_drift_ppm_max) == 96);
 SAME(node_options_restore, offsetof(aspen_node_options_t, restore_from) == 104);
 SAME(node_options_cache, offsetof(aspen_node_options_t, cache_bytes) == 112);
-SAME(backup_options_size, sizeof(aspen_backup_options_t) == 24);
+SAME(backup_options_size, sizeof(aspen_backup_options_t) == 32);
+SAME(backup_options_code, offsetof(aspen_backup_options_t, code) == 24);
 SAME(backup_options_stream, offsetof(aspen_backup_options_t, stream) == 16);
 SAME(backup_options_consistency, offsetof(aspen_backup_options_t, consistency) == 4);
 SAME(backup_options_timeout, offsetof(aspen_backup_options_t, timeout_ns) == 8);

@@ -180,6 +180,15 @@ TEST_F(Hpp, TasksAndMethodsRunConcurrently) {
   EXPECT_EQ(thrown([&] { call(node, "pair.fail").get(); }).status, 404U);
 }
 
+TEST_F(Hpp, ErasureCodesReachTheEngine) {
+  const std::string digest = node.blob_put("pack").get().digest;
+  const auto refused = [](auto op) { return thrown([&] { op.get(); }).code; };
+  EXPECT_EQ(refused(node.blob_put("pack", {.code = "2+1"})), aspen::Code::kInvalidArgument);
+  EXPECT_EQ(refused(node.blob_convert(digest, {.code = "2+1"})), aspen::Code::kInvalidArgument);
+  EXPECT_EQ(refused(node.backup("/nonexistent/backup", {.code = "2"})), aspen::Code::kInvalidArgument);
+  EXPECT_EQ(node.blob_convert(digest, {.replicas = 1}).get().replicas, 1U);
+}
+
 TEST_F(Hpp, PinsPermissionsAndSignatures) {
   const std::string digest = node.blob_put("pack").get().digest;
   node.kv_apply(aspen::Batch().pin(digest, "a", 1min).unpin(digest)).get();

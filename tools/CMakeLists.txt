@@ -55,6 +55,10 @@ if(ASPEN_TESTS)
   endforeach()
   aspen_long_test(blob_2gib ${CMAKE_COMMAND} -E env BLOB_MIB=2048
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
+  add_test(NAME erasure_cli
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/erasure_cli_test.py $<TARGET_FILE:aspen_command>)
+  set_tests_properties(erasure_cli PROPERTIES TIMEOUT 300)
+  aspen_long_test(erasure_parity go -C ${CMAKE_SOURCE_DIR}/cross_lang_tests/reedsolomon run . -check parity.txt)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.

@@ -20,13 +20,16 @@ type BlobInfo struct {
 	Digest   string // BLAKE3 in hex, as b3sum prints it
 	Size     int64
 	Replicas int      // the copies wanted; 0 if it is only in outside storage
-	Holders  []string // the members that have a copy
+	Holders  []string // the members that have a full copy
 	Pins     []string
 	Location string // STORE:PATH of a linked blob
+
+	Code         string   // its erasure code, such as "4+2"; empty for full copies
+	ShardHolders []string // the members that have a shard
 }
 
 func toBlobInfo(b apiBlobInfo) BlobInfo {
-	return BlobInfo{b.digest, int64(b.size), int(b.replicas), b.holders, b.pins, b.location}
+	return BlobInfo{b.digest, int64(b.size), int(b.replicas), b.holders, b.pins, b.location, b.code, b.shardHolders}
 }
 
 // BlobOptions are those of a put.
@@ -35,6 +38,7 @@ type BlobOptions struct {
 	Pin      string        // the name of the pin that keeps the blob; "" means "default"
 	TTL      time.Duration // of the pin; 0 means until it is removed
 	Channel  string        // on which the digest is published once the blob is durable
+	Code     string        // an erasure code such as "4+2", instead of Replicas
 }
 
 func (o BlobOptions) replicas() uint32 {
@@ -61,7 +65,8 @@ func (n *Node) Blobs() *Blobs { return &Blobs{node: n} }
 // Put stores data and returns its digest once it is durable. Errors: ErrQuotaExceeded (no space), ErrUnavailable.
 func (b *Blobs) Put(ctx context.Context, data []byte, options BlobOptions) (string, error) {
 	if len(data) <= blobPutBytes {
-		info, err := apiBlobPut(ctx, b.node, data, options.replicas(), options.Pin, options.TTL, options.Channel)
+		info, err := apiBlobPut(ctx, b.node, data, options.replicas(), options.Pin, options.TTL, options.Channel,
+			options.Code)
 		return info.digest, err
 	}
 	return b.putWith(ctx, options, func(w io.Writer) error {
@@ -98,7 +103,7 @@ type BlobWriter struct {
 
 // Create starts a blob. The context applies to all calls of the writer.
 func (b *Blobs) Create(ctx context.Context, options BlobOptions) (*BlobWriter, error) {
-	handle, err := apiBlobCreate(ctx, b.node, options.replicas(), options.Pin, options.TTL, options.Channel)
+	handle, err := apiBlobCreate(ctx, b.node, options.replicas(), options.Pin, options.TTL, options.Channel, options.Code)
 	if err != nil {
 		return nil, err
 	}
@@ -220,6 +225,15 @@ func (b *Blobs) Unpin(ctx context.Context, digest, name string) (BlobInfo, error
 	return toBlobInfo(info), err
 }
 
+// Convert changes a blob to options.Code, or without one to options.Replicas full copies. It stays readable.
+func (b *Blobs) Convert(ctx context.Context, digest string, options BlobOptions) (BlobInfo, error) {
+	if options != (BlobOptions{Replicas: options.Replicas, Code: options.Code}) {
+		return BlobInfo{}, localError(ErrInvalidArgument, "a conversion takes only Code or Replicas")
+	}
+	info, err := apiBlobConvert(ctx, b.node, digest, options.Code, options.replicas())
+	return toBlobInfo(info), err
+}
+
 // GC deletes the blobs that have had no pin for grace, and returns their number and size.
 func (b *Blobs) GC(ctx context.Context, grace time.Duration) (blobs, bytes uint64, err error) {
 	freed, err := apiBlobCollect(ctx, b.node, grace)
@@ -228,7 +242,8 @@ func (b *Blobs) GC(ctx context.Context, grace time.Duration) (blobs, bytes uint6
 
 // Link adds a blob whose bytes stay in outside storage, at "STORE:PATH", and returns its digest.
 func (b *Blobs) Link(ctx context.Context, location string, options BlobOptions) (string, error) {
-	info, err := apiBlobLink(ctx, b.node, location, options.replicas(), options.Pin, options.TTL, options.Channel)
+	info, err := apiBlobLink(ctx, b.node, location, options.replicas(), options.Pin, options.TTL, options.Channel,
+		options.Code)
 	return info.digest, err
 }
 

@@ -47,3 +47,14 @@ func TestBlobInOutsideStorageNeedsNoSpace(t *testing.T) {
 	defer must(blobs.ServeFiles(ctx, "disk", folder)).Close()
 	wantEqual(t, bytes.Equal(must(blobs.Get(ctx, must(blobs.Link(ctx, "disk:file", BlobOptions{})))), data), true)
 }
+
+func TestErasureCodesReachTheEngine(t *testing.T) {
+	ctx, node, folder := background(t), embedded(t), filepath.Join(t.TempDir(), "coded")
+	blobs := node.Blobs()
+	wantCode(t, errorOf(blobs.Put(ctx, []byte("abc"), BlobOptions{Code: "2+1"})), ErrInvalidArgument)
+	digest := must(blobs.Put(ctx, []byte("abc"), BlobOptions{}))
+	wantCode(t, errorOf(blobs.Convert(ctx, digest, BlobOptions{Code: "4+2"})), ErrInvalidArgument)
+	wantEqual(t, must(blobs.Convert(ctx, digest, BlobOptions{Replicas: 1})).Replicas, 1)
+	must(node.Backup(ctx, folder, BackupCode("2+1")))
+	must(os.Stat(filepath.Join(folder, "manifest.json.2+1.2")))
+}

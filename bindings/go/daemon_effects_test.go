@@ -49,6 +49,8 @@ func TestDaemonEffects(t *testing.T) {
 	wantFailure(t, errorOf(daemons.Verify(ctx, second, first)), ErrCorrupt, "order")
 	wantEqual(t, must(ticker.Statistics(ctx)).Timers, uint64(0))
 	wantEqual(t, string(must(sink.Snapshot(ctx))), "7")
+	wantEqual(t, len(must(sink.SnapshotToBlob(ctx, BlobOptions{Pin: "state"}))), 64)
+	wantCode(t, errorOf(sink.SnapshotToBlob(ctx, BlobOptions{Code: "10+6"})), ErrInvalidArgument)
 
 	slow := must(daemons.Spawn(ctx, "k", "slow", Mailbox(1), RejectWhenFull()))
 	wantEqual(t, slow.Send(ctx, []byte("1")), nil)

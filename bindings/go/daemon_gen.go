@@ -184,6 +184,21 @@ func apiCopyDaemonStats(from *C.aspen_daemon_stats_t, texts *apiTexts) apiDaemon
 	}
 }
 
+// A snapshot that is stored as a blob.
+type apiSnapshotBlob struct {
+	digest   string
+	position uint64
+	size     uint64
+}
+
+func apiCopySnapshotBlob(from *C.aspen_snapshot_blob_t, texts *apiTexts) apiSnapshotBlob {
+	return apiSnapshotBlob{
+		texts.get(0, from.digest),
+		uint64(from.position),
+		uint64(from.size),
+	}
+}
+
 // A stored snapshot. It is readable until it is replaced and the store compacts its history.
 type apiSavedSnapshot struct {
 	id       []byte
@@ -610,6 +625,31 @@ func apiDaemonSnapshotRead(ctx context.Context, node *Node, id []byte, offset ui
 	var count C.size_t
 	items := C.aspen_op_reply(op.result.op, &count)
 	return apiBytes(unsafe.Pointer(items), count), nil
+}
+
+// apiDaemonSnapshotToBlob takes a snapshot that includes every acknowledged event, and puts the state as
+// a blob.
+func apiDaemonSnapshotToBlob(ctx context.Context, node *Node, name string, replicas uint32, pin string, ttl time.Duration, code string) (result apiSnapshotBlob, err error) {
+	var in apiInputs
+	defer in.release(node)
+	cName := in.text("name", name)
+	cReplicas := C.uint32_t(replicas)
+	cPin := in.optionalText("pin", pin)
+	cTtlNs := C.int64_t(ttl)
+	cCode := in.optionalText("code", code)
+	options := C.aspen_daemon_snapshot_to_blob_options_t{struct_size: C.sizeof_aspen_daemon_snapshot_to_blob_options_t, timeout_ns: timeout(ctx)}
+	options.replicas = cReplicas
+	options.pin = cPin
+	options.ttl_ns = cTtlNs
+	options.code = cCode
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_daemon_snapshot_to_blob(node.pointer, cName, &options, queue, tag, op)
+	})
+	if err != nil {
+		return result, err
+	}
+	defer op.free()
+	return apiCopySnapshotBlob(C.aspen_op_snapshot_blob(op.result.op), nil), nil
 }
 
 // apiDaemonQuarantined lists a page of a daemon's quarantined events with ids above `after`; empty at the

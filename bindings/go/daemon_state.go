@@ -88,6 +88,15 @@ func (h *DaemonHandle) Snapshot(ctx context.Context) ([]byte, error) {
 	return state.Bytes(), nil
 }
 
+// SnapshotToBlob is like Snapshot, but stores the state as a blob and returns its digest.
+func (h *DaemonHandle) SnapshotToBlob(ctx context.Context, options BlobOptions) (string, error) {
+	if options.Channel != "" {
+		return "", localError(ErrInvalidArgument, "a snapshot is not published; leave Channel empty")
+	}
+	blob, err := apiDaemonSnapshotToBlob(ctx, h.node, h.name, options.replicas(), options.Pin, options.TTL, options.Code)
+	return blob.digest, err
+}
+
 // SnapshotTo is like Snapshot, but streams the state to w.
 func (h *DaemonHandle) SnapshotTo(ctx context.Context, w io.Writer) error {
 	saved, err := apiDaemonSnapshot(ctx, h.node, h.name)

@@ -167,7 +167,15 @@ type BackupManifest struct {
 // A BackupOption changes how a backup is made.
 type BackupOption func(*backupOptions)
 
-type backupOptions struct{ consistency C.int32_t }
+type backupOptions struct {
+	consistency C.int32_t
+	code        string
+}
+
+// BackupCode writes each file as the shards of an erasure code such as "4+2".
+func BackupCode(code string) BackupOption {
+	return func(options *backupOptions) { options.code = code }
+}
 
 // BackupStale takes what the nearest member has; otherwise a backup holds what was acknowledged before it began.
 func BackupStale() BackupOption {
@@ -197,9 +205,11 @@ func (n *Node) backup(ctx context.Context, dir *C.char, stream C.int32_t, given 
 	for _, option := range given {
 		option(&options)
 	}
+	code := C.CString(options.code)
+	defer C.free(unsafe.Pointer(code))
 	op, err := n.run(ctx, direct(func(c *directCall) C.int32_t {
 		wanted := C.aspen_backup_options_t{struct_size: C.sizeof_aspen_backup_options_t, stream: stream,
-			consistency: options.consistency, timeout_ns: timeout(ctx)}
+			consistency: options.consistency, timeout_ns: timeout(ctx), code: code}
 		return C.aspen_backup(n.pointer, dir, &wanted, c.queue, c.tag, &c.op)
 	}))
 	if err != nil {

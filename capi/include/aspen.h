@@ -1181,6 +1181,9 @@ typedef struct aspen_backup_options {
    * the caller's. A reader that takes nothing for 60 s is taken for gone (IO). */
   int32_t stream;
   uint32_t reserved;
+  /* An erasure code such as "4+2": each file is written as 6 shards, of which any 4 restore it. NULL: none.
+   */
+  const char* code;
 } aspen_backup_options_t;
 
 ASPEN_API void aspen_backup_options_init(aspen_backup_options_t* options, size_t struct_size);
@@ -2624,6 +2627,14 @@ typedef struct aspen_daemon_stats {
 } aspen_daemon_stats_t;
 ASPEN_API const aspen_daemon_stats_t* aspen_op_daemon_stats(const aspen_op_t* op);
 
+/* A snapshot that is stored as a blob. */
+typedef struct aspen_snapshot_blob {
+  const char* digest; /* of the blob that has the state */
+  uint64_t position;  /* of the last event that the state includes */
+  uint64_t size;
+} aspen_snapshot_blob_t;
+ASPEN_API const aspen_snapshot_blob_t* aspen_op_snapshot_blob(const aspen_op_t* op);
+
 /* A stored snapshot. It is readable until it is replaced and the store compacts its history. */
 typedef struct aspen_saved_snapshot {
   const void* id;
@@ -2827,6 +2838,24 @@ ASPEN_API int32_t aspen_daemon_snapshot(aspen_node_t* node, const char* name,
 ASPEN_API int32_t aspen_daemon_snapshot_read(aspen_node_t* node, const void* id, size_t id_size,
                                              uint64_t offset, const aspen_daemon_options_t* options,
                                              aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
+
+typedef struct aspen_daemon_snapshot_to_blob_options {
+  uint32_t struct_size;
+  int64_t timeout_ns; /* 0: the default */
+  uint32_t replicas;  /* 1 to 7; 0: three, or all members of a smaller cluster */
+  const char* pin;    /* the name of the pin that keeps the blob; empty: `default` */
+  int64_t ttl_ns;     /* of the pin; 0: until it is removed */
+  const char* code;   /* an erasure code such as 4+2, instead of replicas */
+} aspen_daemon_snapshot_to_blob_options_t;
+ASPEN_API void aspen_daemon_snapshot_to_blob_options_init(aspen_daemon_snapshot_to_blob_options_t* options,
+                                                          size_t struct_size);
+
+/* Takes a snapshot that includes every acknowledged event, and puts the state as a blob. Result:
+ * aspen_op_snapshot_blob. Errors: NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR, QUOTA_EXCEEDED,
+ * UNAVAILABLE, UNSUPPORTED. */
+ASPEN_API int32_t aspen_daemon_snapshot_to_blob(aspen_node_t* node, const char* name,
+                                                const aspen_daemon_snapshot_to_blob_options_t* options,
+                                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op);
 
 /* Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. Result:
  * aspen_op_quarantined_event_list. Errors: NOT_FOUND, PERMISSION_DENIED. */

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/backup/coded_directory.h"
+
 namespace aspen::node {
 namespace {
 
@@ -25,6 +27,12 @@ Result<std::unique_ptr<BackupReader>> BackupReader::open(std::unique_ptr<journal
 Result<> BackupReader::load() {
   ASPEN_TRY(std::vector<std::string> names, directory_->list());
   auto is_there = [&](const std::string& name) { return std::ranges::binary_search(names, name); };
+  if (const auto code = is_there(kManifestName) ? std::nullopt : CodedDirectory::code_of(names)) {
+    auto coded = std::make_unique<CodedDirectory>(std::move(directory_), *code, path_);
+    coded_ = coded.get();
+    directory_ = std::move(coded);
+    ASPEN_TRY(names, directory_->list());
+  }
   if (!is_there(kManifestName)) {
     bool begun = std::ranges::any_of(names, [](const std::string& name) {
       return name.ends_with(kChunksSuffix) || name.starts_with(kManifestName);

@@ -17,6 +17,8 @@
 
 namespace aspen::node {
 
+class CodedDirectory;
+
 class BackupReader {
  public:
   // `path` names the directory in messages. Errors: NOT_FOUND when there is no backup in it; CORRUPT naming
@@ -26,6 +28,8 @@ class BackupReader {
                                                     std::string path);
 
   const BackupManifest& manifest() const { return manifest_; }
+  // Null unless the backup is stored as shards.
+  const CodedDirectory* coded() const { return coded_; }
   // The next chunk; empty after the last one. Errors: CORRUPT naming the file, at the latest when it has been
   // read; IO.
   Result<Bytes> next();
@@ -47,6 +51,7 @@ class BackupReader {
   std::unexpected<Error> damaged(const char* how) const;
 
   std::unique_ptr<journal::Directory> directory_;
+  const CodedDirectory* coded_ = nullptr;  // the same
   const std::string path_;
   BackupManifest manifest_;
   std::string part_;  // that next() returns

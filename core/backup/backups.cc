@@ -2,6 +2,7 @@
 
 #include <atomic>
 
+#include "core/backup/coded_directory.h"
 #include "core/backup/module_parts.h"
 #include "core/backup/replayed_state.h"
 #include "core/backup/tar_directory.h"
@@ -69,6 +70,7 @@ struct Backups::Copy {
   std::unique_ptr<module::Cut> cut;
   bool complete = false;  // the cut has every group
   bool consistent = true;
+  std::optional<module::ErasureCode> code;
   BackupReferences references;
   std::unique_ptr<BackupWriter> writer;
   std::optional<BackupManifest> manifest;                                                // at its end
@@ -78,6 +80,9 @@ struct Backups::Copy {
 // A write into a stream that nobody reads has to hear of a cancel: the task waits until it ends.
 rt::Task<Result<BackupManifest>> Backups::make(rt::Cx& cx, BackupOptions options) {
   auto copy = std::make_shared<Copy>();
+  if (!options.code.empty()) {
+    ASPEN_CO_TRY(copy->code, module::ErasureCode::parse(options.code));
+  }
   rt::Region listening(cx);
   listening.spawn("listen for a cancel", [stop = copy->stop](rt::Cx& task) -> rt::Task<Result<>> {
     Result<> cancelled = co_await task.sleep_until(kNever);
@@ -131,10 +136,13 @@ rt::Task<Result<>> Backups::begin(rt::Cx& cx, Copy& copy, const BackupOptions& o
   size_t file_bytes = ASPEN_BUGGIFY("node-backup-files-small") ? 1 : kBackupFileBytes;
   if (options.stream >= 0) {
     file_bytes = kStreamFileBytes;
-    directory = std::make_unique<TarDirectory>(options.stream, kManifestName, copy.stop);
+    const std::string last =
+        copy.code ? copy.code->file(kManifestName, copy.code->shards() - 1) : kManifestName;
+    directory = std::make_unique<TarDirectory>(options.stream, last, copy.stop);
   } else {
     ASPEN_CO_TRY(directory, platform_.open_folder(options.dir, true));
   }
+  if (copy.code) directory = std::make_unique<CodedDirectory>(std::move(directory), *copy.code, options.dir);
   ASPEN_CO_TRY(copy.writer, BackupWriter::begin(std::move(directory), options.dir, origin, file_bytes));
   copy.references.follow(copy.writer->scan());
   co_return cx.checkpoint();

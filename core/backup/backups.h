@@ -33,9 +33,10 @@ namespace aspen::node {
 inline constexpr size_t kBackupsMax = 4;
 
 struct BackupOptions {
-  std::string dir;     // made when absent (not its parent); must be empty
-  int stream = -1;     // instead: a descriptor, into which the directory is written as a tar archive
-  bool stale = false;  // without asking the leader
+  std::string dir;        // made when absent (not its parent); must be empty
+  int stream = -1;        // instead: a descriptor, into which the directory is written as a tar archive
+  bool stale = false;     // without asking the leader
+  std::string code = {};  // such as "4+2": each file is written as shards (coded_directory.h)
 };
 
 class Backups {

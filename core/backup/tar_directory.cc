@@ -10,6 +10,8 @@
 #include <cstring>
 #include <numeric>
 
+#include "core/backup/buffered_file.h"
+
 namespace aspen::node {
 namespace {
 
@@ -46,26 +48,6 @@ std::unexpected<Error> io_error(const char* what) {
 
 }  // namespace
 
-class TarDirectory::PendingFile final : public journal::File {
- public:
-  explicit PendingFile(std::shared_ptr<Bytes> content) : content_(std::move(content)) {}
-  Result<uint64_t> size() const override { return content_->size(); }
-  Result<size_t> read(uint64_t offset, std::span<char> into) const override {
-    if (offset >= content_->size()) return 0;
-    return content_->copy(into.data(), into.size(), offset);
-  }
-  Result<> write(uint64_t offset, BytesView bytes) override {
-    content_->resize(std::max<size_t>(content_->size(), offset + bytes.size()));
-    content_->replace(offset, bytes.size(), bytes);
-    return {};
-  }
-  Result<> sync() override { return {}; }
-  Result<> write_synced(uint64_t offset, BytesView bytes) override { return write(offset, bytes); }
-
- private:
-  std::shared_ptr<Bytes> content_;
-};
-
 Result<std::vector<std::string>> TarDirectory::list() const {
   return std::vector<std::string>();
 }
@@ -73,7 +55,7 @@ Result<std::vector<std::string>> TarDirectory::list() const {
 Result<std::unique_ptr<journal::File>> TarDirectory::create(const std::string& name) {
   ASPEN_CHECK(emit());
   pending_.emplace(name, std::make_shared<Bytes>());
-  return std::make_unique<PendingFile>(pending_->content);
+  return std::make_unique<BufferedFile>(pending_->content);
 }
 
 Result<std::unique_ptr<journal::File>> TarDirectory::open(const std::string& name) {

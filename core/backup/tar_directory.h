@@ -41,7 +41,6 @@ class TarDirectory final : public journal::Directory {
   Result<> sync() override;
 
  private:
-  class PendingFile;
   struct Pending {
     std::string name;
     std::shared_ptr<Bytes> content;

@@ -1,1 +1,1 @@
-aspen_module(module aspen_net aspen_kv aspen_release)
+aspen_module(module aspen_net aspen_kv aspen_release PkgConfig::isal)

@@ -6,6 +6,7 @@
 
 #include "core/backup/backup_reader.h"
 #include "core/backup/backup_references.h"
+#include "core/backup/coded_directory.h"
 #include "core/base/limits.h"
 #include "core/base/mutant.h"
 #include "core/group/program_machine.h"
@@ -69,7 +70,13 @@ Result<> check_backup(const std::string& path, Json& found, const std::function<
     if (stop()) return fail(Code::CANCELLED, "the check was cancelled");
     ASPEN_TRY(more, check.step());
   }
-  return references.check(reader->manifest());
+  const CodedDirectory* coded = reader->coded();
+  if (coded != nullptr) found["backup"]["code"] = coded->code().text();
+  ASPEN_CHECK(references.check(reader->manifest()));
+  if (coded == nullptr || coded->unusable().empty()) return {};
+  return fail(Code::CORRUPT,
+              "{}: shard {} and {} more are missing or damaged; the backup can still be restored", path,
+              *coded->unusable().begin(), coded->unusable().size() - 1);
 }
 
 // The logs of a node, as a start would find them.

@@ -21,6 +21,7 @@ Examples:
   aspen backup /backup/monday
   aspen backup /backup/monday -o json | jq .revision
   aspen backup - | ssh host 'mkdir -p /backup/monday && tar -x -C /backup/monday'
+  aspen backup --code 4+2 /backup/monday       6 shards of each file; any 4 restore it
   aspen backup --stale ./last-resort           from one member, when there is no quorum
   aspen verify /backup/monday)";
 
@@ -49,8 +50,8 @@ std::vector<std::pair<std::string, std::string>> fields_of(const Json& document,
   return fields;
 }
 
-constexpr std::initializer_list<const char*> kBackupFields = {"network_id", "revision", "keys",  "key_bytes",
-                                                              "leases",     "quotas",   "bytes", "state"};
+constexpr std::initializer_list<const char*> kBackupFields = {
+    "network_id", "revision", "keys", "key_bytes", "leases", "quotas", "bytes", "state", "code"};
 
 Result<Json> document_of(const aspen_op_t* op) {
   Json document = Json::parse(aspen_op_text(op), nullptr, false);
@@ -81,7 +82,7 @@ std::vector<std::string> gaps_of(const Json& backup) {
   return lines;
 }
 
-Result<int> back_up(const Common& common, const std::string& dir, bool stale) {
+Result<int> back_up(const Common& common, const std::string& dir, bool stale, const std::string& code) {
   const Deadline deadline(common.timeout_ns);
   if (!has_parent(dir)) {
     return fail_hint(ASPEN_IO, fmt::format("the parent directory of {} does not exist", dir),
@@ -95,6 +96,7 @@ Result<int> back_up(const Common& common, const std::string& dir, bool stale) {
   aspen_backup_options_t options;
   aspen_backup_options_init(&options, sizeof options);
   if (stream) options.stream = STDOUT_FILENO;
+  options.code = code.c_str();
   options.consistency = stale ? ASPEN_READ_STALE : ASPEN_READ_LINEARIZABLE;
   TOOLS_TRY(Op op, call(Kind::READ, [&](aspen_op_t** out) {
               const std::string path = absolute(dir);
@@ -157,16 +159,20 @@ void add_backup(Program& program) {
   struct Arguments {
     std::string dir;
     bool stale = false;
+    std::string code;
   };
   auto arguments = std::make_shared<Arguments>();
   CLI::App* command = program.command(
-      program.root(), "backup", "back up a running network", kBackupExamples,
-      [&program, arguments] { return back_up(program.common(), arguments->dir, arguments->stale); });
+      program.root(), "backup", "back up a running network", kBackupExamples, [&program, arguments] {
+        return back_up(program.common(), arguments->dir, arguments->stale, arguments->code);
+      });
   command->add_option("dir", arguments->dir, "a new or empty directory, or - for a tar archive on stdout")
       ->option_text("DIR")
       ->required();
   command->add_flag("--stale", arguments->stale, "back up one member's data, which may be out of date")
       ->option_text(" ");
+  command->add_option("--code", arguments->code, "write each file as the shards of an erasure code")
+      ->option_text("K+M");
   program.add_network(command, "for connecting");
 }
 

@@ -1,4 +1,4 @@
-// aspen blob: put, get, list, pin, unpin, gc, link, serve.
+// aspen blob: put, get, list, pin, unpin, convert, gc, link, serve.
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,6 +12,7 @@ namespace aspen::tools {
 namespace {
 
 constexpr size_t kBlobPartBytes = 1u << 20;
+constexpr uint64_t kConversionNsPerByte = 250;  // 4 MB/s, which is slow for any disk and network
 
 struct BlobArguments {
   std::string digest;
@@ -19,6 +20,7 @@ struct BlobArguments {
   std::string store;
   std::string pin;
   std::string channel;
+  std::string code;
   uint32_t replicas = 0;
   int64_t ttl_ns = 0;
   int64_t grace_ns = 0;
@@ -57,6 +59,7 @@ aspen_blob_put_options_t blob_put_options(const MeshClient& client, const BlobAr
   options.pin = arguments.pin.c_str();
   options.ttl_ns = arguments.ttl_ns;
   options.channel = arguments.channel.c_str();
+  options.code = arguments.code.c_str();
   return options;
 }
 
@@ -66,7 +69,28 @@ Json blob_json(const aspen_blob_info_t& info) {
           {"replicas", info.replicas},
           {"holders", texts(info.holders, info.holders_count)},
           {"pins", texts(info.pins, info.pins_count)},
-          {"location", *info.location != '\0' ? Json(info.location) : Json()}};
+          {"location", *info.location != '\0' ? Json(info.location) : Json()},
+          {"code", *info.code != '\0' ? Json(info.code) : Json()},
+          {"shard_holders", texts(info.shard_holders, info.shard_holders_count)}};
+}
+
+// A conversion is one step that reads the whole blob.
+void allow_conversion(MeshClient& client, const Common& common, uint64_t size) {
+  const auto more = static_cast<int64_t>(size * kConversionNsPerByte);
+  client.restart_deadline(std::min(common.timeout_ns, INT64_MAX / 2) + more);
+}
+
+void print_blob_rows(Format format, Json rows) {
+  for (Json& row : rows) {
+    if (format == Format::JSON) break;
+    row["size"] = human_bytes(row["size"].get<uint64_t>());
+    row["copies"] =
+        row["holders"].empty() && row["location"].is_string() ? row["location"] : Json(row["holders"].size());
+    if (row["code"].is_string())
+      row["copies"] =
+          fmt::format("{} shards of {}", row["shard_holders"].size(), row["code"].get<std::string>());
+  }
+  print_rows(format, "blobs", rows, {"digest", "size", "copies", "pins"});
 }
 
 int print_blob_digest(Format format, const Op& op) {
@@ -89,14 +113,21 @@ Result<int> blob_put(const Common& common, const BlobArguments& arguments) {
   TOOLS_TRY(const Op created,
             client.run(Kind::WRITE, aspen_blob_create, blob_put_options(client, arguments)));
   const auto writer = owned(aspen_op_take_blob_writer(created.get()), aspen_blob_writer_free);
+  uint64_t written = 0;
   for (Progress progress(arguments.shows_progress(), size);;) {
     TOOLS_TRY(const std::string part, client.read_input(input, file ? arguments.path : "", kBlobPartBytes));
     if (part.empty()) break;
     TOOLS_CHECK(
         blob_step(client, Kind::WRITE, aspen_blob_writer_write, writer.get(), part.data(), part.size()));
     progress.add(part.size());
+    written += part.size();
   }
-  TOOLS_TRY(const Op finished, blob_step(client, Kind::WRITE, aspen_blob_writer_finish, writer.get()));
+  if (client.interrupted()) return fail(ASPEN_CANCELLED, "interrupted");
+  allow_conversion(client, common, arguments.code.empty() ? 0 : written);
+  const auto finish = [&](aspen_node_t*, auto... rest) {
+    return aspen_blob_writer_finish(writer.get(), rest...);
+  };
+  TOOLS_TRY(const Op finished, blob_call(client, Kind::WRITE, finish));
   return print_blob_digest(common.format, finished);
 }
 
@@ -164,13 +195,23 @@ Result<int> blob_list(const Common& common, const BlobArguments& arguments) {
     for (const aspen_blob_info_t* info : page) rows.push_back(blob_json(*info));
     after = page.back()->digest;
   }
-  for (Json& row : rows) {
-    if (common.format == Format::JSON) break;
-    row["size"] = human_bytes(row["size"].get<uint64_t>());
-    row["copies"] =
-        row["holders"].empty() && row["location"].is_string() ? row["location"] : Json(row["holders"].size());
-  }
-  print_rows(common.format, "blobs", rows, {"digest", "size", "copies", "pins"});
+  print_blob_rows(common.format, std::move(rows));
+  return kExitOk;
+}
+
+Result<int> blob_convert(const Common& common, const BlobArguments& arguments) {
+  if (arguments.code.empty() && arguments.replicas == 0)
+    return fail_hint(kUsage, "the new form is missing", "give --code K+M or --replicas N");
+  MeshClient client(common);
+  const char* digest = arguments.digest.c_str();
+  TOOLS_TRY(const Op before, blob_call(client, Kind::READ, aspen_blob_stat, digest));
+  allow_conversion(client, common, aspen_op_blob_info(before.get())->size);
+  aspen_blob_convert_options_t options = client.options(aspen_blob_convert_options_init);
+  options.code = arguments.code.c_str();
+  options.replicas = arguments.replicas;
+  TOOLS_TRY(const Op op, client.run(Kind::WRITE, aspen_blob_convert, options, digest));
+  const Json row = blob_json(*aspen_op_blob_info(op.get()));
+  common.format == Format::JSON ? print_json(row) : print_blob_rows(common.format, Json::array({row}));
   return kExitOk;
 }
 
@@ -250,10 +291,6 @@ void add_blob(Program& program) {
   CLI::App* put = add("put", "store a file and print its digest", blob_put,
                       "aspen blob put model.bin\n  tar -c logs | aspen blob put --pin logs/monday --ttl 7d");
   word(put, "FILE", arguments->path, "default: standard input");
-  put->add_option("--replicas", arguments->replicas,
-                  "copies; default: 3, or all members of a smaller cluster")
-      ->option_text("N")
-      ->transform(Program::whole_number());
 
   CLI::App* get =
       add("get", "write a blob's verified bytes", blob_get,
@@ -261,7 +298,20 @@ void add_blob(Program& program) {
   CLI::App* list = add("list", "show all blobs, or one", blob_list, "aspen blob list");
   CLI::App* pin = add("pin", "keep a blob", blob_pin<false>, "aspen blob pin DIGEST release/1.2");
   CLI::App* unpin = add("unpin", "remove a pin", blob_pin<true>, "aspen blob unpin DIGEST");
-  for (CLI::App* command : {get, list, pin, unpin})
+  CLI::App* convert = add("convert", "change a blob to an erasure code or to full copies", blob_convert,
+                          "aspen blob convert DIGEST --code 4+2\n  aspen blob convert DIGEST --replicas 3");
+  for (CLI::App* command : {put, convert}) {
+    command
+        ->add_option(
+            "--replicas", arguments->replicas,
+            command == put ? "copies; default: 3, or all members of a smaller cluster" : "full copies")
+        ->option_text("N")
+        ->transform(Program::whole_number());
+    command->add_option("--code", arguments->code, "an erasure code such as 4+2, instead of copies")
+        ->option_text("K+M")
+        ->excludes("--replicas");
+  }
+  for (CLI::App* command : {get, list, pin, unpin, convert})
     word(command, "DIGEST", arguments->digest, "64 hex digits")->required(command != list);
   for (CLI::App* command : {pin, unpin})
     word(command, "NAME", arguments->pin, "of the pin; default: default");

@@ -22,6 +22,8 @@ struct DaemonArguments {
   int64_t checkpoint_interval_ns = 0;
   std::string snapshot;
   std::string parent;
+  std::string code;  // of a snapshot's blob, like the pin
+  std::string pin;
   std::vector<std::string> tags;
   std::string where;
   std::string spread;
@@ -196,7 +198,24 @@ Result<int> daemon_stats(const Common& common, const DaemonArguments& arguments)
                                       {"snapshot_error", daemon_text(stats.snapshot_error)}});
 }
 
+Result<int> export_to_blob(const Common& common, const DaemonArguments& arguments) {
+  MeshClient client(common);
+  auto options = client.options(aspen_daemon_snapshot_to_blob_options_init);
+  options.code = arguments.code.c_str();
+  options.pin = arguments.pin.c_str();
+  TOOLS_TRY(const Op op,
+            client.run(Kind::WRITE, aspen_daemon_snapshot_to_blob, options, arguments.name.c_str()));
+  const aspen_snapshot_blob_t& blob = *aspen_op_snapshot_blob(op.get());
+  common.format == Format::JSON ? print_json({{"name", arguments.name},
+                                              {"position", blob.position},
+                                              {"digest", blob.digest},
+                                              {"size", blob.size}})
+                                : fmt::print("{}\n", blob.digest);
+  return kExitOk;
+}
+
 Result<int> export_daemon(const Common& common, const DaemonArguments& arguments) {
+  if (!arguments.code.empty() || !arguments.pin.empty()) return export_to_blob(common, arguments);
   MeshClient client(common);
   const aspen_daemon_options_t options = client.options(aspen_daemon_options_init);
   TOOLS_TRY(const Op op, client.run(Kind::READ, aspen_daemon_snapshot, options, arguments.name.c_str()));
@@ -262,6 +281,16 @@ Result<int> daemon_quarantine(const Common& common, const DaemonArguments& argum
   }
   print_rows(common.format, "events", rows, {"id", "position", "kind", "attempts", "data", "reason"});
   return kExitOk;
+}
+
+void add_snapshot_options(CLI::App* snapshot, DaemonArguments& arguments) {
+  snapshot
+      ->add_option("--code", arguments.code,
+                   "store the state as a blob with this erasure code, and print its digest")
+      ->option_text("K+M");
+  snapshot
+      ->add_option("--pin", arguments.pin, "store the state as a blob with this pin, and print its digest")
+      ->option_text("NAME");
 }
 
 void add_spawn_options(CLI::App* spawn, DaemonArguments& arguments) {
@@ -334,7 +363,9 @@ void add_daemon(Program& program) {
       ->option_text("NODE_ID");
   named(add("info", "show where a daemon runs, its problem and its last exit", "visits", daemon_info));
   named(add("stats", "show a daemon's mailbox, outputs, timers and log", "visits", daemon_stats));
-  named(add("snapshot", "take a checkpoint and print the state", "visits > visits.state", export_daemon));
+  add_snapshot_options(
+      named(add("snapshot", "take a checkpoint and print the state", "visits > visits.state", export_daemon)),
+      *arguments);
   CLI::App* quarantine =
       named(add("quarantine", "list the events that crashed a daemon", "visits", daemon_quarantine));
   quarantine->add_option("--retry", arguments->retry, "send this event's data again, and delete it here")

@@ -1016,6 +1016,15 @@ export interface DaemonStats {
   snapshotError: string;
 }
 
+/** A snapshot that is stored as a blob. */
+export interface SnapshotBlob {
+  /** of the blob that has the state */
+  digest: string;
+  /** of the last event that the state includes */
+  position: bigint;
+  size: bigint;
+}
+
 /** A stored snapshot. It is readable until it is replaced and the store compacts its history. */
 export interface SavedSnapshot {
   id: Buffer;
@@ -1150,6 +1159,11 @@ export function daemonSnapshot(
 export function daemonSnapshotRead(
   node: NodeHandle, tag: number, timeoutNs: number, id: Uint8Array, offset: bigint,
 ): Promise<Buffer>;
+
+/** Takes a snapshot that includes every acknowledged event, and puts the state as a blob. */
+export function daemonSnapshotToBlob(
+  node: NodeHandle, tag: number, timeoutNs: number, name: string, replicas: number, pin: string, ttlNs: number, code: string,
+): Promise<SnapshotBlob>;
 
 /** Lists a page of a daemon's quarantined events with ids above `after`; empty at the end. */
 export function daemonQuarantined(

@@ -702,6 +702,19 @@ function readSavedSnapshot(flat) {
 }
 
 /** @param {unknown[]} flat */
+function readSnapshotBlob(flat) {
+  const records = [];
+  for (let at = 0; at < flat.length; at += 3) {
+    records.push({
+      digest: flat[at + 0],
+      position: flat[at + 1],
+      size: flat[at + 2],
+    });
+  }
+  return records[0];
+}
+
+/** @param {unknown[]} flat */
 function readQuarantinedEventList(flat) {
   const records = [];
   for (let at = 0; at < flat.length; at += 9) {
@@ -782,6 +795,8 @@ exports.daemonStatistics = (...args) => native.daemonStatistics(...args).then(re
 /** @param {unknown[]} args */
 exports.daemonSnapshot = (...args) => native.daemonSnapshot(...args).then(readSavedSnapshot);
 exports.daemonSnapshotRead = native.daemonSnapshotRead;
+/** @param {unknown[]} args */
+exports.daemonSnapshotToBlob = (...args) => native.daemonSnapshotToBlob(...args).then(readSnapshotBlob);
 /** @param {unknown[]} args */
 exports.daemonQuarantined = (...args) => native.daemonQuarantined(...args).then(readQuarantinedEventList);
 exports.daemonDiscard = native.daemonDiscard;

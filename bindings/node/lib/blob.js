@@ -13,7 +13,8 @@ const PUT_BYTES = 8 * CHUNK_BYTES;  // more is sent through a writer
 const READ_BYTES = 64 * CHUNK_BYTES;
 
 /** @type {(info: api.BlobInfo) => aspen.BlobInfo} */
-const toInfo = (info) => ({ ...info, size: Number(info.size), location: info.location || null });
+const toInfo = (info) =>
+  ({ ...info, size: Number(info.size), location: info.location || null, code: info.code || null });
 
 /** @type {(value: number, what: string) => number} */
 function byteCount(value, what) {
@@ -21,12 +22,12 @@ function byteCount(value, what) {
   return value;
 }
 
-/** @type {(options?: aspen.BlobPutOptions) => [aspen.CallOptions, number, string, number, string]} */
+/** @type {(options?: aspen.BlobPutOptions) => [aspen.CallOptions, number, string, number, string, string]} */
 function putOptions(options) {
-  const { replicas, pin = '', ttlMs, channel = '', ...call } =
-    knownOptions(options, 'replicas', 'pin', 'ttlMs', 'channel');
+  const { replicas, pin = '', ttlMs, channel = '', code = '', ...call } =
+    knownOptions(options, 'replicas', 'pin', 'ttlMs', 'channel', 'code');
   const copies = Math.min(count(replicas, 'replicas') ?? 0, 2 ** 32 - 1);
-  return [call, copies, text(pin, 'pin'), nanoseconds(ttlMs, 'ttlMs'), text(channel, 'channel')];
+  return [call, copies, text(pin, 'pin'), nanoseconds(ttlMs, 'ttlMs'), text(channel, 'channel'), text(code, 'code')];
 }
 
 /** @implements {aspen.BlobReader} */
@@ -161,6 +162,12 @@ class Blobs {
     return toInfo(await invoke(api.blobUnpin, this.#owner.handle, options, text(digest, 'digest'), text(name, 'name')));
   }
 
+  /** @type {aspen.Blobs['convert']} */
+  async convert(digest, options) {
+    const [call, replicas, , , , code] = putOptions(knownOptions(options, 'code', 'replicas'));
+    return toInfo(await invoke(api.blobConvert, this.#owner.handle, call, text(digest, 'digest'), code, replicas));
+  }
+
   /** @type {aspen.Blobs['gc']} */
   async gc(options) {
     const { graceMs, ...call } = knownOptions(options, 'graceMs');
@@ -205,4 +212,4 @@ function pinStep(digest, name = '', options = {}) {
   return [text(digest, 'digest'), text(name, 'name'), nanoseconds(knownOptions(options, 'ttlMs').ttlMs, 'ttlMs')];
 }
 
-module.exports = { Blobs, pinStep };
+module.exports = { Blobs, putOptions, pinStep };

@@ -2,6 +2,7 @@
 'use strict';
 
 const api = require('./api_gen.js');
+const { putOptions } = require('./blob.js');
 const { bytes, count, nanoseconds, text, uint64 } = require('./call.js');
 const { EVENT_KINDS, replayer } = require('./daemon_event.js');
 const { DaemonHost } = require('./daemon_host.js');
@@ -137,6 +138,12 @@ class DaemonHandle extends Supervised {
     const parts = [];
     for await (const part of this.snapshotParts(options)) parts.push(part);
     return Buffer.concat(parts);
+  }
+
+  /** @type {aspen.DaemonHandle['snapshotToBlob']} */
+  async snapshotToBlob(options) {
+    const [call, replicas, pin, ttlNs, , code] = putOptions(knownOptions(options, 'replicas', 'pin', 'ttlMs', 'code'));
+    return (await invoke(api.daemonSnapshotToBlob, this.#node, call, this.name, replicas, pin, ttlNs, code)).digest;
   }
 
   /** @param {aspen.CallOptions} [options] */

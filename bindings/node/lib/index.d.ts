@@ -449,9 +449,13 @@ export class Node {
    * Writes the store, as it is at one revision, into a new directory, or as a tar archive to a descriptor. It holds
    * what was acknowledged before the call; with `stale`, what the nearest member has. Any node can be asked, while the
    * network goes on; without `timeoutMs` it takes as long as it takes. A new node begins with it: `restoreFrom`. Fails
-   * with ALREADY_EXISTS (something is in the directory), IO, CORRUPT, OVERLOADED, PERMISSION_DENIED.
+   * with ALREADY_EXISTS (something is in the directory), IO, CORRUPT, OVERLOADED, PERMISSION_DENIED. With an erasure
+   * `code` such as "4+2", each file is written as shards.
    */
-  backup(target: string | number, options?: CallOptions & { stale?: boolean | undefined }): Promise<BackupManifest>;
+  backup(
+    target: string | number,
+    options?: CallOptions & { stale?: boolean | undefined, code?: string | undefined },
+  ): Promise<BackupManifest>;
   /**
    * Completes operations in flight with SHUTDOWN, hands leadership on, closes the data, and waits for what the state
    * machines of its groups are doing. Idempotent.

@@ -66,7 +66,8 @@ async function backup(handle, target, options) {
     throw new RangeError('target must be a directory, or a descriptor above 0');
   }
   const rest = descriptor ? [undefined, target] : [text(target, 'target'), 0];
-  const { timeoutMs, signal, stale } = checkOptions(options);
+  const { timeoutMs, signal, stale, code = '' } = checkOptions(options);
+  rest.push(text(code, 'code'));
   return JSON.parse(await runOn(handle, { timeoutMs, signal, stale }, (...call) => native.backup(...call, ...rest)));
 }
 

@@ -31,7 +31,7 @@ const KNOWN = {
   removeMember: [...CALL, 'force'],
   openGroup: [...CALL, 'found'],
   groupQuery: [...CALL, 'local'],
-  backup: [...CALL, 'stale'],
+  backup: [...CALL, 'stale', 'code'],
   node: [
     ...CALL, 'dir', 'listen', 'ticket', 'advertise', 'tags', 'keyFile', 'restoreFrom', 'heartbeatMs', 'electionMs',
     'historyRevisions', 'historyMs', 'deadVoterMs', 'journalSegmentBytes', 'cacheBytes', 'clockDriftPpm',

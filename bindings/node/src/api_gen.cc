@@ -1627,6 +1627,12 @@ void flatten_daemon_stats(FlatArray& to, const aspen_daemon_stats_t& from) {
   to.add(from.snapshot_error);
 }
 
+void flatten_snapshot_blob(FlatArray& to, const aspen_snapshot_blob_t& from) {
+  to.add(from.digest);
+  to.add(from.position);
+  to.add(from.size);
+}
+
 void flatten_saved_snapshot(FlatArray& to, const aspen_saved_snapshot_t& from) {
   to.add(from.id, from.id_size);
   to.add(from.position);
@@ -1990,6 +1996,31 @@ Napi::Value daemon_snapshot_read(Info info) {
     return aspen_daemon_snapshot_read(node, c_id.data(), c_id.size(), c_offset, &options, queue, tag, op);
   };
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_reply, start);
+}
+
+Napi::Value daemon_snapshot_to_blob(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_name = in.text("name");
+  const auto c_replicas = in.number<uint32_t>("replicas");
+  const auto c_pin = in.text("pin");
+  const auto c_ttl_ns = in.number<int64_t>("ttlNs");
+  const auto c_code = in.text("code");
+  if (!in.valid()) return in.throw_error();
+  aspen_daemon_snapshot_to_blob_options_t options;
+  aspen_daemon_snapshot_to_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.code = c_code;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_daemon_snapshot_to_blob(node, c_name, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env())
+      .promise_on(*handle, c_tag, convert_record<aspen_op_snapshot_blob, flatten_snapshot_blob>, start);
 }
 
 Napi::Value daemon_quarantined(Info info) {
@@ -6838,6 +6869,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "daemonStatistics", daemon_statistics);
   add_function(exports, "daemonSnapshot", daemon_snapshot);
   add_function(exports, "daemonSnapshotRead", daemon_snapshot_read);
+  add_function(exports, "daemonSnapshotToBlob", daemon_snapshot_to_blob);
   add_function(exports, "daemonQuarantined", daemon_quarantined);
   add_function(exports, "daemonDiscard", daemon_discard);
   add_function(exports, "daemonVerify", daemon_verify);

@@ -7,7 +7,7 @@
 
 namespace {
 
-// backup(node, tag, timeoutNs, consistency, dir or undefined, descriptor)
+// backup(node, tag, timeoutNs, consistency, dir or undefined, descriptor, code)
 Napi::Value backup(Info info) {
   auto call = Call::from(info);
   if (!call) return type_error(info.Env(), "backup: arguments");
@@ -17,6 +17,8 @@ Napi::Value backup(Info info) {
   options.consistency = call->options.consistency;
   options.timeout_ns = call->options.timeout_ns;
   options.stream = static_cast<int32_t>(get_integer(info[5]));
+  const std::string code = get_text(info[6]).value_or("");
+  options.code = code.c_str();
   return call->start(info.Env(), convert_text, aspen_backup, dir ? dir->c_str() : nullptr, &options);
 }
 

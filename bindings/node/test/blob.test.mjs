@@ -35,3 +35,13 @@ test('a stream and a linked file have the same digest, and a failed stream store
   await blobs.configure({ capacityBytes: 1 });
   await rejects(blobs.put('abc'), { code: 'QUOTA_EXCEEDED' });
 });
+
+test('erasure codes reach the engine', async (t) => {
+  const [node, folder] = [await embedded(t), directory(t)];
+  await assert.rejects(node.blobs.put('abc', { code: '2+1' }), /needs 3 members/);
+  await assert.rejects(node.blobs.convert(await node.blobs.put('abc'), { code: '4+2' }), /needs 6 members/);
+  const { replicas, code, shardHolders } = await node.blobs.convert(ABC, { replicas: 1 });
+  assert.deepEqual([replicas, code, shardHolders], [1, null, []]);
+  await node.backup(`${folder}/coded`, { code: '2+1' });
+  assert.ok(fs.existsSync(`${folder}/coded/manifest.json.2+1.2`));
+});

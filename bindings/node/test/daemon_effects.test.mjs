@@ -35,6 +35,8 @@ test('a crashing event is quarantined', async (t) => {
   await daemon.discard(event.id);
   assert.deepEqual(await daemon.quarantined(), []);
   assert.equal(String(await daemon.snapshot()), '5');
+  assert.match(await daemon.snapshotToBlob({ pin: 'state' }), /^[0-9a-f]{64}$/);
+  await assert.rejects(daemon.snapshotToBlob({ code: '10+6' }), /needs 16 members/);
 });
 
 test('a full mailbox rejects and tells the daemon', async (t) => {

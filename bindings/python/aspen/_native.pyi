@@ -256,6 +256,7 @@ class Node:
         self,
         dir: str | None,
         stream: int,
+        code: str,
         consistency: int,
         timeout_ns: int,
         queue: Queue | None,
@@ -1054,6 +1055,9 @@ def read_daemon_stats(op: Op, /) -> tuple[int, int, int, int, int, int, int, int
 def read_saved_snapshot(op: Op, /) -> tuple[bytes, int, int]:
     """(id, position, size)"""
 
+def read_snapshot_blob(op: Op, /) -> tuple[str, int, int]:
+    """(digest, position, size)"""
+
 def read_quarantined_event_list(op: Op, /) -> list[tuple[int, int, int, str, str, bytes, int, int, str]]:
     """(id, position, event, source, channel, data, time_ns, attempts, reason)"""
 
@@ -1159,6 +1163,12 @@ def daemon_snapshot_read(
 ) -> Op:
     """Returns the part of a stored snapshot that begins at `offset`; empty at the end. Result:
     Op.reply."""
+
+def daemon_snapshot_to_blob(
+    node: Node, name: str, replicas: int, pin: str, ttl_ns: int, code: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Takes a snapshot that includes every acknowledged event, and puts the state as a blob. Result:
+    read_snapshot_blob."""
 
 def daemon_quarantined(
     node: Node, name: str, after: int, timeout_ns: int, queue: Queue | None, tag: int, /

@@ -1250,6 +1250,10 @@ py::tuple daemon_stats_tuple(const aspen_daemon_stats_t& from) {
                         to_python(from.quarantined), to_python(from.snapshot_error));
 }
 
+py::tuple snapshot_blob_tuple(const aspen_snapshot_blob_t& from) {
+  return py::make_tuple(to_python(from.digest), to_python(from.position), to_python(from.size));
+}
+
 py::tuple saved_snapshot_tuple(const aspen_saved_snapshot_t& from) {
   return py::make_tuple(to_python(from.id, from.id_size), to_python(from.position), to_python(from.size));
 }
@@ -1535,6 +1539,28 @@ Op daemon_snapshot_read(Node& node, const py::bytes& id, uint64_t offset, int64_
   const int32_t status = aspen_daemon_snapshot_read(node.handle(), c_id.data(), c_id.size(), c_offset,
                                                     &options, queue_of({queue, tag}), tag, &op);
   return made(status, op, "aspen_daemon_snapshot_read");
+}
+
+Op daemon_snapshot_to_blob(Node& node, const py::str& name, uint32_t replicas, const py::str& pin,
+                           int64_t ttl_ns, const py::str& code, int64_t timeout_ns, Queue* queue,
+                           uint64_t tag) {
+  const auto c_name = c_text("name", name);
+  const auto c_replicas = replicas;
+  const auto c_pin = c_text("pin", pin);
+  const auto c_ttl_ns = ttl_ns;
+  const auto c_code = c_text("code", code);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_daemon_snapshot_to_blob_options_t options;
+  aspen_daemon_snapshot_to_blob_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  options.replicas = c_replicas;
+  options.pin = c_pin;
+  options.ttl_ns = c_ttl_ns;
+  options.code = c_code;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_daemon_snapshot_to_blob(node.handle(), c_name, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_daemon_snapshot_to_blob");
 }
 
 Op daemon_quarantined(Node& node, const py::str& name, uint64_t after, int64_t timeout_ns, Queue* queue,
@@ -5465,6 +5491,7 @@ void bind_api(py::module_& module) {
   module.def("read_migration", &read_record<aspen_op_migration, migration_tuple>);
   module.def("read_daemon_stats", &read_record<aspen_op_daemon_stats, daemon_stats_tuple>);
   module.def("read_saved_snapshot", &read_record<aspen_op_saved_snapshot, saved_snapshot_tuple>);
+  module.def("read_snapshot_blob", &read_record<aspen_op_snapshot_blob, snapshot_blob_tuple>);
   module.def("read_quarantined_event_list",
              &read_records<aspen_op_quarantined_event_list, quarantined_event_tuple>);
   module.def("read_causal_link_list", &read_records<aspen_op_causal_link_list, causal_link_tuple>);
@@ -5486,6 +5513,7 @@ void bind_api(py::module_& module) {
   module.def("daemon_statistics", &daemon_statistics);
   module.def("daemon_snapshot", &daemon_snapshot);
   module.def("daemon_snapshot_read", &daemon_snapshot_read);
+  module.def("daemon_snapshot_to_blob", &daemon_snapshot_to_blob);
   module.def("daemon_quarantined", &daemon_quarantined);
   module.def("daemon_discard", &daemon_discard);
   module.def("daemon_verify", &daemon_verify);

@@ -25,13 +25,14 @@ py::list quotas(const Op& op) {
   return out;
 }
 
-Op backup(Node& node, const std::optional<std::string>& dir, int stream, int32_t consistency,
-          int64_t timeout_ns, Queue* queue, uint64_t tag) {
+Op backup(Node& node, const std::optional<std::string>& dir, int stream, const std::string& code,
+          int32_t consistency, int64_t timeout_ns, Queue* queue, uint64_t tag) {
   aspen_backup_options_t options;
   aspen_backup_options_init(&options, sizeof options);
   options.consistency = consistency;
   options.timeout_ns = timeout_ns;
   options.stream = stream;
+  options.code = code.c_str();
   return start_op(C_FUNCTION(aspen_backup), {queue, tag}, node, dir, &options);
 }
 

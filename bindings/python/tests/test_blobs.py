@@ -76,3 +76,13 @@ def test_asynchronous_sources_and_concurrent_puts(tmp_path):
             assert b"".join([part async for part in node.blobs.open(digest)]) == DATA
 
     asyncio.run(main())
+
+
+def test_erasure_codes_reach_the_engine(node, tmp_path):
+    with pytest.raises(aspen.InvalidArgument, match="needs 3 members"):
+        node.blobs.put(b"abc", code="2+1")
+    with pytest.raises(aspen.InvalidArgument, match="needs 6 members"):
+        node.blobs.convert(node.blobs.put(b"abc"), code="4+2")
+    assert node.blobs.convert(ABC, replicas=1) == aspen.BlobInfo(ABC, 3, 1, [node.id], ["default"], None, None, ())
+    node.backup(tmp_path / "coded", code="2+1")
+    assert len(list((tmp_path / "coded").glob("manifest.json.2+1.*"))) == 3

@@ -129,6 +129,9 @@ def test_quarantine_and_exit_with_asyncio(tmp_path):
             with pytest.raises(aspen.RemoteError, match="quarantine"):
                 await daemon.call("x")
             assert await daemon.snapshot() == b"5"
+            assert len(await daemon.snapshot_to_blob(pin="state")) == 64
+            with pytest.raises(aspen.InvalidArgument, match="needs 16 members"):
+                await daemon.snapshot_to_blob(code="10+6")
             [event] = await daemon.quarantined()
             assert (event.data, event.attempts, event.reason[:10]) == (b"x", 1, "ValueError")
             await daemon.discard(event.id)

@@ -1265,6 +1265,19 @@ struct detail::From<DaemonStats> {
   static DaemonStats read(aspen_op_t* op) { return convert(*aspen_op_daemon_stats(op)); }
 };
 
+// A snapshot that is stored as a blob.
+struct SnapshotBlob {
+  std::string digest{};  // of the blob that has the state
+  uint64_t position{};   // of the last event that the state includes
+  uint64_t size{};
+};
+
+template <>
+struct detail::From<SnapshotBlob> {
+  static SnapshotBlob convert(const aspen_snapshot_blob_t& c) { return {c.digest, c.position, c.size}; }
+  static SnapshotBlob read(aspen_op_t* op) { return convert(*aspen_op_snapshot_blob(op)); }
+};
+
 // A stored snapshot. It is readable until it is replaced and the store compacts its history.
 struct SavedSnapshot {
   std::string id{};
@@ -1333,6 +1346,28 @@ inline aspen_daemon_options_t daemon_options(Arguments&, const Options& options)
   aspen_daemon_options_t c;
   aspen_daemon_options_init(&c, sizeof c);
   c.timeout_ns = options.timeout.count();
+  return c;
+}
+}  // namespace detail
+
+struct DaemonSnapshotToBlobOptions {
+  Duration timeout{};   // 0: the default
+  uint32_t replicas{};  // 1 to 7; 0: three, or all members of a smaller cluster
+  std::string pin{};    // the name of the pin that keeps the blob; empty: `default`
+  Duration ttl{};       // of the pin; 0: until it is removed
+  std::string code{};   // an erasure code such as 4+2, instead of replicas
+};
+
+namespace detail {
+inline aspen_daemon_snapshot_to_blob_options_t daemon_snapshot_to_blob_options(
+    Arguments& in, const DaemonSnapshotToBlobOptions& options) {
+  aspen_daemon_snapshot_to_blob_options_t c;
+  aspen_daemon_snapshot_to_blob_options_init(&c, sizeof c);
+  c.timeout_ns = options.timeout.count();
+  c.replicas = options.replicas;
+  c.pin = in.optional_text(options.pin);
+  c.ttl_ns = options.ttl.count();
+  c.code = in.optional_text(options.code);
   return c;
 }
 }  // namespace detail
@@ -5719,6 +5754,16 @@ class ModuleOperations {
     return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
       const auto c = detail::daemon_options(in, options);
       return aspen_daemon_snapshot_read(handle(), detail::data(id), id.size(), offset, &c, nullptr, 0, op);
+    });
+  }
+
+  // Takes a snapshot that includes every acknowledged event, and puts the state as a blob. Errors:
+  // NOT_FOUND, PERMISSION_DENIED, REMOTE_ERROR, QUOTA_EXCEEDED, UNAVAILABLE, UNSUPPORTED.
+  Op<SnapshotBlob> daemon_snapshot_to_blob(std::string_view name,
+                                           const DaemonSnapshotToBlobOptions& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::daemon_snapshot_to_blob_options(in, options);
+      return aspen_daemon_snapshot_to_blob(handle(), in.text(name), &c, nullptr, 0, op);
     });
   }
 

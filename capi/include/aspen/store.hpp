@@ -34,7 +34,8 @@ enum class DirectoryMode : int32_t { kOpen = ASPEN_DIRECTORY_OPEN, kCreate, kOpe
 struct BackupOptions {
   Duration timeout{};  // 0: none
   Consistency consistency{};
-  int stream{};  // with an empty `dir`: a descriptor that receives a tar archive
+  int stream{};        // with an empty `dir`: a descriptor that receives a tar archive
+  std::string code{};  // an erasure code such as 4+2: each file is written as shards
 };
 
 namespace detail {
@@ -309,6 +310,7 @@ class StoreOperations : public ModuleOperations {
       c.timeout_ns = options.timeout.count();
       c.consistency = static_cast<int32_t>(options.consistency);
       c.stream = options.stream;
+      c.code = in.optional_text(options.code);
       return aspen_backup(handle(), in.optional_text(dir), &c, nullptr, 0, op);
     });
   }

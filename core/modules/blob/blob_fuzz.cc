@@ -14,7 +14,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       !codec::refused_or_canonical<blob::PinStep>(input)) {
     std::abort();
   }
-  if (const Result<blob::Entry> entry = blob::decode_entry(input); entry && blob::encode_entry(*entry) != input)
+  if (const Result<blob::Entry> entry = blob::decode_entry(input);
+      entry && blob::encode_entry(*entry) != input)
     std::abort();
   const std::string digest(blob::kDigestSize, '0');
   const std::string name = digest + Bytes(input.substr(0, input.find('/')));

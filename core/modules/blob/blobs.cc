@@ -218,7 +218,8 @@ class BlobModule final : public Blobs {
     ASPEN_CO_TRY(digest, parse_digest(std::move(digest)));
     ASPEN_CO_TRY(const std::optional<ErasureCode> code, code_of(options.code, options.replicas));
     if (options.replicas > kReplicasMax)
-      co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas, kReplicasMax);
+      co_return fail(Code::INVALID_ARGUMENT, "{} replicas were asked for; at most {}", options.replicas,
+                     kReplicasMax);
     co_return co_await ask_info(cx, Convert{digest, code, options.replicas});
   }
 
@@ -297,13 +298,15 @@ class BlobModule final : public Blobs {
     co_return code;
   }
 
-  rt::Task<Result<Info>> complete(rt::Cx& cx, Entry entry, std::optional<ErasureCode> code, std::string channel) {
+  rt::Task<Result<Info>> complete(rt::Cx& cx, Entry entry, std::optional<ErasureCode> code,
+                                  std::string channel) {
     if (code) {
       Result<Found> found = co_await parts_.members.ask<Found>(cx, Convert{entry.digest, code, 0, true});
       if (!found) {
-        co_return std::unexpected(Error(found.error().code, Applied::MAYBE,
-                                        fmt::format("blob {} is stored and pinned, but as full copies: {}",
-                                                    entry.digest, found.error().message)));
+        co_return std::unexpected(
+            Error(found.error().code, Applied::MAYBE,
+                  fmt::format("blob {} is stored and pinned, but its shards are not complete: {}",
+                              entry.digest, found.error().message)));
       }
       entry = std::move(found->entry);
     }

@@ -39,8 +39,8 @@ class Blobs : public module::Module {
                                      channel::Channels& channels, rpc::Rpc& rpc, size_t chunk_bytes,
                                      QuotasOver quotas_over);
 
-  // Completes when a majority of the replicas is synced, or with a code all shards. Errors: LIMIT_EXCEEDED; QUOTA_EXCEEDED when the
-  // members are full; UNAVAILABLE; IO.
+  // Completes when a majority of the replicas is synced, or with a code all shards. Errors: LIMIT_EXCEEDED;
+  // QUOTA_EXCEEDED when the members are full; UNAVAILABLE; IO.
   virtual rt::Task<Result<Info>> put(rt::Cx& cx, Bytes data, PutOptions options) = 0;
   // Verified bytes from `offset`; fewer than `length` only at the end. A `length` of 0 means all the rest.
   // Errors: LIMIT_EXCEEDED above kCallBytesMax; CORRUPT when every copy of a chunk is damaged; UNAVAILABLE.

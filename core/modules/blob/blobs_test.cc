@@ -166,6 +166,85 @@ TEST_F(BlobsTest, RepairsDamagedCopiesFromEachOtherAndReplacesALostOne) {
   EXPECT_EQ(file(nodes_[2], digest), data);
 }
 
+TEST_F(BlobsTest, RefusesACodeThatTheMembersCannotHold) {
+  form(2);
+  const auto refusal = [&](PutOptions options) {
+    return call(nodes_[0], &Blobs::put, content(10), options).error().to_string();
+  };
+  EXPECT_THAT(refusal({.code = "2+1"}), HasSubstr("needs 3 members, and the cluster has 2"));
+  EXPECT_THAT(refusal({.code = "2-1"}), HasSubstr("write it like 4+2"));
+  EXPECT_THAT(refusal({.replicas = 2, .code = "2+1"}), HasSubstr("either a code or replicas"));
+  EXPECT_TRUE(call(nodes_[0], &Blobs::list, "")->empty());
+}
+
+TEST_F(BlobsTest, ConvertsBetweenCopiesAndShardsOrKeepsItsForm) {
+  form(3);
+  TestNode user = client();
+  const Bytes data = content(6001);
+  const std::string digest = put(user, data);
+  const auto all_use = [&](uint64_t bytes) {
+    const auto uses = [&](TestNode& node) { return counter(node, "used_bytes") == bytes; };
+    return eventually([&] { return std::ranges::all_of(nodes_, uses); });
+  };
+  ASSERT_TRUE(all_use(data.size()));
+
+  ASSERT_TRUE(call(nodes_[2], &Blobs::configure, {.capacity_bytes = 8000}));
+  EXPECT_EQ(call(user, &Blobs::convert, digest, {.code = "2+1"}).error().code, Code::QUOTA_EXCEEDED);
+  EXPECT_TRUE(all_use(data.size()));
+  EXPECT_EQ(call(user, &Blobs::stat, digest)->replicas, 3u);
+
+  ASSERT_TRUE(call(nodes_[2], &Blobs::configure, {.capacity_bytes = UINT64_MAX}));
+  const Result<Info> coded = call(user, &Blobs::convert, digest, {.code = "2+1"});
+  ASSERT_TRUE(coded) << coded.error().to_string();
+  EXPECT_EQ(std::tuple(coded->code, coded->shard_holders.size(), coded->holders.size()),
+            std::tuple("2+1", 3u, 0u));
+  EXPECT_TRUE(all_use(3001 + 7 * kHashBytes));
+  EXPECT_EQ(call(user, &Blobs::list, "")->at(0).code, "2+1");
+  EXPECT_EQ(call(user, &Blobs::get, digest, 1499, 2002), data.substr(1499, 2002));
+
+  const Result<Info> full = call(user, &Blobs::convert, digest, {});
+  ASSERT_TRUE(full) << full.error().to_string();
+  EXPECT_EQ(std::tuple(full->code, full->holders.size()), std::tuple("", 3u));
+  EXPECT_TRUE(all_use(data.size()));
+  EXPECT_EQ(get(user, put(user, "", {.code = "2+1"})), "");
+}
+
+TEST_F(BlobsTest, ReplacesDamagedSwappedAndLostShards) {
+  form(4);
+  TestNode user = client();
+  const Bytes data = content(4500);
+  const std::string digest = put(user, data, {.code = "2+1"});
+  const auto name = [&](uint32_t number) { return fmt::format("{}.2+1.{}", digest, number); };
+  std::vector<Bytes> shards;
+  for (uint32_t i = 0; i < 3; ++i) {
+    const auto holder =
+        std::ranges::find_if(nodes_, [&](const TestNode& node) { return holds(node, name(i)); });
+    ASSERT_NE(holder, nodes_.end());
+    std::swap(*holder, nodes_[i]);
+    shards.push_back(file(nodes_[i], name(i)));
+  }
+  const auto repaired = [&](size_t node, uint32_t number) {
+    return eventually([&] { return file(nodes_[node], name(number)) == shards[number]; });
+  };
+  damage(nodes_[0], name(0), 600);
+  EXPECT_EQ(get(user, digest), data);
+  EXPECT_TRUE(repaired(0, 0));
+  std::ofstream(path(nodes_[1], name(1))) << shards[2];
+  EXPECT_EQ(get(user, digest), data);
+  EXPECT_TRUE(repaired(1, 1));
+
+  nodes_[0].close();
+  EXPECT_EQ(get(user, digest), data);
+  for (size_t i = 1; i < 4; ++i)
+    ASSERT_TRUE(call(nodes_[i], &Blobs::configure, {.repair_after = kSecond / 2}));
+  ASSERT_TRUE(repaired(3, 0));
+
+  damage(nodes_[1], name(1), 0);
+  damage(nodes_[2], name(2), 0);
+  ASSERT_TRUE(eventually([&] { return get(user, digest).error().code == Code::CORRUPT; }));
+  EXPECT_EQ(call(user, &Blobs::get, digest, kTestChunk, 0), data.substr(kTestChunk));
+}
+
 TEST_F(BlobsTest, MovesTowardsReadersAndAwayFromAFullMember) {
   form(2);
   const std::string hot = put(nodes_[0], content(3000), {.replicas = 1});

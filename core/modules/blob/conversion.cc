@@ -23,7 +23,8 @@ bool set_form(Entry& entry, const Convert& request) {
   if (request.code && !entry.coding)
     entry.coding = Coding{*request.code, true, Holders(request.code->shards())};
   if (entry.coding) entry.coding->wanted = entry.coding->code == request.code;
-  entry.replicas = request.code ? request.code->replicas() : request.replicas;
+  // Towards a code, `replicas` stays until the first copy is dropped, because the conversion may turn back.
+  if (!request.code) entry.replicas = request.replicas;
   return true;
 }
 

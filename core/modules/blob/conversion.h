@@ -1,7 +1,7 @@
 // Converts a blob between full copies and an erasure code, for a caller that waits.
 //
-// The wanted form is written to the blob's entry first. The member then takes the keepers' steps itself, so if
-// it stops, the others finish the conversion. One code becomes another by way of full copies.
+// The wanted form is written to the blob's entry first. The member then takes the keepers' steps itself, so
+// if it stops, the others finish the conversion. One code becomes another by way of full copies.
 //
 // Thread safety: none; the engine thread.
 #pragma once

@@ -107,7 +107,8 @@ void Custody::judge_copies(const Basis& basis, const Entry& entry, module::Short
   if (const std::optional<Coding>& coding = entry.coding) {
     const size_t left = count_shards(entry, basis.members);
     if (holders.empty() && !has_file && entry.location.empty() && left < coding->code.data) {
-      return found.lost.add(entry.digest, fmt::format("has {} shards left, and needs {}", left, coding->code.data));
+      return found.lost.add(entry.digest,
+                            fmt::format("has {} shards left, and needs {}", left, coding->code.data));
     }
     if (coding->wanted && basis.members.size() >= coding->code.shards()) {
       if (const size_t up = count_shards(entry, basis.live); up < coding->code.shards())
@@ -135,9 +136,11 @@ void Custody::judge_departure(const Basis& basis, const Entry& entry, module::Sh
   const bool listed_wrongly = (!has_file && others.erase(parts_.self()) > 0) ||
                               (entry.coding && count_shards(entry, staying) < entry.coding->count(staying));
   const bool decodable = entry.coding && count_shards(entry, staying) >= entry.coding->code.data;
-  const bool at_risk = others.empty() && !decodable && entry.location.empty() && !entry.collectable(parts_.wall_now(), 0);
+  const bool at_risk =
+      others.empty() && !decodable && entry.location.empty() && !entry.collectable(parts_.wall_now(), 0);
   if (!basis.departure->moves) {
-    if (at_risk) found.lost.add(entry.digest, entry.coding ? "has too few other shards" : "has no other copy");
+    if (at_risk)
+      found.lost.add(entry.digest, entry.coding ? "has too few other shards" : "has no other copy");
     return;
   }
   if (!listed_wrongly && !(is_self && keeper_.has_to_hand_over(entry))) return;

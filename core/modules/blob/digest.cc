@@ -76,7 +76,8 @@ Bytes Layout::seal(size_t chunk, BytesView piece) const {
 bool Layout::matches(size_t chunk, BytesView bytes) const {
   if (bytes.size() != length(chunk)) return false;
   if (sealed) {
-    return bytes.size() > kHashBytes && bytes.ends_with(seal(chunk, bytes.substr(0, bytes.size() - kHashBytes)));
+    return bytes.size() > kHashBytes &&
+           bytes.ends_with(seal(chunk, bytes.substr(0, bytes.size() - kHashBytes)));
   }
   if (index.empty()) return hex_of(hash_of(bytes)) == digest;
   return hash_of(bytes) == BytesView(index).substr(chunk * kHashBytes, kHashBytes);

@@ -37,7 +37,7 @@ struct Layout {
   std::string digest;
   uint64_t size = 0;
   uint64_t chunk_bytes = 0;
-  Bytes index = {};  // the hashes of the chunks; empty if there is at most one, whose hash is the digest
+  Bytes index = {};     // the hashes of the chunks; empty if there is at most one, whose hash is the digest
   bool sealed = false;  // a shard (erasure.h): `digest` is its file's name, and each chunk ends with its seal
 
   size_t chunks() const { return (size + chunk_bytes - 1) / chunk_bytes; }

@@ -24,7 +24,8 @@ std::set<NodeId> Coding::nodes() const {
 }
 
 size_t Coding::count(const std::set<NodeId>& among) const {
-  return std::ranges::count_if(holders, [&](const auto& holder) { return holder && among.contains(*holder); });
+  return std::ranges::count_if(holders,
+                               [&](const auto& holder) { return holder && among.contains(*holder); });
 }
 
 std::set<NodeId> Entry::nodes() const {

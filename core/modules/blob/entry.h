@@ -80,7 +80,7 @@ struct Entry {
   WallNs released = 0;        // when the last pin that is no longer listed ended
   std::string location = {};  // with `links`, that of the first
   codec::Added<std::vector<Link>> links =
-      {};  // not a field, because messages hold entries inline (catalog.cc)
+      {};                            // not a field, because messages hold entries inline (catalog.cc)
   codec::Added<Coding> coding = {};  // likewise; it follows `links`, so encoding it needs spell_links()
 
   static void fields(auto& self, auto& field) {

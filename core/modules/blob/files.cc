@@ -22,8 +22,9 @@ Result<> verify_shard(const journal::File& file, const std::string& name, const 
   for (size_t chunk = 0; chunk < layout.chunks() && !stop(); ++chunk) {
     ASPEN_TRY(const Bytes bytes, read_file(file, layout.offset(chunk), layout.length(chunk)));
     if (!layout.matches(chunk, bytes)) {
-      return fail(Code::CORRUPT, "{}/{} does not match its hashes; a running member repairs it from other shards",
-                  path, name);
+      return fail(Code::CORRUPT,
+                  "{}/{} does not match its hashes; a running member repairs it from other shards", path,
+                  name);
     }
   }
   return {};

@@ -293,6 +293,7 @@ rt::Task<Result<>> Keeper::turn_back(rt::Cx& cx, std::string digest, bool to_cod
     const bool whole = to_code ? entry.coding->count(view.staying) >= entry.coding->code.data
                                : copies >= copies_wanted(entry, view);
     if (whole) entry.coding->wanted = to_code;
+    if (whole && to_code) entry.replicas = entry.coding->code.replicas();
     return true;
   };
   ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, digest, turn));
@@ -457,8 +458,8 @@ rt::Task<Result<>> Keeper::spread(rt::Cx& cx, const Entry& entry, Chore chore) {
   Result<> copied = fail(Code::UNAVAILABLE, "no other member is available");
   for (const NodeId& node : parts_.members.all()) {
     // Only for a coded blob can this member be without a copy.
-    if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) || !available_.contains(node) ||
-        leaving().contains(node))
+    if ((node == parts_.self() && !entry.coding) || entry.holders.contains(node) ||
+        !available_.contains(node) || leaving().contains(node))
       continue;
     copied = co_await parts_.members.tend(cx, node, {entry.digest, chore});
     if (copied || cx.cancelled()) break;

@@ -116,7 +116,8 @@ rt::Task<Result<OpenPipe>> Members::open(rt::Cx& cx, NodeId node, Request reques
   }
   const bool about_codes = std::visit([](const auto& one) { return one.kKind >= ReadShard::kKind; }, request);
   if (about_codes && connection->version(module::kBlob) < kCodesVersion) {
-    co_return fail(Code::UNSUPPORTED, "erasure codes need cluster version 4; upgrade node {}", node.short_string());
+    co_return fail(Code::UNSUPPORTED, "erasure codes need cluster version 4; upgrade node {}",
+                   node.short_string());
   }
   ASPEN_CO_TRY(net::Stream * stream, connection->open_stream(module::kBlob));
   const std::shared_ptr<Pipe> pipe = Pipe::of(*stream, kPipeLimits, std::move(arrived));

@@ -30,7 +30,8 @@ Step coded_step(const Entry& entry, const View& view) {
   if (coding.wanted && view.members >= coding.code.shards()) {
     const size_t placed = coding.count(view.staying);
     if (placed == coding.code.shards()) return copies > 0 ? Step::encode : Step::none;
-    if (view.staying.size() > placed && !ASPEN_MUTANT("blob-shards-not-replaced")) return Step::encode;
+    if (copies == 0 && ASPEN_MUTANT("blob-shards-not-replaced")) return Step::none;
+    if (view.staying.size() > placed) return Step::encode;
     if (copies == 0) return Step::none;
   }
   const auto is_spare = [&](const NodeId& node) { return !entry.holders.contains(node); };

@@ -16,7 +16,7 @@ struct View {
   // This member is being removed, and `available` has only the others that are up and stay.
   bool leaving = false;
   bool confirmed = false;  // since then, another holder has verified its copy
-  bool leads = false;  // a caller waits for this member to convert the blob
+  bool leads = false;      // a caller waits for this member to convert the blob
   // For coded blobs.
   std::vector<Shard> shards = {};  // this member's files
   std::set<NodeId> staying = {};   // of the available members, those that are not being removed
@@ -32,9 +32,9 @@ enum class Step : uint8_t {
   spread,   // have another member fetch a copy
   leave,    // drop a surplus copy
   confirm,  // have another holder verify its copy, before this member is removed
-  tidy,  // make this member's shards and the entry agree
-  encode,  // have the missing shards made, and then the full copies dropped
-  retire,  // drop the shards of a code that is no longer wanted
+  tidy,     // make this member's shards and the entry agree
+  encode,   // have the missing shards made, and then the full copies dropped
+  retire,   // drop the shards of a code that is no longer wanted
 };
 
 Step next_step(const std::optional<Entry>& entry, const View& view);
@@ -42,8 +42,9 @@ Step next_step(const std::optional<Entry>& entry, const View& view);
 std::optional<Shard> untidy_shard(const Entry& entry, const View& view);
 // The full copies that can take the place of a blob's shards.
 size_t copies_wanted(const Entry& entry, const View& view);
-// Fills the gaps in `holders`, as far as `zones` has members without a shard, each time from the zone with the
-// fewest shards. Members that place the same blob at once choose alike, and different blobs spread evenly.
+// Fills the gaps in `holders`, as far as `zones` has members without a shard, each time from the zone with
+// the fewest shards. Members that place the same blob at once choose alike, and different blobs spread
+// evenly.
 Holders place_shards(const std::string& digest, Holders holders, const std::map<NodeId, std::string>& zones);
 
 }  // namespace aspen::blob

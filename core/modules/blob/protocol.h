@@ -221,7 +221,8 @@ struct Freed {
   }
 };
 
-using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend, ReadShard, CheckCode, Convert, HoldShard, DropCopy>;
+using Request = std::variant<Lookup, Read, Upload, ListBlobs, SetPin, Collect, LinkOutside, Tend, ReadShard,
+                             CheckCode, Convert, HoldShard, DropCopy>;
 using Reply = std::variant<Done, Failed, Found, Page, Freed>;
 
 // A record of a backup: one chunk, or an empty blob. A blob's chunks follow each other.

@@ -217,7 +217,8 @@ rt::Task<Result<Chunk>> Reader::insist(rt::Cx& cx, size_t number, size_t last_wa
     if (!found && !is_transient(found.error())) co_return forward_error(std::move(found));
     if (!found && !is_transient(got.error())) got = std::unexpected(found.error());  // it may have moved
     if (found) entry_ = std::make_shared<Entry>(std::move(found->entry));
-    if (entry_->holders == before->holders && entry_->coding == before->coding) ASPEN_CO_CHECK(co_await retries.after(cx, got.error()));
+    if (entry_->holders == before->holders && entry_->coding == before->coding)
+      ASPEN_CO_CHECK(co_await retries.after(cx, got.error()));
   }
 }
 

@@ -81,13 +81,15 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const Read& requ
 }
 
 rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ReadShard& request) {
-  return send_range(cx, call, {request.digest, request.offset, request.length}, request.shard.file(request.digest));
+  return send_range(cx, call, {request.digest, request.offset, request.length},
+                    request.shard.file(request.digest));
 }
 
 rt::Task<Result<Bytes>> Server::read_coded(rt::Cx& cx, Read range) {
   ASPEN_CO_TRY(std::optional<Entry> entry,
                co_await parts_.catalog.find(cx, range.digest, Catalog::From::quorum));
-  if (!entry || !entry->coding) co_return fail(Code::NOT_FOUND, "node {} has no copy", parts_.self().short_string());
+  if (!entry || !entry->coding)
+    co_return fail(Code::NOT_FOUND, "node {} has no copy", parts_.self().short_string());
   ASPEN_CO_TRY(const Layout layout, co_await parts_.catalog.layout(cx, *entry));
   if (range.length == 0) co_return Bytes();
   entry->keep_holders(parts_.members.all());
@@ -210,7 +212,8 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const ListBlobs&
   for (Entry& entry : page.entries) entry = shown(call, std::move(entry));
   if (std::ranges::any_of(page.entries, [](const Entry& entry) { return entry.coding.has_value(); })) {
     page.codings.emplace();
-    for (const Entry& entry : page.entries) page.codings->push_back(entry.coding ? std::optional(*entry.coding) : std::nullopt);
+    for (const Entry& entry : page.entries)
+      page.codings->push_back(entry.coding ? std::optional(*entry.coding) : std::nullopt);
   }
   call.pipe->send(codec::encode(page));
   co_return Result<>();
@@ -233,8 +236,9 @@ rt::Task<Result<>> Server::answer(rt::Cx& cx, const Call& call, const SetPin& re
     // Without a pin, it may have lost its copies in a restore or with a member.
     std::set<NodeId> members{parts_.self()};
     for (const crypto::TicketPeer& member : parts_.context.peers.members()) members.insert(member.node);
-    const bool held = std::ranges::any_of(members, [&](const NodeId& node) { return entry.holders.contains(node); }) ||
-                      (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
+    const bool held =
+        std::ranges::any_of(members, [&](const NodeId& node) { return entry.holders.contains(node); }) ||
+        (entry.coding && entry.coding->count(members) >= entry.coding->code.data);
     if (!held && entry.location.empty() && !entry.pinned(parts_.wall_now()))
       return no_such_blob(entry.digest);
     ASPEN_CHECK(entry.pin(pin, request.ttl, parts_.wall_now(), Pinner::of(call.who)));

@@ -76,7 +76,8 @@ rt::Task<Result<>> Shards::tidy(rt::Cx& cx, const Entry& entry, const View& view
   const HoldShard request{entry.digest, shard, holder};
   if (!holder || holder == view.self || !view.staying.contains(*holder)) co_return co_await hold(cx, request);
   const Result<> confirmed = co_await parts_.members.order(cx, *holder, request);
-  if (!confirmed && (is_transient(confirmed.error()) || entry.coding->shard_of(view.self))) co_return confirmed;
+  if (!confirmed && (is_transient(confirmed.error()) || entry.coding->shard_of(view.self)))
+    co_return confirmed;
   if (!confirmed) co_return co_await hold(cx, request);  // this file may be the better one
   const auto check = [&](Entry& current) -> Result<bool> {
     if (current.coding && current.coding->shard_of(*holder) == shard) return true;
@@ -97,16 +98,15 @@ std::string Shards::zone_of(const NodeId& node) const {
     if (const std::vector<mesh::Scalar> values = mesh::values_of(capability); !values.empty())
       return std::visit([](const auto& one) { return fmt::format("zone={}", one); }, values[0]);
   }
-  const auto tag =
-      std::ranges::find_if(peer->record.tags, [](const std::string& one) { return one.starts_with("zone="); });
+  const auto tag = std::ranges::find_if(peer->record.tags,
+                                        [](const std::string& one) { return one.starts_with("zone="); });
   return tag != peer->record.tags.end() ? *tag : "";
 }
 
 rt::Task<Result<>> Shards::encode(rt::Cx& cx, Entry entry, const View& view) {
   const Coding before = *entry.coding;
-  const bool has_copies = std::ranges::any_of(entry.holders, [&](const NodeId& node) {
-    return node == view.self || view.available.contains(node);
-  });
+  const bool has_copies = std::ranges::any_of(
+      entry.holders, [&](const NodeId& node) { return node == view.self || view.available.contains(node); });
   Coding done = before;  // what needs no more work
   for (std::optional<NodeId>& holder : done.holders) {
     if (holder && !view.staying.contains(*holder)) holder.reset();
@@ -152,6 +152,7 @@ rt::Task<Result<>> Shards::drop_copy(rt::Cx& cx, DropCopy request) {
     if (!current.coding || !current.coding->wanted || *current.coding != request.verified)
       return shards_changed(request.digest);
     current.holders.erase(parts_.self());
+    current.replicas = current.coding->code.replicas();
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, request.digest));
@@ -174,7 +175,8 @@ rt::Task<Result<>> Shards::retire(rt::Cx& cx, const Entry& entry, const View& vi
     const size_t copies =
         std::ranges::count_if(confirmed, [&](const NodeId& node) { return current.holders.contains(node); });
     if (copies < copies_wanted(current, view))
-      return fail(Code::UNAVAILABLE, "too few copies are confirmed{}", last ? "" : ": " + last.error().message);
+      return fail(Code::UNAVAILABLE, "too few copies are confirmed{}",
+                  last ? "" : ": " + last.error().message);
     current.coding.reset();
     return true;
   };

@@ -19,8 +19,8 @@ class Shards {
   Shards(Parts& parts, mesh::Mesh& mesh) : parts_(parts), mesh_(mesh) {}
   uint64_t received_bytes() const { return received_bytes_; }
 
-  // Makes this member's file complete and correct, and lists it. Errors: QUOTA_EXCEEDED, CORRUPT; UNAVAILABLE,
-  // also if the entry has changed.
+  // Makes this member's file complete and correct, and lists it. Errors: QUOTA_EXCEEDED, CORRUPT;
+  // UNAVAILABLE, also if the entry has changed.
   rt::Task<Result<>> hold(rt::Cx& cx, HoldShard request);
   // Does what untidy_shard() has found.
   rt::Task<Result<>> tidy(rt::Cx& cx, const Entry& entry, const View& view);

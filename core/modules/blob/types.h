@@ -14,7 +14,7 @@ struct PutOptions {
   std::string pin = {};      // empty: "default", after the prefix of the node's ticket
   DurationNs ttl = 0;        // of the pin; 0: until it is removed
   std::string channel = {};  // on which the digest is published once the blob is durable
-  std::string code = {};  // such as "4+2", instead of `replicas`
+  std::string code = {};     // such as "4+2", instead of `replicas`
 };
 
 struct ConvertOptions {

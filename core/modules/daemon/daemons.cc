@@ -2,6 +2,7 @@
 
 #include "core/base/codes.h"
 #include "core/module/disk.h"
+#include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/control.h"
 #include "core/modules/daemon/daemon_gauges.h"
 #include "core/modules/daemon/placement/drainer.h"
@@ -16,8 +17,9 @@ namespace {
 class DaemonModule final : public Daemons {
  public:
   DaemonModule(const module::Context& context, mesh::Mesh& mesh, channel::Channels& channels,
-               const module::Authors& authors)
-      : services_{context, mesh, channels, authors, Links(context.peers, mesh), TaskSet(context.background)} {
+               blob::Blobs& blobs, const module::Authors& authors)
+      : blobs_(blobs),
+        services_{context, mesh, channels, authors, Links(context.peers, mesh), TaskSet(context.background)} {
     mesh.listen([this](const mesh::Change& change) {
       if (!change.peer.live()) services_.links.drop(change.peer.id());
       const mesh::State state = change.peer.state;
@@ -201,6 +203,24 @@ class DaemonModule final : public Daemons {
         .read_state(cx, saved->checkpoint, saved->revision, offset);
   }
 
+  rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name,
+                                                  blob::PutOptions options) override {
+    ASPEN_CO_TRY(const uint64_t writer, co_await blobs_.create(cx, std::move(options)));
+    const auto close = [writer](blob::Blobs* blobs) { blobs->close_writer(writer); };
+    const std::unique_ptr<blob::Blobs, decltype(close)> closing(&blobs_, close);
+    ASPEN_CO_TRY(const Snapshot saved, co_await save_snapshot(cx, services_, name));
+    Storage storage = services_.storage(name);
+    for (uint64_t offset = 0; offset < saved.checkpoint.state_bytes;) {
+      ASPEN_CO_TRY(Bytes part, co_await storage.read_state(cx, saved.checkpoint, saved.revision, offset));
+      offset += part.size();
+      auto write = blobs_.write(writer, std::move(part));
+      ASPEN_CO_CHECK(co_await write(cx));
+    }
+    auto finish = blobs_.finish(writer);
+    ASPEN_CO_TRY(const blob::Info stored, co_await finish(cx));
+    co_return SnapshotBlob{stored.digest, saved.checkpoint.position, stored.size};
+  }
+
   rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
                                                               uint64_t after) override {
     ASPEN_CO_CHECK(check_daemon(membership(), name));
@@ -297,6 +317,7 @@ class DaemonModule final : public Daemons {
     co_return co_await queue->transfer(cx, work, kind, std::move(part));
   }
 
+  blob::Blobs& blobs_;
   Services services_;
   Host host_{services_};
   Server server_{services_, host_};
@@ -306,8 +327,9 @@ class DaemonModule final : public Daemons {
 }  // namespace
 
 std::unique_ptr<Daemons> Daemons::make(const module::Context& context, mesh::Mesh& mesh,
-                                       channel::Channels& channels, const module::Authors& authors) {
-  return std::make_unique<DaemonModule>(context, mesh, channels, authors);
+                                       channel::Channels& channels, blob::Blobs& blobs,
+                                       const module::Authors& authors) {
+  return std::make_unique<DaemonModule>(context, mesh, channels, blobs, authors);
 }
 
 Result<> check_kind_names(const std::vector<std::string>& names) {

@@ -7,9 +7,14 @@
 #pragma once
 
 #include "core/module/belongings.h"
+#include "core/modules/blob/types.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/daemon/placement/policy.h"
 #include "core/modules/daemon/types.h"
+
+namespace aspen::blob {
+class Blobs;
+}
 
 namespace aspen::daemon {
 
@@ -25,13 +30,20 @@ struct SpawnOptions {
   bool wait = false;                 // for a host that fits
 };
 
+struct SnapshotBlob {
+  std::string digest;
+  uint64_t position = 0;
+  uint64_t size = 0;
+};
+
 // For KindOptions::names. Errors: INVALID_ARGUMENT, LIMIT_EXCEEDED.
 Result<> check_kind_names(const std::vector<std::string>& names);
 
 class Daemons : public module::Module, public module::Belongings {
  public:
   static std::unique_ptr<Daemons> make(const module::Context& context, mesh::Mesh& mesh,
-                                       channel::Channels& channels, const module::Authors& authors);
+                                       channel::Channels& channels, blob::Blobs& blobs,
+                                       const module::Authors& authors);
 
   // Makes this node a host of `kind`.
   virtual rt::Task<Result<uint64_t>> register_host(rt::Cx& cx, std::string kind, KindOptions options) = 0;
@@ -104,6 +116,9 @@ class Daemons : public module::Module, public module::Belongings {
   // Takes a checkpoint. read_snapshot() returns the part at `offset`; empty at the end.
   virtual rt::Task<Result<SavedSnapshot>> snapshot(rt::Cx& cx, std::string name) = 0;
   virtual rt::Task<Result<Bytes>> read_snapshot(rt::Cx& cx, Bytes id, uint64_t offset) = 0;
+  // Takes a checkpoint and puts the state as a blob. Errors: also those of Blobs::put.
+  virtual rt::Task<Result<SnapshotBlob>> snapshot_to_blob(rt::Cx& cx, std::string name,
+                                                          blob::PutOptions options) = 0;
   // One page of the events that were set aside, with ids above `after`; empty at the end.
   virtual rt::Task<Result<std::vector<QuarantinedEvent>>> quarantined(rt::Cx& cx, std::string name,
                                                                       uint64_t after) = 0;

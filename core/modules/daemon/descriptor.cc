@@ -1,4 +1,5 @@
 #include "core/module/wiring.h"
+#include "core/modules/blob/blobs.h"
 #include "core/modules/daemon/daemons.h"
 #include "core/modules/daemon/placement/placement.h"
 #include "core/modules/daemon/row_access.h"
@@ -124,13 +125,13 @@ constexpr module::Metric kMetrics[] = {
 
 module::Made make_module(const module::Wiring& wiring) {
   return Daemons::make(wiring.context, wiring.get<mesh::Mesh>(), wiring.get<channel::Channels>(),
-                       wiring.get<module::Authors>());
+                       wiring.get<blob::Blobs>(), wiring.get<module::Authors>());
 }
 
 }  // namespace
 
 extern constexpr module::Descriptor kModule{.name = "daemon",
-                                            .needs = "revocation mesh channels",
+                                            .needs = "revocation mesh channels blobs",
                                             .make = make_module,
                                             .areas = kAreas,
                                             .metrics = kMetrics,

@@ -157,6 +157,11 @@ TEST_F(OneHost, SnapshotsAreExportedSpawnedFromAndForked) {
   EXPECT_THAT(only_.spawn_with({.snapshot = {"a"}}), ContainsRegex("^ALREADY_EXISTS"));
   const SavedSnapshot replaced = snapshot();
   EXPECT_EQ(only_.call("b"), "1");
+  const auto to_blob = [&](const blob::PutOptions& options) {
+    return only_.invoke(&Daemons::snapshot_to_blob, DaemonNode::kPatience, "d", options);
+  };
+  EXPECT_EQ(to_blob({}).value().size, large.size() + 2);
+  EXPECT_THAT(outcome(to_blob({.code = "2+1"})), ContainsRegex("^INVALID_ARGUMENT.*needs 3 members"));
   ASSERT_EQ(only_.spawn_with({.parent = "d"}, "child"), "ok");
   EXPECT_EQ(only_.invoke(&Daemons::read_snapshot, DaemonNode::kPatience, replaced.id, uint64_t{1}).value(),
             large);

@@ -8,16 +8,22 @@ export interface BlobInfo {
   readonly size: number;
   /** The copies wanted; 0 if it is only in outside storage. */
   readonly replicas: number;
-  /** The members that have a copy. */
+  /** The members that have a full copy. */
   readonly holders: string[];
   readonly pins: string[];
   /** STORE:PATH of a linked blob. */
   readonly location: string | null;
+  /** Its erasure code, such as "4+2". */
+  readonly code: string | null;
+  /** The members that have a shard. */
+  readonly shardHolders: string[];
 }
 
 export interface BlobPutOptions extends CallOptions {
   /** 1 to 7. By default three, or all members of a smaller cluster. */
   replicas?: number | undefined;
+  /** An erasure code such as "4+2", instead of `replicas`. */
+  code?: string | undefined;
   /** The name of the pin that keeps the blob; "default" by default. */
   pin?: string | undefined;
   /** Of the pin; by default it lasts until it is removed. */
@@ -67,10 +73,12 @@ export interface Blobs {
   pin(digest: string, name?: string, options?: CallOptions & { ttlMs?: number | undefined }): Promise<BlobInfo>;
   /** Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day. */
   unpin(digest: string, name?: string, options?: CallOptions): Promise<BlobInfo>;
+  /** Changes a blob to an erasure code, or without one to full copies. It stays readable. */
+  convert(digest: string, options?: Omit<BlobPutOptions, 'pin' | 'ttlMs' | 'channel'>): Promise<BlobInfo>;
   /** Deletes the blobs that have had no pin for `graceMs`, by default 0. */
   gc(options?: CallOptions & { graceMs?: number | undefined }): Promise<{ blobs: number, bytes: number }>;
   /** Adds a blob whose bytes stay in outside storage, at "STORE:PATH", and gives its digest. */
-  link(location: string, options?: Omit<BlobPutOptions, 'replicas'>): Promise<string>;
+  link(location: string, options?: Omit<BlobPutOptions, 'replicas' | 'code'>): Promise<string>;
   /** Provides the outside storage `store` from the files under `directory`, until the handle or the node is closed. */
   serveFiles(store: string, directory: string, options?: CallOptions): Promise<Handle>;
   configure(settings: BlobSettings): Promise<void>;

@@ -1,4 +1,5 @@
 import type { Bytes, CallOptions } from '../index.js';
+import type { BlobPutOptions } from './blob.js';
 import type { Handle } from './handle.js';
 import type { Supervised, Supervising } from './supervision.js';
 
@@ -224,6 +225,8 @@ export interface DaemonHandle extends Handle, Supervised {
   snapshot(options?: CallOptions): Promise<Buffer>;
   /** Like `snapshot`, but streams the state. */
   snapshotParts(options?: CallOptions): AsyncIterable<Buffer>;
+  /** Like `snapshot`, but stores the state as a blob, and resolves with its digest. */
+  snapshotToBlob(options?: Omit<BlobPutOptions, 'channel'>): Promise<string>;
   /** The events that were set aside because they crashed the daemon, oldest first. */
   quarantined(options?: CallOptions): Promise<QuarantinedEvent[]>;
   /** Deletes a quarantined event. */

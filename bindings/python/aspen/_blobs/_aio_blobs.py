@@ -54,16 +54,18 @@ class Blobs(BlobsBase):
         data: Source,
         replicas: int | None = None,
         *,
+        code: str | None = None,
         pin: str | None = None,
         ttl: float | None = None,
         channel: str | None = None,
         timeout: float | None = None,
     ) -> str:
         """As `aspen.Blobs.put`. It also takes an asynchronous file or iterable. A plain file is read on a thread."""
+        options = put_options(replicas, pin, ttl, channel, code)
         if (small := whole(data)) is not None:
-            return await run(self._put(small, put_options(replicas, pin, ttl, channel), timeout))
+            return await run(self._put(small, options, timeout))
         parts = async_parts_of(data)
-        async with self.create(replicas, pin=pin, ttl=ttl, channel=channel, timeout=timeout) as writer:
+        async with BlobWriter(self._node, await run(self._create(options, timeout)), timeout) as writer:
             async for part in parts:
                 await writer.write(part)
             return await writer.finish()
@@ -73,15 +75,15 @@ class Blobs(BlobsBase):
         self,
         replicas: int | None = None,
         *,
+        code: str | None = None,
         pin: str | None = None,
         ttl: float | None = None,
         channel: str | None = None,
         timeout: float | None = None,
     ) -> BlobWriter:
         """As `aspen.Blobs.create`."""
-        return BlobWriter(
-            self._node, await run(self._create(put_options(replicas, pin, ttl, channel), timeout)), timeout
-        )
+        options = put_options(replicas, pin, ttl, channel, code)
+        return BlobWriter(self._node, await run(self._create(options, timeout)), timeout)
 
     async def get(
         self, digest: str, offset: int = 0, length: int | None = None, *, timeout: float | None = None
@@ -112,6 +114,12 @@ class Blobs(BlobsBase):
     async def unpin(self, digest: str, name: str | None = None, *, timeout: float | None = None) -> BlobInfo:
         """As `aspen.Blobs.unpin`."""
         return await run(self._unpin(digest, name, timeout))
+
+    async def convert(
+        self, digest: str, *, code: str | None = None, replicas: int | None = None, timeout: float | None = None
+    ) -> BlobInfo:
+        """As `aspen.Blobs.convert`."""
+        return await run(self._convert(digest, code, replicas, timeout))
 
     async def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
         """As `aspen.Blobs.gc`."""

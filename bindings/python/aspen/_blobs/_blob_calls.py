@@ -20,7 +20,7 @@ from ..errors import InvalidArgument
 CHUNK_BYTES = 1 << 20
 PART_BYTES = 64 << 20  # of one put or get; more takes several calls
 
-PutOptions = tuple[int, str, int, str]
+PutOptions = tuple[int, str, int, str, str]
 
 
 @runtime_checkable
@@ -37,10 +37,14 @@ class BlobInfo(NamedTuple):
     replicas: int
     """The copies wanted; 0 if it is only in outside storage."""
     holders: list[str]
-    """The members that have a copy."""
+    """The members that have a full copy."""
     pins: list[str]
     location: str | None
     """STORE:PATH of a linked blob."""
+    code: str | None = None
+    """Its erasure code, such as 4+2."""
+    shard_holders: tuple[str, ...] = ()
+    """The members that have a shard."""
 
 
 class BlobsCollected(NamedTuple):
@@ -50,8 +54,8 @@ class BlobsCollected(NamedTuple):
     bytes: int
 
 
-def _to_info(row: tuple[str, int, int, list[str], list[str], str]) -> BlobInfo:
-    return BlobInfo(*row[:5], row[5] or None)
+def _to_info(row: tuple[str, int, int, list[str], list[str], str, str, list[str]]) -> BlobInfo:
+    return BlobInfo(*row[:5], row[5] or None, row[6] or None, tuple(row[7]))
 
 
 def _info(op: _native.Op) -> BlobInfo:
@@ -70,9 +74,11 @@ def _optional_name(name: str | None, what: str) -> str:
     return "" if name is None else to_name(name, what)
 
 
-def put_options(replicas: int | None, pin: str | None, ttl: float | None, channel: str | None) -> PutOptions:
-    ttl_ns = to_nanoseconds(ttl, "ttl")
-    return _positive(replicas, "replicas"), _optional_name(pin, "pin"), ttl_ns, _optional_name(channel, "channel")
+def put_options(
+    replicas: int | None, pin: str | None, ttl: float | None, channel: str | None, code: str | None = None
+) -> PutOptions:
+    kept = _optional_name(pin, "pin"), to_nanoseconds(ttl, "ttl")
+    return _positive(replicas, "replicas"), *kept, _optional_name(channel, "channel"), _optional_name(code, "code")
 
 
 def whole(data: object) -> bytes | None:
@@ -231,6 +237,10 @@ class BlobsBase:
 
     def _unpin(self, digest: str, name: str | None, timeout: float | None) -> Call[BlobInfo]:
         return Call(self._submit(_native.blob_unpin, timeout, *to_pin(digest, name)), _info)
+
+    def _convert(self, digest: str, code: str | None, replicas: int | None, timeout: float | None) -> Call[BlobInfo]:
+        arguments = to_name(digest, "digest"), _optional_name(code, "code"), _positive(replicas, "replicas")
+        return Call(self._submit(_native.blob_convert, timeout, *arguments), _info)
 
     def _gc(self, grace: float, timeout: float | None) -> Call[BlobsCollected]:
         submit = self._submit(_native.blob_collect, timeout, to_nanoseconds(grace or None, "grace"))

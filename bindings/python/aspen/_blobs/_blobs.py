@@ -72,6 +72,7 @@ class Blobs(BlobsBase):
         data: Bytes | Readable | Iterable[Bytes],
         replicas: int | None = None,
         *,
+        code: str | None = None,
         pin: str | None = None,
         ttl: float | None = None,
         channel: str | None = None,
@@ -80,14 +81,16 @@ class Blobs(BlobsBase):
         # asyncio doc: {} It also takes an asynchronous file or iterable. A plain file is read on a thread.
         """Stores bytes, a binary file or an iterable of bytes, and returns the digest once it is durable.
 
-        It gets `replicas` copies, by default three, and the pin `pin`, by default "default", for `ttl` seconds or for
-        ever. The digest is then published on `channel`. Errors: QuotaExceeded (no space), Unavailable, LimitExceeded.
+        It gets `replicas` copies, by default three, or the shards of an erasure `code` such as "4+2". It has the pin
+        `pin`, by default "default", for `ttl` seconds or for ever. The digest is then published on `channel`.
+        Errors: QuotaExceeded (no space), Unavailable, LimitExceeded.
         """
+        options = put_options(replicas, pin, ttl, channel, code)
         if (small := whole(data)) is not None:
-            return run(self._put(small, put_options(replicas, pin, ttl, channel), timeout))
+            return run(self._put(small, options, timeout))
         # asyncio: parts = async_parts_of(data)
         parts = parts_of(data)
-        with self.create(replicas, pin=pin, ttl=ttl, channel=channel, timeout=timeout) as writer:  # asyncio: await
+        with BlobWriter(self._node, run(self._create(options, timeout)), timeout) as writer:  # asyncio: await
             for part in parts:  # asyncio: await
                 writer.write(part)  # asyncio: await
             return writer.finish()  # asyncio: await
@@ -96,13 +99,15 @@ class Blobs(BlobsBase):
         self,
         replicas: int | None = None,
         *,
+        code: str | None = None,
         pin: str | None = None,
         ttl: float | None = None,
         channel: str | None = None,
         timeout: float | None = None,
     ) -> BlobWriter:
         """Like `put`, for a program that writes the bytes as it produces them."""
-        return BlobWriter(self._node, run(self._create(put_options(replicas, pin, ttl, channel), timeout)), timeout)
+        options = put_options(replicas, pin, ttl, channel, code)
+        return BlobWriter(self._node, run(self._create(options, timeout)), timeout)
 
     def get(self, digest: str, offset: int = 0, length: int | None = None, *, timeout: float | None = None) -> bytes:
         """The verified bytes of a blob, or of a range. Errors: NotFound, Corrupt (no intact copy), Unavailable."""
@@ -130,6 +135,12 @@ class Blobs(BlobsBase):
     def unpin(self, digest: str, name: str | None = None, *, timeout: float | None = None) -> BlobInfo:
         """Removes a pin, if the blob has it. Members delete a blob that has had no pin for a day."""
         return run(self._unpin(digest, name, timeout))
+
+    def convert(
+        self, digest: str, *, code: str | None = None, replicas: int | None = None, timeout: float | None = None
+    ) -> BlobInfo:
+        """Changes a blob to an erasure code such as "4+2", or without one to full copies. It stays readable."""
+        return run(self._convert(digest, code, replicas, timeout))
 
     def gc(self, grace: float = 0, *, timeout: float | None = None) -> BlobsCollected:
         """Deletes the blobs that have had no pin for `grace` seconds."""

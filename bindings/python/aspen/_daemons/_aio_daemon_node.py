@@ -62,6 +62,18 @@ class DaemonHandle(Supervised, AsyncHandle):
         async for part in Items(self._node, _daemons.SnapshotParts(self._node, self.name, timeout)):
             file.write(part)
 
+    async def snapshot_to_blob(
+        self,
+        replicas: int | None = None,
+        *,
+        code: str | None = None,
+        pin: str | None = None,
+        ttl: float | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """As `aspen.DaemonHandle.snapshot_to_blob`."""
+        return await run(_daemons.snapshot_to_blob(self._node, self.name, replicas, code, pin, ttl, timeout))
+
     async def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
         """As `aspen.DaemonHandle.quarantined`."""
         return [item async for item in Items(self._node, _daemons.Quarantine(self._node, self.name, timeout))]

@@ -73,6 +73,18 @@ class DaemonHandle(Supervised, Handle):
         for part in walk(_daemons.SnapshotParts(self._node, self.name, timeout)):  # asyncio: await
             file.write(part)
 
+    def snapshot_to_blob(
+        self,
+        replicas: int | None = None,
+        *,
+        code: str | None = None,
+        pin: str | None = None,
+        ttl: float | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """Like `snapshot`, but stores the state as a blob, with the options of `blobs.put`. Returns its digest."""
+        return run(_daemons.snapshot_to_blob(self._node, self.name, replicas, code, pin, ttl, timeout))
+
     def quarantined(self, *, timeout: float | None = None) -> list[QuarantinedEvent]:
         """The events that were set aside because they crashed the daemon, oldest first."""
         return list(walk(_daemons.Quarantine(self._node, self.name, timeout)))

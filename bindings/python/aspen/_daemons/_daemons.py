@@ -13,6 +13,7 @@ from .._base._calls import Call, Pages, _nothing, to_nanoseconds, to_number
 from .._base._keys import to_bytes
 from .._base._lifetime import NodeBase
 from .._base._types import Bytes
+from .._blobs._blob_calls import put_options
 from ..errors import InvalidArgument
 from .._tracing._interceptors import Sending
 from ._daemon_event import EVENT_KINDS, replayer
@@ -251,6 +252,21 @@ def statistics(node: NodeBase, name: str, timeout: float | None) -> Call[DaemonS
         return replace(raw, busy=raw.busy / 1e9)
 
     return Call(partial(_native.daemon_statistics, node._native, name, to_nanoseconds(timeout)), result)
+
+
+def snapshot_to_blob(
+    node: NodeBase,
+    name: str,
+    replicas: int | None,
+    code: str | None,
+    pin: str | None,
+    ttl: float | None,
+    timeout: float | None,
+) -> Call[str]:
+    copies, pin_name, ttl_ns, _, code_text = put_options(replicas, pin, ttl, None, code)
+    arguments = name, copies, pin_name, ttl_ns, code_text, to_nanoseconds(timeout)
+    submit = partial(_native.daemon_snapshot_to_blob, node._native, *arguments)
+    return Call(submit, lambda op: _native.read_snapshot_blob(op)[0])
 
 
 def discard(node: NodeBase, name: str, id: int, timeout: float | None) -> Call[None]:

@@ -311,10 +311,15 @@ class Node(Collections, Coordination, Messaging):
         return await run(_keeping.transfer_leadership(self, to, timeout))
 
     async def backup(
-        self, target: str | os.PathLike[str] | int, *, stale: bool = False, timeout: float | None = None
+        self,
+        target: str | os.PathLike[str] | int,
+        *,
+        stale: bool = False,
+        code: str | None = None,
+        timeout: float | None = None,
     ) -> dict[str, Any]:
         """As `aspen.Node.backup`."""
-        return await run(_keeping.backup(self, target, stale, timeout))
+        return await run(_keeping.backup(self, target, stale, code, timeout))
 
     async def open_group(
         self, number: int, machine: StateMachine, *, found: bool = False, timeout: float | None = None

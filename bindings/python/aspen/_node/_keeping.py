@@ -117,14 +117,15 @@ def transfer_leadership(node: NodeBase, to: str | None, timeout: float | None) -
 
 
 def backup(
-    node: NodeBase, target: str | os.PathLike[str] | int, stale: bool, timeout: float | None
+    node: NodeBase, target: str | os.PathLike[str] | int, stale: bool, code: str | None, timeout: float | None
 ) -> Call[dict[str, Any]]:
     native, timeout_ns = node._native, to_nanoseconds(timeout)
     consistency = _native.READ_STALE if stale else _native.READ_LINEARIZABLE
     dir, stream = (None, target) if isinstance(target, int) else (to_text(target, "target"), 0)
     if dir is None and stream <= 0:
         raise InvalidArgument(f"target is the descriptor {stream}; it must be above 0")
-    return Call(lambda queue, tag: native.backup(dir, stream, consistency, timeout_ns, queue, tag), _document)
+    shards = "" if code is None else to_text(code, "code")
+    return Call(lambda queue, tag: native.backup(dir, stream, shards, consistency, timeout_ns, queue, tag), _document)
 
 
 class Verify(Call[Verification]):

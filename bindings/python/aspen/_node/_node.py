@@ -452,16 +452,21 @@ class Node(Collections, Coordination, Messaging):
         return run(_keeping.transfer_leadership(self, to, timeout))
 
     def backup(
-        self, target: str | os.PathLike[str] | int, *, stale: bool = False, timeout: float | None = None
+        self,
+        target: str | os.PathLike[str] | int,
+        *,
+        stale: bool = False,
+        code: str | None = None,
+        timeout: float | None = None,
     ) -> dict[str, Any]:
         """Writes the store, as it is at one revision, into a new directory, or as a tar archive to a descriptor.
 
         It holds what was acknowledged before the call; with `stale`, what the nearest member has. Any node can be
         asked, while the network goes on. Gives the backup's manifest. `open` and `found` begin with a backup
         (`restore_from`). Errors: AlreadyExists (something is in the directory), Io, Corrupt, Overloaded,
-        PermissionDenied.
+        PermissionDenied. With an erasure `code` such as "4+2", each file is written as shards.
         """
-        return run(_keeping.backup(self, target, stale, timeout))
+        return run(_keeping.backup(self, target, stale, code, timeout))
 
     def open_group(
         self, number: int, machine: StateMachine, *, found: bool = False, timeout: float | None = None

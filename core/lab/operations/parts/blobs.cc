@@ -1,4 +1,5 @@
-// An item is a pinned blob. Every pin in the catalog, whoever made it, must have its bytes.
+// An item is a pinned blob, and every third one has an erasure code. Every pin in the catalog, whoever made
+// it, must have its bytes.
 #include "core/modules/blob/blobs.h"
 
 #include "core/lab/operations/part.h"
@@ -9,6 +10,14 @@ namespace {
 
 constexpr BytesView kItemPins = "item/";
 
+constexpr const char* kItemCode = "2+1";
+constexpr size_t kItemShards = 3;
+constexpr size_t kCodedCopies = 2;  // while there are too few members for the shards
+
+bool is_coded(Item item) {
+  return item % 3 == 0;
+}
+
 std::string item_pin(Item item) {
   return fmt::format("{}{}", kItemPins, item);
 }
@@ -18,6 +27,13 @@ Bytes item_blob(Item item) {
 }
 
 rt::Task<Result<>> add_blob(rt::Cx& cx, Visit at, Item item) {
+  if (is_coded(item)) {
+    const blob::PutOptions coded{.pin = item_pin(item), .code = kItemCode};
+    Result<blob::Info> put = co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), coded);
+    if (put) co_return Result<>();
+    // A cluster with too few members refuses the code.
+    if (at.dead() || put.error().code != Code::INVALID_ARGUMENT) co_return forward_error(std::move(put));
+  }
   const blob::PutOptions options{.replicas = blob_replicas_of(*at.world), .pin = item_pin(item)};
   ASPEN_CO_CHECK(co_await module_at<blob::Blobs>(at).put(cx, item_blob(item), options));
   co_return Result<>();
@@ -55,9 +71,14 @@ rt::Task<Result<>> check_blob_copies(rt::Cx&, Visit at, Cluster& cluster, Items 
   }
   for (const Item item : items) {
     const std::string digest = blob_digest(item_blob(item));
-    if (copies[digest] < std::min<size_t>(replicas_of(*at.world), cluster.size()))
-      co_return fail(Code::INTERNAL, "blob {} is on {} of {} members", digest, copies[digest],
-                     cluster.size());
+    size_t shards = 0;
+    for (size_t i = 0; i < kItemShards; ++i)
+      shards += copies.contains(fmt::format("{}.{}.{}", digest, kItemCode, i));
+    if (shards == kItemShards) continue;
+    const size_t wanted = std::min<size_t>(replicas_of(*at.world), is_coded(item) ? kCodedCopies : SIZE_MAX);
+    if (copies[digest] < std::min(wanted, cluster.size()))
+      co_return fail(Code::INTERNAL, "blob {} has {} copies and {} shards on {} members", digest,
+                     copies[digest], shards, cluster.size());
   }
   co_return Result<>();
 }
