@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "core/modules/blob/digest.h"
 #include "core/node/test_cluster.h"
 #include "core/node/verify.h"
 
@@ -241,7 +242,9 @@ TEST_F(BlobsTest, ReplacesDamagedSwappedAndLostShards) {
 
   damage(nodes_[1], name(1), 0);
   damage(nodes_[2], name(2), 0);
-  ASSERT_TRUE(eventually([&] { return get(user, digest).error().code == Code::CORRUPT; }));
+  const Result<Bytes> lost = get(user, digest);
+  ASSERT_FALSE(lost);
+  EXPECT_EQ(lost.error().code, Code::CORRUPT);
   EXPECT_EQ(call(user, &Blobs::get, digest, kTestChunk, 0), data.substr(kTestChunk));
 }
 
