@@ -57,6 +57,10 @@ if(ASPEN_TESTS)
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/blob_cli_test.py $<TARGET_FILE:aspen_command>)
   aspen_long_test(placement_balance ${CMAKE_COMMAND} -E env PLACEMENT_LONG=1
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/placement_cli_test.py $<TARGET_FILE:aspen_command> Balance)
+  add_test(NAME erasure_cli
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/erasure_cli_test.py $<TARGET_FILE:aspen_command>)
+  set_tests_properties(erasure_cli PROPERTIES TIMEOUT 300)
+  aspen_long_test(erasure_parity go -C ${CMAKE_SOURCE_DIR}/cross_lang_tests/reedsolomon run . -check parity.txt)
   aspen_long_test(full_disk
     ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/tests/full_disk_test.py $<TARGET_FILE:aspen_command>)
   # The lab: a failing seed prints the command that replays it. It uses all cores by itself.

@@ -303,9 +303,10 @@ class BlobModule final : public Blobs {
     if (code) {
       Result<Found> found = co_await parts_.members.ask<Found>(cx, Convert{entry.digest, code, 0, true});
       if (!found) {
-        co_return std::unexpected(Error(found.error().code, Applied::MAYBE,
-                                        fmt::format("blob {} is stored and pinned, but as full copies: {}",
-                                                    entry.digest, found.error().message)));
+        co_return std::unexpected(
+            Error(found.error().code, Applied::MAYBE,
+                  fmt::format("blob {} is stored and pinned, but its shards are not complete: {}",
+                              entry.digest, found.error().message)));
       }
       entry = std::move(found->entry);
     }

@@ -293,6 +293,7 @@ rt::Task<Result<>> Keeper::turn_back(rt::Cx& cx, std::string digest, bool to_cod
     const bool whole = to_code ? entry.coding->count(view.staying) >= entry.coding->code.data
                                : copies >= copies_wanted(entry, view);
     if (whole) entry.coding->wanted = to_code;
+    if (whole && to_code) entry.replicas = entry.coding->code.replicas();
     return true;
   };
   ASPEN_CO_TRY(const Entry entry, co_await parts_.catalog.update(cx, digest, turn));

@@ -152,6 +152,7 @@ rt::Task<Result<>> Shards::drop_copy(rt::Cx& cx, DropCopy request) {
     if (!current.coding || !current.coding->wanted || *current.coding != request.verified)
       return shards_changed(request.digest);
     current.holders.erase(parts_.self());
+    current.replicas = current.coding->code.replicas();
     return true;
   };
   ASPEN_CO_TRY(const auto lock, co_await parts_.files.lock(cx, request.digest));
