@@ -181,3 +181,12 @@ int32_t aspen_object_remove(aspen_node_t* node, const char* kind, const char* na
   return in.submit(&aspen::admin::Admin::remove_object,
                    std::tuple{in.text("kind", kind), in.text("name", name)}, capi::Plain{});
 }
+
+int32_t aspen_kv_protect(aspen_node_t* node, const char* prefix, const char* lock,
+                         const aspen_admin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                         aspen_op_t** op) {
+  capi::ModuleCall in({.name = "kv_protect"}, node, queue, tag, op);
+  in.options(options);
+  return in.submit(&aspen::admin::Admin::protect,
+                   std::tuple{in.text("prefix", prefix), in.text("lock", lock)}, capi::Plain{});
+}

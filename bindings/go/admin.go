@@ -141,3 +141,11 @@ func (a *Admin) RemoveObject(ctx context.Context, kind, name string) error {
 	}
 	return apiObjectRemove(ctx, a.node, kind, name)
 }
+
+// Protect makes the keys with prefix read-only, except for writes that are fenced by lock. An empty lock ends that.
+func (a *Admin) Protect(ctx context.Context, prefix, lock string) error {
+	if err := refuseInDaemon(ctx); err != nil {
+		return err
+	}
+	return apiKvProtect(ctx, a.node, prefix, lock)
+}

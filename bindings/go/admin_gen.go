@@ -293,3 +293,21 @@ func apiObjectRemove(ctx context.Context, node *Node, kind string, name string) 
 	defer op.free()
 	return nil
 }
+
+// apiKvProtect makes the keys with `prefix` read-only, except for writes that are fenced by the lock
+// `lock`. An empty `lock` ends that. It needs the permission admin only on the prefix.
+func apiKvProtect(ctx context.Context, node *Node, prefix string, lock string) error {
+	var in apiInputs
+	defer in.release(node)
+	cPrefix := in.text("prefix", prefix)
+	cLock := in.text("lock", lock)
+	options := C.aspen_admin_options_t{struct_size: C.sizeof_aspen_admin_options_t, timeout_ns: timeout(ctx)}
+	op, err := in.run(ctx, node, func(queue *C.aspen_cq_t, tag C.uint64_t, op **C.aspen_op_t) C.int32_t {
+		return C.aspen_kv_protect(node.pointer, cPrefix, cLock, &options, queue, tag, op)
+	})
+	if err != nil {
+		return err
+	}
+	defer op.free()
+	return nil
+}

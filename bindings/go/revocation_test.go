@@ -19,6 +19,10 @@ func TestRevocation(t *testing.T) {
 		t.Fatalf("got %+v, %v", all, err)
 	}
 	_ = wantCode(t, nodes[0].Admin().RemoveObject(ctx, "lock", "k"), ErrNotFound)
+	_ = wantCode(t, nodes[0].Admin().Protect(ctx, "", "owner"), ErrInvalidArgument)
+	if err := nodes[0].Admin().Protect(ctx, "copy/", "owner"); err != nil {
+		t.Fatal(err)
+	}
 	entry, err := nodes[0].Revoke(ctx, client.ID())
 	if err != nil || entry.ID != client.ID() || entry.By != nodes[0].ID() {
 		t.Fatalf("got %+v, %v", entry, err)

@@ -1635,6 +1635,13 @@ ASPEN_API int32_t aspen_object_remove(aspen_node_t* node, const char* kind, cons
                                       const aspen_admin_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op);
 
+/* Makes the keys with `prefix` read-only, except for writes that are fenced by the lock `lock`. An empty
+ * `lock` ends that. It needs the permission admin only on the prefix. Errors: PERMISSION_DENIED,
+ * LIMIT_EXCEEDED, UNSUPPORTED. */
+ASPEN_API int32_t aspen_kv_protect(aspen_node_t* node, const char* prefix, const char* lock,
+                                   const aspen_admin_options_t* options, aspen_cq_t* queue, uint64_t tag,
+                                   aspen_op_t** op);
+
 /* ---- Blobs ------------------------------------------------------------------------------------------ */
 
 /* Large immutable objects, addressed by their BLAKE3 digest in hex and replicated on the members' disks.

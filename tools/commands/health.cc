@@ -1,4 +1,5 @@
 // aspen health, aspen doctor and aspen metrics.
+#include "tools/commands/plugin_command.h"
 #include "tools/support/metrics_server.h"
 #include "tools/support/node_ids.h"
 
@@ -8,7 +9,7 @@ namespace {
 constexpr const char* kHealthHelp =
     R"(Asks every member to confirm the quorum, and prints one of these with the causes:
   healthy     every member works (exit 0)
-  degraded    the store works, but a member needs attention (exit 0; with --strict, 1)
+  degraded    the store works, but a member (exit 0; with --strict, 1) or a layer (exit 0) needs attention
   unhealthy   there is no quorum, or it cannot store data (exit 1)
 
 Examples:
@@ -47,17 +48,23 @@ Result<int> check_health(const Common& common, bool strict) {
   const Result<Op> op = client.run(Kind::READ, aspen_health_check, client.options(aspen_health_options_init));
   if (!op && !nobody_answered(op)) return std::unexpected(op.error());
   const aspen_health_t* health = op ? aspen_op_health(op->get()) : nullptr;
-  const int32_t state = op ? health->state : ASPEN_HEALTH_STATE_UNHEALTHY;
-  const std::vector<std::string> problems =
+  int32_t state = op ? health->state : ASPEN_HEALTH_STATE_UNHEALTHY;
+  std::vector<std::string> problems =
       op ? texts(health->problems, health->problems_count) : std::vector{silence(op.error())};
+  // Restarts wait for --strict, and must not wait for a layer, such as a mirror of a cluster that is down.
+  const bool passes =
+      state == ASPEN_HEALTH_STATE_HEALTHY || (state == ASPEN_HEALTH_STATE_DEGRADED && !strict);
+  if (state != ASPEN_HEALTH_STATE_UNHEALTHY) {
+    for (auto& [plugin, problem] : plugin_problems(client)) problems.push_back(std::move(problem));
+    if (!problems.empty()) state = ASPEN_HEALTH_STATE_DEGRADED;
+  }
   if (common.format == Format::JSON) {
     print_json({{"state", kStates[state]}, {"problems", problems}});
   } else {
     fmt::print("{}\n", kStates[state]);
     for (const std::string& problem : problems) fmt::print("  {}\n", problem);
   }
-  if (state == ASPEN_HEALTH_STATE_HEALTHY || (state == ASPEN_HEALTH_STATE_DEGRADED && !strict))
-    return kExitOk;
+  if (passes) return kExitOk;
   return fail_hint(ASPEN_UNAVAILABLE, problems.front(), "`aspen doctor` suggests remedies");
 }
 
@@ -84,6 +91,14 @@ Result<int> run_doctor(const Common& common, bool strict) {
   if (op) {
     for (const aspen_finding_t* one : records(aspen_op_finding_list, *op))
       add(one->check, one->verdict, one->node, one->detail, one->remedy);
+    // A failure may be a lost quorum, without which they would only wait.
+    const bool failed =
+        std::ranges::any_of(rows, [](const Json& row) { return row["verdict"] == "failure"; });
+    if (!failed) {
+      for (const auto& [plugin, problem] : plugin_problems(client))
+        add(plugin.c_str(), ASPEN_VERDICT_WARNING, "", problem,
+            ("see `aspen " + plugin + " --help`").c_str());
+    }
   } else {
     add("reachability", ASPEN_VERDICT_FAILURE, "", silence(op.error()),
         "start the members and open their UDP ports, or use a ticket that names a running member");
@@ -133,7 +148,7 @@ void add_health(Program& program) {
   CLI::App* health =
       program.command(program.root(), "health", "check that the cluster works", kHealthHelp,
                       [&program, given] { return check_health(program.common(), given->strict); });
-  health->add_flag("--strict", given->strict, "also exit with 1 if the cluster is degraded");
+  health->add_flag("--strict", given->strict, "also exit with 1 if a member needs attention");
   CLI::App* doctor =
       program.command(program.root(), "doctor", "find problems and suggest remedies", kDoctorHelp,
                       [&program, given] { return run_doctor(program.common(), given->strict); });

@@ -361,6 +361,7 @@ void add_kv(Program& program) {
   add_kv_range(program, kv);
   add_kv_txn(program, kv);
   add_kv_compact(program, kv);
+  add_kv_protect(program, kv);
 
   auto for_cas = std::make_shared<CasArguments>();
   CLI::App* cas_command =

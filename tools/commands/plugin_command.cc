@@ -17,6 +17,7 @@ namespace {
 
 using Manifest = aspen_plugin_manifest_t;
 
+constexpr int64_t kHealthTimeNs = 3'000'000'000;  // for all plug-ins together
 constexpr int64_t kUnloadTimeNs = 2'000'000'000;  // after a call was given up
 
 std::span<const aspen_plugin_item_t> items_of(const Manifest& manifest) {
@@ -320,6 +321,34 @@ std::map<std::string, std::string> plugin_commands() {
     }
   }
   return commands;
+}
+
+std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client) {
+  const auto is_health = [](const aspen_plugin_item_t& item) {
+    return item.kind == ASPEN_PLUGIN_METHOD && std::string_view(item.name) == "health";
+  };
+  std::vector<std::pair<std::string, std::string>> problems;
+  client.restart_deadline(kHealthTimeNs);
+  for (const std::string& name : plugin_names()) {
+    const std::string key = name + "/.plugin", target = name + ".health";
+    const Result<Op> claim =
+        client.run(Kind::READ, aspen_kv_get, client.options(aspen_call_options_init), key.data(), key.size());
+    aspen_entry_t entry;
+    if (!claim || aspen_op_entry(claim->get(), 0, &entry) != ASPEN_OK) continue;
+    const Result<const Manifest*> manifest = inspect_plugin(name);
+    if (!manifest || std::ranges::none_of(items_of(**manifest), is_health)) continue;
+    auto options = client.options(aspen_plugin_call_options_init);
+    options.load = 1;
+    const Result<Op> op =
+        client.run(Kind::READ, aspen_plugin_call, options, target.c_str(), "{}", size_t{2}, uint8_t{1});
+    if (!op) continue;
+    const Json reply = Json::parse(data_of(*aspen_op_plugin_body(op->get())), nullptr, false);
+    if (!reply.is_object()) continue;
+    for (const Json& each : reply.value("problems", Json::array())) {
+      if (each.is_string()) problems.emplace_back(name, safe_message(each.get<std::string>()));
+    }
+  }
+  return problems;
 }
 
 std::string missing_plugin(const std::string& name) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tools/support/command_line.h"
+#include "tools/support/mesh_client.h"
 
 namespace aspen::tools {
 
@@ -11,6 +12,10 @@ Result<Words> add_plugin_command(Program& program, Words words);
 
 // For the help: the plug-ins' commands with their summaries, by name.
 std::map<std::string, std::string> plugin_commands();
+
+// What the method `health` reports of each plug-in that has the keys NAME/ in the cluster, with that name.
+// One that cannot be asked reports nothing.
+std::vector<std::pair<std::string, std::string>> plugin_problems(MeshClient& client);
 
 // Where the plug-in `name` was looked for; empty if no plug-in can have that name.
 std::string missing_plugin(const std::string& name);

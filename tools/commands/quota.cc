@@ -1,7 +1,8 @@
-// aspen quota, and aspen kv compact: what an operator does to a store.
+// aspen quota, aspen kv compact and aspen kv protect: what an operator does to a store.
 #include <cstdio>
 
 #include "tools/support/entry.h"
+#include "tools/support/mesh_client.h"
 
 namespace aspen::tools {
 namespace {
@@ -28,6 +29,13 @@ history that is older than both one minute and 10,000 revisions (see `aspen node
 Examples:
   aspen kv compact 120400
   aspen kv compact $(aspen kv get any -o json | jq .mod_revision))";
+
+constexpr const char* kProtectExamples =
+    R"(Other writes and deletions fail with PERMISSION_DENIED, whatever their ticket allows.
+
+Examples:
+  aspen kv protect prices/ importer
+  aspen kv protect prices/ ""             make it writable again)";
 
 struct QuotaArguments {
   std::string prefix;
@@ -136,7 +144,31 @@ Result<int> compact(const Common& common, uint64_t revision) {
   return kExitOk;
 }
 
+Result<int> protect(const Common& common, const std::string& prefix, const std::string& lock) {
+  MeshClient client(common);
+  TOOLS_CHECK(client.run(Kind::WRITE, aspen_kv_protect, client.options(aspen_admin_options_init),
+                         prefix.c_str(), lock.c_str()));
+  if (common.format == Format::JSON) {
+    print_json({{"prefix", prefix}, {"lock", lock}});
+  } else {
+    fmt::print("`{}` is {}\n", display(prefix, 80), lock.empty() ? "not protected" : "protected");
+  }
+  return kExitOk;
+}
+
 }  // namespace
+
+void add_kv_protect(Program& program, CLI::App* kv) {
+  auto given = std::make_shared<std::pair<std::string, std::string>>();
+  CLI::App* command =
+      program.command(kv, "protect", "let only a lock's holder write a prefix", kProtectExamples,
+                      [&program, given] { return protect(program.common(), given->first, given->second); });
+  command->add_option("PREFIX", given->first, "the key prefix")->option_text(" ")->required();
+  command->add_option("LOCK", given->second, "the lock that must fence writes; \"\": none")
+      ->option_text(" ")
+      ->required();
+  program.add_network(command);
+}
 
 void add_kv_compact(Program& program, CLI::App* kv) {
   auto revision = std::make_shared<uint64_t>(0);

@@ -93,6 +93,7 @@ void add_lease(Program& program);
 void add_kv_range(Program& program, CLI::App* kv);
 void add_kv_txn(Program& program, CLI::App* kv);
 void add_kv_compact(Program& program, CLI::App* kv);
+void add_kv_protect(Program& program, CLI::App* kv);
 void add_index(Program& program);
 void add_quota(Program& program);
 void add_queue(Program& program);

@@ -92,6 +92,12 @@ class Admin {
     refuseInDaemon();
     return invoke(api.objectRemove, this.#owner.handle, options, text(kind, 'kind'), text(name, 'name'));
   }
+
+  /** @type {aspen.Admin['protect']} */
+  async protect(prefix, lock, options) {
+    refuseInDaemon();
+    return invoke(api.kvProtect, this.#owner.handle, options, text(prefix, 'prefix'), text(lock ?? '', 'lock'));
+  }
 }
 
 module.exports = { Admin };

@@ -234,6 +234,12 @@ export function objectRemove(
   node: NodeHandle, tag: number, timeoutNs: number, kind: string, name: string,
 ): Promise<void>;
 
+/** Makes the keys with `prefix` read-only, except for writes that are fenced by the lock `lock`. An empty
+ * `lock` ends that. It needs the permission admin only on the prefix. */
+export function kvProtect(
+  node: NodeHandle, tag: number, timeoutNs: number, prefix: string, lock: string,
+): Promise<void>;
+
 /** A blob that is being written. Closing it before it is finished stores nothing. */
 export interface BlobWriterHandle { readonly opaque: 'blob_writer' }
 export function blobWriterClose(handle: BlobWriterHandle): void;

@@ -187,6 +187,7 @@ exports.auditList = (...args) => native.auditList(...args).then(readAuditEntryLi
 /** @param {unknown[]} args */
 exports.objectList = (...args) => native.objectList(...args).then(readObjectInfoList);
 exports.objectRemove = native.objectRemove;
+exports.kvProtect = native.kvProtect;
 
 /** @param {unknown[]} flat */
 function readBlobInfo(flat) {

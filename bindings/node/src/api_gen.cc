@@ -401,6 +401,23 @@ Napi::Value object_remove(Info info) {
   return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
 }
 
+Napi::Value kv_protect(Info info) {
+  Inputs in(info);
+  auto* handle = in.external<HandlePtr>("node");
+  const auto c_tag = in.number<uint64_t>("tag");
+  const auto c_timeout_ns = in.number<int64_t>("timeoutNs");
+  const auto c_prefix = in.text("prefix");
+  const auto c_lock = in.text("lock");
+  if (!in.valid()) return in.throw_error();
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  const auto start = [&](aspen_node_t* node, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
+    return aspen_kv_protect(node, c_prefix, c_lock, &options, queue, tag, op);
+  };
+  return Instance::of(info.Env()).promise_on(*handle, c_tag, convert_nothing, start);
+}
+
 void flatten_blob_info(FlatArray& to, const aspen_blob_info_t& from) {
   to.add(from.digest);
   to.add(from.size);
@@ -6730,6 +6747,7 @@ void add_api_functions(Napi::Object exports) {
   add_function(exports, "auditList", audit_list);
   add_function(exports, "objectList", object_list);
   add_function(exports, "objectRemove", object_remove);
+  add_function(exports, "kvProtect", kv_protect);
   add_function(exports, "blobPut", blob_put);
   add_function(exports, "blobGet", blob_get);
   add_function(exports, "blobCreate", blob_create);

@@ -569,6 +569,12 @@ def object_remove(
     """Deletes an object with all that it stores, and ends its claims. A large one takes several writes;
     repeat it after a timeout."""
 
+def kv_protect(
+    node: Node, prefix: str, lock: str, timeout_ns: int, queue: Queue | None, tag: int, /
+) -> Op:
+    """Makes the keys with `prefix` read-only, except for writes that are fenced by the lock `lock`. An
+    empty `lock` ends that. It needs the permission admin only on the prefix."""
+
 class BlobWriter:
     """A blob that is being written. Closing it before it is finished stores nothing."""
 

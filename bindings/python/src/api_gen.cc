@@ -301,6 +301,20 @@ Op object_remove(Node& node, const py::str& kind, const py::str& name, int64_t t
   return made(status, op, "aspen_object_remove");
 }
 
+Op kv_protect(Node& node, const py::str& prefix, const py::str& lock, int64_t timeout_ns, Queue* queue,
+              uint64_t tag) {
+  const auto c_prefix = c_text("prefix", prefix);
+  const auto c_lock = c_text("lock", lock);
+  const auto c_timeout_ns = timeout_ns;
+  aspen_admin_options_t options;
+  aspen_admin_options_init(&options, sizeof options);
+  options.timeout_ns = c_timeout_ns;
+  aspen_op_t* op = nullptr;
+  const int32_t status =
+      aspen_kv_protect(node.handle(), c_prefix, c_lock, &options, queue_of({queue, tag}), tag, &op);
+  return made(status, op, "aspen_kv_protect");
+}
+
 using BlobWriter = Handle<aspen_blob_writer_t, aspen_blob_writer_free>;
 
 using BlobReader = Handle<aspen_blob_reader_t, aspen_blob_reader_free>;
@@ -5290,6 +5304,7 @@ void bind_api(py::module_& module) {
   module.def("audit_list", &audit_list);
   module.def("object_list", &object_list);
   module.def("object_remove", &object_remove);
+  module.def("kv_protect", &kv_protect);
   bind_handle<BlobWriter, aspen_op_take_blob_writer, aspen_blob_writer_close>(module, "BlobWriter",
                                                                               "take_blob_writer");
   bind_handle<BlobReader, aspen_op_take_blob_reader, aspen_blob_reader_close>(module, "BlobReader",

@@ -5275,6 +5275,16 @@ class ModuleOperations {
     });
   }
 
+  // Makes the keys with `prefix` read-only, except for writes that are fenced by the lock `lock`. An empty
+  // `lock` ends that. It needs the permission admin only on the prefix. Errors: PERMISSION_DENIED,
+  // LIMIT_EXCEEDED, UNSUPPORTED.
+  Op<> kv_protect(std::string_view prefix, std::string_view lock, const Options& options = {}) const {
+    return detail::start([&](detail::Arguments& in, aspen_op_t** op) {
+      const auto c = detail::admin_options(in, options);
+      return aspen_kv_protect(handle(), in.text(prefix), in.text(lock), &c, nullptr, 0, op);
+    });
+  }
+
   // Stores a blob. Completes when a majority of its replicas is synced. Errors: LIMIT_EXCEEDED,
   // QUOTA_EXCEEDED, UNAVAILABLE, PERMISSION_DENIED.
   Op<BlobInfo> blob_put(std::string_view data, const BlobPutOptions& options = {}) const {

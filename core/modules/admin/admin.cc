@@ -5,6 +5,7 @@
 #include "core/modules/admin/auditor.h"
 #include "core/modules/admin/enforcer.h"
 #include "core/modules/admin/objects.h"
+#include "core/modules/admin/protections.h"
 #include "core/modules/daemon/placement/edit.h"
 #include "core/modules/revocation/revocation_host.h"
 
@@ -56,8 +57,9 @@ struct Admin::Parts {
   }
 
   rt::Task<Result<Outcome>> handle(rt::Cx& cx, module::Caller caller, Bytes bytes) {
-    ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, ""));
     ASPEN_CO_TRY(Frame frame, codec::decode<Frame>(bytes, "admin request"));
+    auto* const protection = std::get_if<Protect>(&frame);
+    ASPEN_CO_CHECK(caller.ticket.require(crypto::Permission::admin, protection ? protection->prefix : ""));
     if (!host->has_replica() || !host->roster().leads)
       co_return fail(Code::NOT_LEADER, "this node is not the leader");
     if (auto* note = std::get_if<Note>(&frame)) {
@@ -68,6 +70,11 @@ struct Admin::Parts {
     }
     if (std::holds_alternative<Outcome>(frame))
       co_return fail(Code::PROTOCOL, "a reply was sent as a request");
+    if (protection != nullptr) {
+      ASPEN_CO_CHECK(replica->version().require(kv::kClusterVersionTeams));
+      ASPEN_CO_CHECK(co_await set_protection(cx, *host, log, std::move(caller), std::move(*protection)));
+      co_return Outcome{};
+    }
     ASPEN_CO_CHECK(host->require_system_keyspace());
     ASPEN_CO_CHECK(co_await log.flush(cx));
     if (auto* force = std::get_if<Force>(&frame))
@@ -99,6 +106,7 @@ struct Admin::Parts {
 
   module::Context context;
   std::unique_ptr<Host> host;
+  node::Replica* replica = nullptr;  // of a member
   AuditLog log{context, *host};
   Enforcer enforcer;
   module::Responder responder{
@@ -141,6 +149,7 @@ Result<> Admin::attach_entry(const module::Caller& caller, Event event, kv::Tran
 }
 
 std::unique_ptr<node::Auditor> Admin::make_auditor() {
+  parts_->replica = node_.replica();
   return node::make_auditor(parts_->log, *node_.replica(), parts_->context.identity,
                             node_.modules().get<module::Attributor>());
 }
@@ -196,6 +205,18 @@ rt::Task<Result<std::vector<ObjectInfo>>> Admin::objects(rt::Cx& cx, std::string
 
 rt::Task<Result<>> Admin::remove_object(rt::Cx& cx, std::string kind, std::string name) {
   return erase_object(cx, parts_->context, std::move(kind), std::move(name));
+}
+
+rt::Task<Result<>> Admin::protect(rt::Cx& cx, std::string prefix, std::string lock) {
+  if (prefix.empty() || prefix.size() > module::kNameBytesMax)
+    co_return fail(Code::INVALID_ARGUMENT, "a protected prefix has 1 to {} bytes", module::kNameBytesMax);
+  if (!lock.empty()) ASPEN_CO_CHECK(module::check_name("the lock's name", lock));
+  Frame request = Protect{std::move(prefix), std::move(lock)};
+  const Result<Outcome> outcome = co_await ask_leader(cx, parts_->context.peers, *parts_->host, request);
+  if (!outcome && outcome.error().code == Code::PROTOCOL)
+    co_return fail(Code::UNSUPPORTED, "the leader runs a release without protections; upgrade the members");
+  ASPEN_CO_CHECK(outcome);
+  co_return Result<>();
 }
 
 module::Ordered<OperatorKey> Admin::generate_key() {

@@ -39,6 +39,7 @@ class Admin final : public module::Module, public module::Audit {
   rt::Task<Result<std::vector<ObjectInfo>>> objects(rt::Cx& cx, std::string prefix, std::string after_kind,
                                                     std::string after_name);
   rt::Task<Result<>> remove_object(rt::Cx& cx, std::string kind, std::string name);
+  rt::Task<Result<>> protect(rt::Cx& cx, std::string prefix, std::string lock);
 
   // These use neither the network nor the store.
   module::Ordered<OperatorKey> generate_key();

@@ -8,7 +8,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen::admin;
   crypto::initialize();
   const BytesView bytes = as_bytes(data, size);
-  using Row = std::variant<Entry, Policy, Request, Approval, Receipt>;
+  using Row = std::variant<Entry, Policy, Request, Approval, Receipt, Protections>;
   if (!codec::refused_or_canonical<Frame>(bytes) || !codec::refused_or_canonical<Row>(bytes)) std::abort();
   (void)parse_request(bytes);
   (void)parse_key(bytes);

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "core/module/peer_table.h"
+#include "core/module/steps/step.h"
 #include "core/modules/admin/audit_log.h"
 #include "core/modules/daemon/placement/placement.h"
 #include "core/modules/daemon/services.h"
@@ -72,6 +73,37 @@ class Administration : public node::ClusterTest {
   std::array<crypto::KeyPair, 4> keys_{crypto::KeyPair::generate(), crypto::KeyPair::generate(),
                                        crypto::KeyPair::generate(), crypto::KeyPair::generate()};
 };
+
+TEST_F(Administration, AProtectedPrefixTakesOnlyWritesThatItsLockFences) {
+  using enum kv::Op::Kind;
+  const auto protect = [](DaemonNode& on, const std::string& lock) {
+    return outcome(
+        on.with<Admin, void>([&](Admin& admin, rt::Cx& cx) { return admin.protect(cx, "copy/", lock); }));
+  };
+  const auto attempt = [&](std::vector<kv::Op> ops) {
+    return outcome(a_.write({.transaction = {.then = std::move(ops)}}));
+  };
+  const auto fence = [](const char* lock) { return coord::to_op(coord::fence_step(lock, 1)); };
+  const kv::Op write{.key = "copy/a", .value = "1"};
+  DaemonNode team = join({.roles = crypto::kRoleClient, .scope = "copy/"});
+  EXPECT_THAT(protect(team, "owner"), HasSubstr("PERMISSION_DENIED"));
+  ASSERT_EQ(protect(b_, "owner"), "ok");
+  ASSERT_EQ(protect(b_, "owner"), "ok");
+
+  const kv::Op nested{.kind = transaction, .nested = {{.then = {fence("owner")}, .otherwise = {write}}}};
+  for (const kv::Op& op : {write, nested, kv::Op{.kind = erase, .key = "copy/"},
+                           kv::Op{.kind = erase_range, .range = {.start = "a", .end = "d"}},
+                           kv::Op{.kind = erase_range, .range = {.start = "copy/a", .end = "copy/b"}}})
+    EXPECT_THAT(attempt({op}), HasSubstr("read-only"));
+  EXPECT_THAT(attempt({write, fence("other")}), HasSubstr("read-only"));
+  EXPECT_THAT(attempt({write, fence("owner")}), HasSubstr("FENCED"));  // admitted, but nobody holds the lock
+  EXPECT_EQ(attempt({{.key = "copy0"}, {.kind = erase_range, .range = {.start = "a", .end = "copy/"}}}),
+            "ok");
+
+  ASSERT_EQ(protect(b_, ""), "ok");
+  EXPECT_EQ(attempt({write}), "ok");
+  EXPECT_THAT(actions(b_), ElementsAre("protection-set", "protection-remove"));
+}
 
 TEST_F(Administration, AFreezeHoldsEverythingButAnEviction) {
   a_.host();

@@ -3,6 +3,7 @@
 #include "core/module/object_name.h"
 #include "core/module/steps/step.h"
 #include "core/modules/admin/amendments.h"
+#include "core/modules/admin/protections.h"
 
 namespace aspen::node {
 namespace {
@@ -49,6 +50,7 @@ class ServiceAuditor final : public Auditor {
   Result<bool> amend(const Caller& caller, kv::Command& command) override {
     if (command.kind == kv::Command::Kind::lease_revoke)
       ASPEN_CHECK(log_.check_revocable(command.leases.at(0)));
+    if (command.keyspace == kv::Keyspace::user) ASPEN_CHECK(guard_.check(command.transaction));
     ASPEN_TRY(const bool amended, admin::amend_write(log_, replica_, caller, command));
     if (command.keyspace != kv::Keyspace::system) return amended;
     const auto rows = [this](const Bytes& key) -> Result<kv::GetReply> {
@@ -128,6 +130,7 @@ class ServiceAuditor final : public Auditor {
   Replica& replica_;
   const module::Identity& self_;
   const module::Attributor& attributor_;
+  admin::WriteGuard guard_{replica_};
 };
 
 }  // namespace

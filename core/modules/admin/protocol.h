@@ -57,7 +57,27 @@ struct Outcome {
   }
 };
 
-using Frame = std::variant<Force, Query, Note, Outcome>;
+// Makes the keys with a prefix read-only except for writes that are fenced by a lock. No lock ends that.
+struct Protect {
+  static constexpr uint64_t kKind = 6;
+  Bytes prefix;
+  std::string lock = {};
+
+  static void fields(auto& self, auto& field) {
+    field("prefix", self.prefix, {.max = module::kNameBytesMax});
+    field("lock", self.lock, {.max = module::kNameBytesMax, .text = true});
+  }
+};
+inline constexpr size_t kProtectionsMax = 256;
+
+struct Protections {
+  static constexpr uint64_t kKind = 7;
+  std::vector<Protect> all = {};
+
+  static void fields(auto& self, auto& field) { field("all", self.all, {.count = kProtectionsMax}); }
+};
+
+using Frame = std::variant<Force, Query, Note, Outcome, Protect>;
 
 // The value that marks a request as used.
 struct Receipt {

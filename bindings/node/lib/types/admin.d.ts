@@ -87,4 +87,6 @@ export interface Admin {
   objects(prefix?: string, options?: CallOptions): Promise<ObjectInfo[]>;
   /** Deletes an object with all that it stores, and ends its claims. Fails with NOT_FOUND or WRONG_KIND. */
   removeObject(kind: string, name: string, options?: CallOptions): Promise<void>;
+  /** Makes the keys with `prefix` read-only, except for writes that are fenced by `lock`. `null` ends that. */
+  protect(prefix: string, lock: string | null, options?: CallOptions): Promise<void>;
 }

@@ -60,3 +60,7 @@ class Admin:
     def remove_object(self, kind: str, name: str, *, timeout: float | None = None) -> None:
         """Deletes an object with all that it stores, and ends its claims. Errors: NotFound, WrongKind."""
         run(_admin_calls.remove_object(self._node, kind, name, timeout))
+
+    def protect(self, prefix: str, lock: str | None, *, timeout: float | None = None) -> None:
+        """Makes the keys with `prefix` read-only, except for writes that are fenced by `lock`. None ends that."""
+        run(_admin_calls.protect(self._node, prefix, lock, timeout))

@@ -184,3 +184,9 @@ def remove_object(node: NodeBase, kind: str, name: str, timeout: float | None) -
     refuse_in_daemon()
     submit = _submit(_native.object_remove, node, timeout, to_name(kind, "kind"), to_name(name, "name"))
     return Call(submit, lambda op: None)
+
+
+def protect(node: NodeBase, prefix: str, lock: str | None, timeout: float | None) -> Call[None]:
+    refuse_in_daemon()
+    submit = _submit(_native.kv_protect, node, timeout, to_name(prefix, "prefix"), to_name(lock or "", "lock"))
+    return Call(submit, lambda op: None)

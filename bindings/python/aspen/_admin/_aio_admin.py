@@ -54,3 +54,7 @@ class Admin:
     async def remove_object(self, kind: str, name: str, *, timeout: float | None = None) -> None:
         """As `aspen.Admin.remove_object`."""
         await run(_admin_calls.remove_object(self._node, kind, name, timeout))
+
+    async def protect(self, prefix: str, lock: str | None, *, timeout: float | None = None) -> None:
+        """As `aspen.Admin.protect`."""
+        await run(_admin_calls.protect(self._node, prefix, lock, timeout))
