@@ -39,12 +39,13 @@ struct Definition {
   string origin_name;
   Strings dht_bootstrap;
   int64_t added_ms = 0;
+  bool protects = false;  // whether it has asked the store to refuse others' writes of its keys
   uint64_t revision = 0;  // of its row
 
   Subject subject(const string& of) const { return {kind == "repo" || kind == "ci" ? "bundle" : kind, of}; }
 };
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Definition, name, kind, source, into, origin, origin_name,
-                                                dht_bootstrap, added_ms)
+                                                dht_bootstrap, added_ms, protects)
 
 // Times are Unix milliseconds by the runner's clock; 0 is never.
 struct Status {

@@ -39,6 +39,23 @@ string trusted_origin(const Catalog& catalog, const Definition& definition, cons
   return id;
 }
 
+bool may_protect(const Catalog& catalog, const Definition& definition) {
+  const auto covers = [&](const aspen::AllowedPrefix& own) {
+    return definition.into.starts_with(own.prefix);
+  };
+  return definition.subject("").has_keys() &&
+         std::ranges::any_of(catalog.wait(catalog.node.ticket_prefixes("admin")), covers);
+}
+
+// Below cluster version 4 there are no protections, and the mirror only undoes others' writes.
+void protect(const Catalog& catalog, const Definition& definition, bool on) {
+  try {
+    catalog.wait(catalog.node.kv_protect(definition.into, on ? catalog.prefix + definition.name : ""));
+  } catch (const Error& error) {
+    if (error.code != Code::kUnsupported) throw;
+  }
+}
+
 Definition parse_definition(const Catalog& catalog, const Json& request) {
   Definition made;
   made.name = text(request, "name");
@@ -61,6 +78,7 @@ Definition parse_definition(const Catalog& catalog, const Json& request) {
     throw invalid("a mirror of the kind " + made.kind + " keeps the source's names");
   if (const string origin = text(request, "origin"); !origin.empty())
     made.origin = trusted_origin(catalog, made, origin);
+  made.protects = may_protect(catalog, made);
   return made;
 }
 
@@ -145,6 +163,7 @@ void add_mirror(const Catalog& catalog, const Json& request) {
     txn.put(catalog.definition_key(made.name), Json(made).dump());
     txn.put(catalog.secret_key(made.name, "ticket"), ticket);
   });
+  if (made.protects) protect(catalog, made, true);
 }
 
 void resume_mirror(const Catalog& catalog, const Json& request) {
@@ -161,6 +180,8 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
     batch.put(catalog.secret_key(name, "ticket"), checked_ticket(catalog, ticket, definition));
     batch.erase(catalog.secret_key(name, "peers"));
   }
+  const bool protects = may_protect(catalog, definition);
+  definition.protects |= protects;
   Status status = catalog.status(name);
   status.state = "connecting";
   status.cause.clear();
@@ -175,10 +196,13 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
       .put(catalog.status_key(name), layers::json_text(status));
   if (!catalog.wait(catalog.node.kv_apply(batch)).succeeded)
     throw Error(Code::kFenced, "the mirror " + ticked(name) + " was changed meanwhile; try again");
+  if (protects) protect(catalog, definition, true);
 }
 
 void remove_mirror(const Catalog& catalog, const string& name) {
-  catalog.definition(name);
+  const Definition definition = catalog.definition(name);
+  catalog.require({{"kv-write", catalog.definition_key(name)}});
+  if (definition.protects) protect(catalog, definition, false);
   aspen::Batch batch;
   batch.erase(catalog.definition_key(name)).erase(catalog.status_key(name));
   batch.erase(catalog.secret_key(name, "ticket")).erase(catalog.secret_key(name, "peers"));

@@ -101,6 +101,7 @@ class Distance(unittest.TestCase):
         puller = runners[b][0]
         b.runner("--no-pull")
         self.assertEqual(puller.end(signal.SIGTERM), 0)
+        b.ok("kv", "protect", "k/", "")
         revision = b.write({"k/forged": "x"})
         position = json.loads(b.ok("kv", "get", "mirror/state/keys/position")) | {"checked": revision}
         b.write({"mirror/state/keys/position": json.dumps(position)})

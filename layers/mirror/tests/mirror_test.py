@@ -12,7 +12,7 @@ LIBRARIES = Path(ASPEN).parents[1] / "lib"
 
 
 class Chain(ChainCase):
-    def test_keys_arrive_with_deletions_and_expiries_and_other_writes_are_undone(self):
+    def test_keys_arrive_with_deletions_and_expiries_and_other_writes_are_refused_or_undone(self):
         a, b, c = self.a, self.b, self.c
         a.write({"k/1": "one", "k/2": "", "k/": "bare", "other": "private"})
         self.chain("keys", "--prefix", "k/")
@@ -28,6 +28,11 @@ class Chain(ChainCase):
         self.assertEqual(c.keys("other"), {})
         self.assertEqual((b.report("keys")["comparisons"], c.report("keys")["path"]), (1, [a.id, b.id]))
 
+        for words in ("put", "k/2", "mine"), ("remove", "--prefix", "k"):
+            self.assertIn(b"read-only", c.run("kv", *words).stderr)
+        c.ok("mirror", "remove", "renamed")
+        c.write({"from-a/2": "mine"})
+        c.ok("kv", "protect", "k/", "")
         c.write({"k/2": "mine", "k/new": "mine", "k/": None})
         until(lambda: c.keys("k/") == expected and c.report("keys")["repairs"] == 1)
 
@@ -62,6 +67,7 @@ class Chain(ChainCase):
         b.mirror("t-log", a, "--event-log", "t-log")
         until(lambda: b.report("t")["position"] and b.report("t-log")["position"])
         self.stop_middle()
+        b.ok("kv", "protect", "t/", "")
         b.write({"t/price": "1"})
         b.ok("log", "remove", "t-log")
         b.append("t-log", ["forged"])
@@ -123,6 +129,15 @@ class Chain(ChainCase):
         viewer = b.restricted("kv-read:mirror/.plugin", "kv-read:mirror/config/", "kv-read:mirror/status/")
         self.assertNotIn("aspen1", b.ok("mirror", "list", "-o", "json", ticket=viewer))
         self.assertIn(b"PERMISSION_DENIED", b.run("mirror", "remove", "narrow", "-o", "json", ticket=viewer).stderr)
+
+    def test_a_team_without_admin_adds_and_removes_a_mirror(self):
+        a, b = self.a, self.b
+        team = b.restricted(*(f"kv-{verb}:{prefix}" for verb in ("read", "write") for prefix in ("mirror/", "w/")))
+        b.ok("mirror", "add", "w", "--from", a.export("--prefix", "w/"), "--prefix", "w/", ticket=team)
+        b.ok("mirror", "remove", "w", ticket=team)
+        b.mirror("w", a, "--prefix", "w/")
+        self.assertIn(b"admin", b.run("mirror", "remove", "w", ticket=team).stderr)
+        self.assertTrue(b.report("w")["protects"])
 
     def test_bad_definitions_are_refused(self):
         a, b = self.a, self.b

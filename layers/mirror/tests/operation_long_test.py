@@ -53,6 +53,7 @@ class Operation(unittest.TestCase):
         restored.runner()
         restored.synced("m"), restored.synced("log")
         self.assertEqual((restored.keys("k/"), restored.records("log")), ({"1": "1", "2": "2"}, ["1", "2"]))
+        self.assertIn(b"read-only", restored.run("kv", "put", "k/1", "mine").stderr)
 
     def test_a_full_disk_and_a_quota_hold_it_up_and_lose_nothing(self):
         a, b = self.pair(small_disk=True)
