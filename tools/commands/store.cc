@@ -152,7 +152,7 @@ Result<int> store_move(const Common& common, const StoreArguments& arguments) {
 
 }  // namespace
 
-void add_store(Program& program) {
+void add_stores(Program& program) {
   CLI::App* group =
       program.group("store", "manage named stores, and place them and logs on members",
                     "A named store has its own Raft group on some of the members (docs/placement.md).");
