@@ -531,6 +531,8 @@ void Service::change_members(const Request& request, Respond respond) {
   if (!group && id == kStoreGroup) return respond(elsewhere(group.error()));
   // It may have led the group a moment ago, which is where it was asked for as its leader.
   if (!group) return respond({fail(Code::NOT_LEADER, "{}", group.error().message), std::nullopt});
+  if (removes && id == kStoreGroup && (*group)->leads() && executor_.now() < known_to_clients_at_)
+    return respond(failure(Error(Code::UNAVAILABLE, Applied::NO, "clients may not know the new leader yet")));
   auto answer = [this, id, alive = std::weak_ptr<bool>(alive_),
                  respond = std::move(respond)](auto result) mutable {
     if (result) return respond({encode(*result), std::nullopt});

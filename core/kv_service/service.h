@@ -70,10 +70,15 @@ class Service {
   StepService& steps() { return steps_; }
   // A kStore stream a peer opened.
   void accept(net::Stream& stream);
+  // This member has just joined. As the leader it removes nobody until clients can have heard of it, because
+  // they would know no member if it were the only one left.
+  void note_joined() { known_to_clients_at_ = executor_.now() + kIntroductionTime; }
   // Admitted since the node started.
   uint64_t requests() const { return requests_; }
 
  private:
+  static constexpr DurationNs kIntroductionTime = 3 * kSecond;  // more than Router::follow_members' period
+
   void write(const Caller& caller, kv::Keyspace keyspace, Bytes command, Respond respond);
   // Writes into a command for a session or a lease whose it is, whatever the caller put there.
   Result<> attribute(const Caller& caller, kv::Command& command);
@@ -132,6 +137,7 @@ class Service {
   uint64_t requests_ = 0;
   size_t sent_on_ = 0;       // callers, since this member has stopped
   TimeNs fresh_as_of_ = -1;  // what was acknowledged before is in the state; -1: nothing is known
+  TimeNs known_to_clients_at_ = 0;
   std::deque<Unfinished> unfinished_;
   rt::Deferred go_on_{[this] { go_on(); }};
   std::shared_ptr<bool> alive_;  // replies outlive a service that is closing

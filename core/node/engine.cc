@@ -493,6 +493,7 @@ Result<> Engine::check_invitation() const {
 rt::Task<Result<>> Engine::join(rt::Cx& cx, bool again) {
   Bytes body = encode(JoinRequest{kStoreGroup, replica_->group().peer(), address_, again});
   ASPEN_CO_CHECK(co_await router_->call(cx, {.kind = RequestKind::join, .body = std::move(body)}));
+  if (!again) service_->note_joined();
   // From here on it is a member until it is told otherwise.
   co_return remember_log();
 }

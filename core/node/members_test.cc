@@ -24,6 +24,17 @@ class MembersTest : public ClusterTest {
 };
 
 // Three of which one is gone for good: the others go on, take a new one in, and can lose another.
+TEST_F(MembersTest, AnIdleClientFollowsTheReplacementOfTheOnlyMember) {
+  auto nodes = cluster(1);
+  TestNode client = open(options(Mode::client, "", ticket_));
+  ASSERT_TRUE(client.put("a", "1"));
+  TestNode successor = open(options(Mode::join, "1", ticket_));
+  auto removed = remove(successor, id_of(nodes[0]));
+  ASSERT_TRUE(removed) << removed.error().to_string();
+  nodes[0].close();
+  EXPECT_EQ(client.value("a"), "1");
+}
+
 TEST_F(MembersTest, ADeadMemberIsReplaced) {
   auto nodes = cluster(3);
   ASSERT_TRUE(nodes[0].put("a", "1"));

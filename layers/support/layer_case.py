@@ -178,8 +178,6 @@ class Cluster:
     def replace_member(self) -> None:
         """Adds a member and removes the oldest."""
         self.add_member()
-        if len(self.members) == 2:
-            time.sleep(3)  # clients ask for the members every 2 s, and so far know only the old one
         old = self.members.pop(0)
         self.ok("member", "remove", old.id)
         old.kill()
