@@ -216,14 +216,11 @@ void Program::add_network(CLI::App* command, const std::string& timeout) {
 }
 
 void Program::add_store(CLI::App* command) {
-  const auto take = [this](const std::string& name) {
-    common_.store = name;
-    setenv("ASPEN_STORE", name.c_str(), 1);  // for the program that `aspen lock` or a worker runs
-  };
+  // The program that `aspen lock` or a worker runs inherits it.
+  const auto take = [](const std::string& name) { setenv("ASPEN_STORE", name.c_str(), 1); };
   command
       ->add_option_function<std::string>("--store", take,
                                          "a named store (default: $ASPEN_STORE, or the default one)")
-      ->envname("ASPEN_STORE")
       ->option_text("NAME");
 }
 
@@ -347,6 +344,9 @@ Result<int> Program::dispatch(const Words& arguments) {
   const int count = static_cast<int>(words.size());
   if (launches_sim_) exec_if_sim(count, pointers.data());
   app_.parse(count, pointers.data());
+  // Not with envname(), by which the options of all other commands would override this one's.
+  if (const char* store = std::getenv("ASPEN_STORE"); store && innermost()->get_option_no_throw("--store"))
+    common_.store = store;
   return chosen_();
 }
 

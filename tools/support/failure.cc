@@ -72,7 +72,9 @@ const char* code_name(int32_t code) {
 
 int Failure::exit_code() const {
   if (code == kUsage) return kExitUsage;
-  return code == ASPEN_NOT_FOUND && !needed ? kExitNo : kExitFailed;
+  // A script must not take a mistyped store for a missing key.
+  const bool lacks_store = message.starts_with("there is no store ");
+  return code == ASPEN_NOT_FOUND && !needed && !lacks_store ? kExitNo : kExitFailed;
 }
 
 void print_failure(const Failure& failure, Format format) {

@@ -46,12 +46,12 @@ class Forming(Case):
     def ask(self, server, *arguments):
         result = aspen(*arguments, ticket=json.loads(server.ready)["ticket"])
         self.assertEqual(result.returncode, 0, result.stderr)
-        return result.stdout
+        return result.stdout.decode()
 
     def test_one_line_makes_one_cluster_and_brings_members_back(self):
         servers = self.start([self.line(n) for n in range(4)])
-        self.ask(servers[0], "put", "k", "kept")
-        self.assertEqual({self.ask(server, "get", "k").strip() for server in servers}, {"kept"})
+        self.ask(servers[0], "kv", "put", "k", "kept")
+        self.assertEqual({self.ask(server, "kv", "get", "k").strip() for server in servers}, {"kept"})
         (data,) = self.start([self.line(4) + ["--data-only"]])
         self.assertEqual(len(json.loads(self.ask(data, "status", "-o", "json"))["members"]), 5)
 
@@ -59,21 +59,21 @@ class Forming(Case):
             server.end()
         shutil.rmtree(os.path.join(self.dir, "0"))
         servers = self.start([self.line(n) for n in range(4)])
-        self.assertEqual(self.ask(servers[0], "get", "k").strip(), "kept")
+        self.assertEqual(self.ask(servers[0], "kv", "get", "k").strip(), "kept")
 
     def test_a_minority_of_the_listed_does_not_found(self):
         with ThreadPoolExecutor(2) as pool:
             results = pool.map(lambda n: aspen(*self.line(n, listed=5, expect=2), "--timeout", "3s"), (0, 1))
         for result in results:
             self.assertNotEqual(result.returncode, 0)
-            self.assertIn("3 of the listed peers must be among them", result.stderr)
-            self.assertIn(f"{self.addresses[4]} does not answer", result.stderr)
+            self.assertIn("3 of the listed peers must be among them", result.stderr.decode())
+            self.assertIn(f"{self.addresses[4]} does not answer", result.stderr.decode())
 
     def test_mistakes_are_named(self):
         self.assert_fails(aspen(*self.line(0, secret="short")), 1, "5 bytes", "openssl rand")
         self.start([self.line(0, listed=1, expect=1)])
         other = aspen(*self.line(1, listed=1, expect=1, secret="t" * 32), "--timeout", "3s")
-        self.assertIn(f"{self.addresses[0]} has another secret", other.stderr)
+        self.assertIn(f"{self.addresses[0]} has another secret", other.stderr.decode())
         self.assert_fails(aspen(*self.line(1, listed=1, expect=1)), 1, "belongs to network")
 
 

@@ -90,7 +90,7 @@ class Placement(Cluster):
 
     def check_refusals(self, a, c):
         self.assert_fails(self.run_aspen("store", "move", "s1"), 2, "--to")
-        self.assert_fails(self.run_aspen("store", "move", "none", "--unpin"), 3, "no store 'none'", "--log")
+        self.assert_fails(self.run_aspen("store", "move", "none", "--unpin"), 1, "no store 'none'", "--log")
         self.assert_fails(self.run_aspen("store", "move", "s1", "--leader", c), 1, "2 replicas, but 3 nodes")
         self.assert_fails(self.run_aspen("store", "move", "s1", "--to", a, a), 1, "twice")
         self.assert_fails(self.run_aspen("store", "move", "s1", "--to", "b" * 51 + "a"), 1, "no member")
@@ -104,7 +104,8 @@ class Placement(Cluster):
 class Balance(Cluster):
     def wait_until_even(self, event, live):
         began = time.monotonic()
-        rows = self.wait_for("logs", lambda rows: even([row["leader"] for row in rows], live))
+        for kind in ("stores", "logs"):
+            rows = self.wait_for(kind, lambda rows: even([row["leader"] for row in rows], live))
         print(f"leaders are even {time.monotonic() - began:.1f} s after {event}")
         return rows
 
@@ -112,6 +113,8 @@ class Balance(Cluster):
         nodes = [self.start() for _ in range(5)]
         for number in range(24):
             self.run_json("log", "append", f"log-{number}", "kept")
+        for number in range(12):
+            self.run_json("store", "create", f"store-{number}")
         self.wait_until_even("creation", nodes)
         before = self.wait_for("logs", lambda rows: even([node for row in rows for node in row["nodes"]], nodes))
         failed = self.run_json("status")["leader"]
