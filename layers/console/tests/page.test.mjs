@@ -64,7 +64,8 @@ test('quick: hostile names and payloads stay text', async () => {
 
 test('quick: a mirror without a runner shows its lag and that it had no contact', async () => {
   await staysText('/mirrors', {}, '<img src=x>/');
-  for (const text of ['Lag', 'waiting', 'no runner', 'never']) await sees(text, page.getByRole('table'));
+  for (const text of ['Lag', 'waiting', 'never']) await sees(text, page.getByRole('table'));
+  await sees(/mirror eu is waiting.*no runner/);
 });
 
 test('they do so in every other view', async () => {
