@@ -67,7 +67,7 @@ class Distance(unittest.TestCase):
         writer.start()
         try:
             c.synced("keys")
-            for site in sites:
+            for number, site in enumerate(sites):
                 leader = site.leader()
                 leader.kill()
                 runners[site].pop(0).kill()
@@ -76,12 +76,17 @@ class Distance(unittest.TestCase):
                 for far_end in b, c:
                     until(lambda far_end=far_end: far_end.report("keys")["last_contact_ms"] > 3000)
                 until(lambda: b"the last contact" in c.run("mirror", "health").stdout)
+                # Each cluster works on alone, and nothing crosses the link.
+                a.write({f"k/apart/{number}": "x"}), a.append("log", [f"apart {number}"])
+                a.ok("blob", "put", "--pin", f"b/apart/{number}", stdin=b"apart %d" % number)
+                b.write({"own": str(number)}), c.write({"own": str(number)})
+                self.assertEqual((b.keys(f"k/apart/{number}"), c.keys(f"k/apart/{number}")), ({}, {}))
                 if site is not c:
                     site.forget_history()
                 self.partition(False)
                 leader.start()
                 site.wait_until_healthy()
-                until(lambda: c.report("keys")["lag_ms"] < 10_000)
+                until(lambda number=number: c.keys(f"k/apart/{number}"))
         finally:
             done.set()
             writer.join()
@@ -96,6 +101,7 @@ class Distance(unittest.TestCase):
         expected = content(a)
         self.assertTrue(content(b) == content(c) == expected and all(expected))
         print("\nequal:", *map(len, expected), "keys, records and blobs")
+        self.assertGreater(b.report("keys")["comparisons"], 1)
 
         # The middle changes a key, and hides that from its own runner.
         puller = runners[b][0]
@@ -125,6 +131,7 @@ class Distance(unittest.TestCase):
         b.mirror("m", a, "--prefix", "k/")
         b.until("m", "following", seconds=1200)
         runner.end()
+        compared = b.report("m")["comparisons"]
 
         chosen = dice.sample(list(data), 9000)
         changes = {key: dice.randbytes(50).hex() for key in chosen[:8000]} | dict.fromkeys(chosen[8000:])
@@ -133,7 +140,7 @@ class Distance(unittest.TestCase):
         a.forget_history()
         before, began = link_bytes(), time.monotonic()
         b.runner()
-        until(lambda: (now := b.report("m"))["comparisons"] == 2 and now["state"] == "following", 1200)
+        until(lambda: (now := b.report("m"))["comparisons"] > compared and now["state"] == "following", 1200)
         moved, seconds = link_bytes() - before, time.monotonic() - began
         print(f"\n{moved:,} bytes on the link for {size:,} of data: {moved / size:.2%}, in {seconds:.0f} s")
         self.assertLess(moved, size * 0.05)
