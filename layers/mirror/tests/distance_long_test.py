@@ -152,10 +152,10 @@ class Distance(unittest.TestCase):
         self.assertFalse(data)
 
     def test_a_source_that_moved_is_found_through_a_private_dht(self):
-        # The addresses look public, because libtorrent ignores others. The namespaces have no route out.
-        ip("address add 11.0.0.2/32 dev lo\naddress add 11.0.0.3/32 dev lo\naddress add 11.0.0.4/32 dev lo")
-        ip("route add default dev lo src 11.0.0.3")
-        self.addCleanup(ip, "route delete default")
+        # Nodes use no DHT on loopback, and libtorrent ignores private addresses. The namespace has no route out.
+        ip("link add lan up type veth peer name wire\nlink set wire up")
+        self.addCleanup(ip, "link delete lan")
+        ip("\n".join(f"address add 11.0.0.{host}/24 dev lan" for host in (2, 3, 4)))
         script, dht = ROOT / "cross_lang_tests/live/programs/dht_peer.cjs", "11.0.0.2:6881"
         self.trial.start(["node", str(script), str(ROOT / "build/counterparts")]).read()
         a, b = self.enterContext(Site(host="11.0.0.3")), self.enterContext(Site())
@@ -169,7 +169,8 @@ class Distance(unittest.TestCase):
         b.ok("mirror", "add", "m", "--from", ticket, "--prefix", "k/")
         b.until("m", "retrying", "cannot reach the source")
         b.ok("mirror", "resume", "m", "--source-dht", dht)
-        until(lambda: b.keys("k/") == {"1": "moved"}, 240)
+        b.until("m", "following")
+        self.assertEqual(b.keys("k/"), {"1": "moved"})
 
 
 if __name__ == "__main__":
