@@ -5,6 +5,7 @@
 // It prints the longest wait.
 #include <atomic>
 #include <future>
+#include <vector>
 
 #include "bench/operations.h"
 

@@ -4,6 +4,10 @@
 //   many_stores put --target TICKET --stores N --rate WRITES_PER_SECOND --seconds S
 //
 // It prints how many writes were acknowledged, and how long they took in all.
+#include <deque>
+#include <thread>
+#include <vector>
+
 #include "bench/operations.h"
 
 namespace aspen::bench::ours {

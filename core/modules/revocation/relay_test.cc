@@ -15,6 +15,7 @@ struct StorelessHost final : Host {
   void cut_off() override {}
   std::vector<module::Belongings*> belongings() override { return {}; }
   bool has_replica() const override { return false; }
+  bool is_data_member() const override { return false; }
   Roster roster() const override { return {}; }
   uint64_t applied() const override { return 0; }
   bool has_system_keyspace() const override { return false; }
