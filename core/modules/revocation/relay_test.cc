@@ -16,6 +16,8 @@ struct StorelessHost final : Host {
   std::vector<module::Belongings*> belongings() override { return {}; }
   bool has_replica() const override { return false; }
   bool is_data_member() const override { return false; }
+  Result<Bytes> kept_list() override { return Bytes(); }
+  rt::Task<Result<>> keep_list(rt::Cx&, Bytes) override { co_return none(); }
   Roster roster() const override { return {}; }
   uint64_t applied() const override { return 0; }
   bool has_system_keyspace() const override { return false; }
