@@ -1,4 +1,5 @@
-// The client of bench/idle_logs: appends one record to each of many logs, which creates those that are missing.
+// The client of bench/idle_logs: appends one record to each of many logs, which creates those that are
+// missing.
 //
 //   many_logs append --target TICKET --logs N --clients C
 //

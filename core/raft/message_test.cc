@@ -189,7 +189,7 @@ TEST(Config, RefusesWhatIsNotCanonical) {
   config.leaving.push_back(member(10));
   EXPECT_THAT(refused(config), ::testing::HasSubstr("leaving"));
   config = joint_config();
-  config.members[0].role = static_cast<MemberRole>(2);
+  config.members[0].role = static_cast<MemberRole>(3);
   EXPECT_THAT(refused(config), ::testing::HasSubstr("role"));
   config = joint_config();
   config.members[0].address = std::string(limits::kAddressBytesMax + 1, 'a');

@@ -236,7 +236,7 @@ INVALID = [
     ("transfer_request", "bytes after it", transfer_request(TRANSFER) + b"\0", "left_over"),
     ("member_removed", "2", b"\2", "boolean"),
     ("new_leader", "a byte too many", bytes(33), "left_over"),
-    ("join_request", "bytes after it", join_request(JOIN) + b"\0", "left_over"),
+    ("join_request", "bytes after it", join_request(JOIN) + b"\0", "value"),
     ("quota_list", "1,001 quotas", {"revision": 1, "quotas": [QUOTA | {"prefix": b""}] * 1001}, "limit"),
     ("quota_list", "a prefix over the limit", {"revision": 1, "quotas": [QUOTA | {"prefix": b"p" * 4097}]}, "limit"),
     ("quota_list", "a cursor over the limit", {"revision": 1, "quotas": [QUOTA | {"cursor": b"p" * 4097}]}, "limit"),
@@ -244,7 +244,7 @@ INVALID = [
     ("quota_list", "bytes after it", quota_list({"revision": 1, "quotas": []}) + b"\0", "left_over"),
     ("member_list", "65 members", {"leader": None, "members": [B] * 65}, "limit"),
     ("member_list", "an address over the limit", {"leader": None, "members": [A | {"address": "a" * 256}]}, "limit"),
-    ("member_list", "bytes after it", member_list({"leader": A, "members": []}) + b"\0", "left_over"),
+    ("member_list", "bytes after it", member_list({"leader": A, "members": []}) + b"\0", "value"),
 ]
 
 

@@ -18,9 +18,9 @@ test('a ticket and a member are revoked', async (t) => {
   await admin.admin.removeObject('job-kind', 'k');
   assert.deepEqual(await admin.admin.objects('k'), []);
   await admin.admin.protect('copy/', 'owner');
-  await assert.rejects(admin.put('copy/a', '1'), { code: 'PERMISSION_DENIED', message: /read-only/ });
+  await assert.rejects(admin.kv.put('copy/a', '1'), { code: 'PERMISSION_DENIED', message: /read-only/ });
   await admin.admin.protect('copy/', null);
-  await admin.put('copy/a', '1');
+  await admin.kv.put('copy/a', '1');
   assert.equal(entry.id, aspen.inspectTicket(ticket).id);
   await assert.rejects(subscription.next(), { code: 'PERMISSION_DENIED', message: /was revoked/ });
   assert.deepEqual(await admin.revocations(), [entry]);

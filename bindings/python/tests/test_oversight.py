@@ -30,9 +30,9 @@ def admin(root: aspen.Node) -> Iterator[aspen.Node]:
 def test_a_protected_prefix_is_read_only(team: aspen.Node, admin: aspen.Node) -> None:
     admin.admin.protect("a/copy/", "a/owner")
     with pytest.raises(aspen.PermissionDenied, match="read-only"):
-        team.put("a/copy/1", "x")
+        team.kv.put("a/copy/1", "x")
     admin.admin.protect("a/copy/", None)
-    team.put("a/copy/1", "x")
+    team.kv.put("a/copy/1", "x")
 
 
 def test_admin_lists_and_removes_objects_of_every_kind(team: aspen.Node, admin: aspen.Node) -> None:

@@ -38,7 +38,7 @@ def test_the_same_names_stay_apart(node):
         assert store.kv.get("k", revision=revision).mod_revision == revision
         assert (revision > 2**47) == bool(store.name)
         store.queue("q").put(store.name)
-        store.map("m").set("k", store.name)
+        store.map("m").put("k", store.name)
     for store in orders, users:
         assert store.kv.get("k").value == store.queue("q").take().data == store.map("m").get("k") == store.name.encode()
         assert list(store.sql("select value, mod_revision from kv")) == [(store.name, store.kv.get("k").mod_revision)]
@@ -75,7 +75,7 @@ def test_objects_of_two_stores_are_not_combined(embedded):
             ]:
                 with pytest.raises(aspen.InvalidArgument, match=f'the store "orders", but the call is on {title}'):
                     call(other)
-    digest = embedded.blobs.put(b"blob").digest
+    digest = embedded.blobs.put(b"blob")
     for call in orders.kv.batch().pin(digest).apply, lambda: orders.kv.transact(lambda txn: txn.pin(digest)):
         with pytest.raises(aspen.InvalidArgument, match='the default store, but the call is on the store "orders"'):
             call()

@@ -168,13 +168,16 @@ void Scaling::audit() {
     const auto read_all = [&](rt::Cx& cx, Visit at) -> rt::Task<Result<>> {
       std::map<Bytes, Bytes> state;
       uint64_t revision = 0;
+      bool late = false;
       for (size_t i = 0; i < kScaledKeys; ++i) {
         ASPEN_CO_CHECK(co_await use(cx, at, store, GetCall{.key = fmt::format("k{}", i)}));
         const auto& got = std::get<GetCall>(store.history.operations().back().call);
         if (got.reply.record) state[got.key] = got.reply.record->value;
-        revision = got.reply.revision;
+        if (i == 0) revision = got.reply.revision;
+        late |= got.reply.revision != revision;
       }
       ASPEN_CO_CHECK(co_await watch(cx, at, store, revision));
+      if (late || store.watched != revision) co_return fail(Code::UNAVAILABLE, "a late write was applied");
       if (store.state != state)
         world.violate(kWatchesResume, store.name + ": the watch ends with another state");
       co_return Result<>();
@@ -194,7 +197,7 @@ void Scaling::check_watch(const Store& store) {
     const auto covers = [revision](const auto& span) {
       return span.first < revision && revision <= span.second;
     };
-    if (std::ranges::any_of(store.missed, covers)) continue;
+    if (revision > store.watched || std::ranges::any_of(store.missed, covers)) continue;
     const auto told = store.told.find(revision);
     for (const kv::Op& op : write->ops) {
       const auto tells = [&op](const kv::Event& event) {
