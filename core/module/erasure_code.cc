@@ -13,6 +13,39 @@ namespace {
 
 constexpr size_t kTableBytes = 32;  // that ISA-L expands each coefficient to
 
+// Node.js exports another function named gf_mul, which the dynamic linker gives to ISA-L in place of its own.
+// So this file avoids what calls it: ISA-L's matrix inversion, and its encoding of less than one vector.
+constexpr size_t kVectorBytes = 64;
+
+uint8_t field_product(uint8_t a, uint8_t b) {
+  unsigned product = 0;
+  for (unsigned term = a; b != 0; b >>= 1, term = (term << 1) ^ ((term >> 7) * 0x11d))
+    product ^= (b & 1) * term;
+  return static_cast<uint8_t>(product);
+}
+
+// Gauss-Jordan elimination. Requires: `matrix` has an inverse.
+std::vector<uint8_t> inverse_of(std::vector<uint8_t> matrix, size_t size) {
+  std::vector<uint8_t> inverse(matrix.size());
+  for (size_t i = 0; i < size; ++i) inverse[(i * size) + i] = 1;
+  const auto add_row = [&](size_t to, size_t from, uint8_t factor) {
+    for (std::vector<uint8_t>* side : {&matrix, &inverse}) {
+      for (size_t i = 0; i < size; ++i)
+        (*side)[(to * size) + i] ^= field_product(factor, (*side)[(from * size) + i]);
+    }
+  };
+  for (size_t pivot = 0; pivot < size; ++pivot) {
+    const uint8_t& diagonal = matrix[(pivot * size) + pivot];
+    for (size_t row = pivot + 1; diagonal == 0 && row < size; ++row) add_row(pivot, row, 1);
+    ASPEN_ASSERT(diagonal != 0);
+    add_row(pivot, pivot, gf_inv(diagonal) ^ 1);  // divides the row by it
+    for (size_t row = 0; row < size; ++row) {
+      if (row != pivot) add_row(row, pivot, matrix[(row * size) + pivot]);
+    }
+  }
+  return inverse;
+}
+
 // 0 unless all of `text` is a small number.
 uint32_t small_number(std::string_view text) {
   uint8_t number = 0;
@@ -34,6 +67,14 @@ uint8_t* input_of(const char* bytes) {
 
 // Writes the sum of the inputs, each multiplied by its coefficient in `row`.
 void combine(uint8_t* row, std::vector<uint8_t*>& inputs, size_t length, char* out) {
+  if (length < kVectorBytes) {
+    for (size_t at = 0; at < length; ++at) {
+      uint8_t sum = 0;
+      for (size_t i = 0; i < inputs.size(); ++i) sum ^= field_product(row[i], inputs[i][at]);
+      out[at] = static_cast<char>(sum);
+    }
+    return;
+  }
   const auto count = static_cast<int>(inputs.size());
   std::vector<uint8_t> tables(kTableBytes * inputs.size());
   ec_init_tables(count, 1, row, tables.data());
@@ -104,9 +145,7 @@ Result<Bytes> ErasureCode::join(const std::map<uint32_t, Bytes>& pieces, size_t 
     rows.insert(rows.end(), row, row + data);
     inputs.push_back(input_of(bytes.data()));
   }
-  std::vector<uint8_t> inverse(rows.size());
-  const int singular = gf_invert_matrix(rows.data(), inverse.data(), static_cast<int>(data));
-  ASPEN_ASSERT(singular == 0);
+  std::vector<uint8_t> inverse = inverse_of(std::move(rows), data);
   Bytes chunk(length * data, '\0');
   for (uint32_t i = 0; i < data; ++i) {
     if (const auto known = pieces.find(i); known != pieces.end()) {

@@ -209,7 +209,7 @@ def logs(world: World) -> None:
     world.take_all(
         lambda number: world.greedy.event_log(f"a/logs/{number}").append("x"),
         "share",
-        256,
+        4096,
     )
 
 
@@ -217,7 +217,7 @@ def bus_topics(world: World) -> None:
     world.take_all(
         lambda number: world.greedy.bus(f"a/bus/{number}", url="log://", shards=32),
         "share",
-        8,
+        128,
     )
 
 

@@ -567,7 +567,11 @@ def join_request(d: Decoder) -> Row:
     row: Row = {"group": d.value(NUMBER), "peer": peer(d), "address": d.value(ADDRESS)}
     parts = re.fullmatch(r"(?:\[[!-~]+\]|(?!\[\]:)[!-9;-~]+):([0-9]+)", row["address"])
     require(parts is not None and int(parts[1]) <= 65535, "address")
-    return {**row, "again": d.boolean()}
+    row["again"] = d.boolean()
+    if d.position != d.end:
+        row["data"] = d.boolean()
+        require(row["data"] and row["group"] == 1)
+    return row
 
 
 def transfer_request(d: Decoder) -> Row:
@@ -602,7 +606,11 @@ def quota_list(d: Decoder) -> Row:
 
 
 def member_list(d: Decoder) -> Row:
-    return {"leader": optional(d, hint), "members": items(d, 64, hint)}
+    row: Row = {"leader": optional(d, hint), "members": items(d, 64, hint)}
+    if d.position != d.end:
+        row["data_members"] = items(d, 64 - len(row["members"]), hint)
+        require(row["data_members"] != [])
+    return row
 
 
 FORMS: Dict[str, Callable[[Decoder], Row]] = {

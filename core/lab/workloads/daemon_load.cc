@@ -201,7 +201,8 @@ rt::Task<Result<>> DaemonLoad::send_events(rt::Cx& cx, Visit at, std::string nam
   co_return Result<>();
 }
 
-std::string DaemonLoad::check_events(const std::string& name, const Bytes& state, bool may_lose) const {
+std::string DaemonLoad::check_events(const std::string& name, const Bytes& state,
+                                     std::span<const Sent> required) const {
   std::set<size_t> applied;
   std::map<std::string, size_t> latest;
   for (size_t at = 0, end = 0; at < state.size(); at = end) {
@@ -217,8 +218,8 @@ std::string DaemonLoad::check_events(const std::string& name, const Bytes& state
       return fmt::format("the reply to event {} came from another history", index);
     }
   }
-  for (size_t index = 0; index < sent_.size() && !may_lose; ++index) {
-    const bool acknowledged = sent_[index].daemon == name && sent_[index].applied == true;
+  for (size_t index = 0; index < required.size(); ++index) {
+    const bool acknowledged = required[index].daemon == name && required[index].applied == true;
     if (acknowledged && !applied.contains(index))
       return fmt::format("event {} was acknowledged and lost", index);
   }
@@ -275,11 +276,15 @@ rt::Task<Result<>> DaemonLoad::audit(rt::Cx& cx, Visit at) {
   for (const std::string& name : spawned_) ASPEN_CO_CHECK(co_await settle(name, 1));
   ASPEN_CO_CHECK(co_await audit_effects(cx, at));
   for (const std::string& name : spawned_) {
+    const std::vector<Sent> before = sent_;  // later events need not be in the state
     ASPEN_CO_TRY(const Bytes state, co_await daemons.call(name, "")(cx));
     ASPEN_CO_TRY(const daemon::Stored stored,
                  co_await daemon::Storage(at.engine->system_store(), name).read(cx));
     const bool may_lose = name == kRespawned || (name == kVolatileDaemon && stored.record.restart_epoch > 1);
-    const std::string wrong = name == kSinkDaemon ? "" : check_events(name, state, may_lose);
+    const std::string wrong =
+        name == kSinkDaemon
+            ? ""
+            : check_events(name, state, std::span(before).first(may_lose ? 0 : before.size()));
     if (!wrong.empty()) world_.violate("events apply once", fmt::format("daemon {}: {}", name, wrong));
     ASPEN_CO_CHECK(co_await daemons.stop_daemon(cx, name));
   }

@@ -58,7 +58,7 @@ class DaemonLoad : public Load {
   rt::Task<Result<>> audit(rt::Cx& cx, Visit at);
   size_t count_objects(const std::string& name) const;
   // Empty if the daemon's final state is right.
-  std::string check_events(const std::string& name, const Bytes& state, bool may_lose) const;
+  std::string check_events(const std::string& name, const Bytes& state, std::span<const Sent> required) const;
 
   std::map<std::pair<std::string, uint64_t>, Bytes> history_;  // by daemon and position
   uint64_t ticks_ = 0;

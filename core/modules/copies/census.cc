@@ -43,6 +43,11 @@ bool Standing::can_have_majority(const std::set<NodeId>& without) const {
          (outgoing.empty() || is_majority(outgoing, State::away, without));
 }
 
+bool Standing::is_sure_of_majority(const std::set<NodeId>& without) const {
+  return is_majority(voters, State::stopped, without) &&
+         (outgoing.empty() || is_majority(outgoing, State::stopped, without));
+}
+
 std::string Standing::survivors(const std::set<NodeId>& without) const {
   const auto left = std::ranges::count_if(
       voters, [&](const Voter& one) { return one.state != State::gone && !without.contains(one.node); });

@@ -43,6 +43,8 @@ struct Standing {
   bool has_running_majority() const;
   // Whether a majority can ever run again, also if `without` are gone.
   bool can_have_majority(const std::set<NodeId>& without = {}) const;
+  // The same, but without counting on silent members, which may have lost their data.
+  bool is_sure_of_majority(const std::set<NodeId>& without) const;
   // "1 of 3 voters left", for messages.
   std::string survivors(const std::set<NodeId>& without = {}) const;
 };

@@ -45,6 +45,8 @@ void judge_departure(const copies::Census& census, const Entry& entry, const cop
     found.lost.add(entry.name, group.voters.size() == 1
                                    ? "has no other replica"
                                    : "would lose its majority, with " + group.survivors(census.going));
+  } else if (!group.is_sure_of_majority(census.going)) {
+    found.lacking.add(entry.name, "needs another member, which does not answer, for its majority");
   }
 }
 

@@ -54,7 +54,7 @@ class PartitionedHost(Handle):
 
 
 class PartitionedQueue:
-    """The `queues` of one name, one in each partition. Items with the same key share a partition and keep their order."""
+    """The `queues` of one name, one in each partition. Items with one key share a partition and keep their order."""
 
     def __init__(self, queues: list[Queue]) -> None:
         self.queues = queues

@@ -63,7 +63,7 @@ class StoreBase(NodeBase):
 
         def __getattr__(self, name):
             if name not in _OF_THE_NODE:
-                raise AttributeError(f"a store has no attribute {name!r}; channels, calls, logs and blobs are the node's")
+                raise AttributeError(f"a store has no {name!r}; channels, calls, logs and blobs are the node's")
             return getattr(self._node, name)
 
     @property
