@@ -2,7 +2,7 @@
 'use strict';
 
 const api = require('./api_gen.js');
-const native = require('./native.js');
+const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 const { bytes, count, text } = require('./call.js');
 const { invoke, knownOptions } = require('./operation.js');
 const { replicaCount } = require('./store.js');
@@ -95,7 +95,7 @@ class Partitions {
   /** @type {aspen.Partitions['range']} */
   range(options) {
     const given = knownOptions(options, 'prefix', 'start', 'end', 'limit', 'reverse', 'keysOnly', 'pageEntries');
-    return merge(this.stores.map((store) => store.kv.range(options)), given);
+    return merge(this.stores.map((store) => store.kv.range(/** @type {aspen.RangeOptions} */ (options))), given);
   }
 
   /** @type {aspen.Partitions['queue']} */

@@ -6,6 +6,10 @@ const { checkOptions, text } = require('./call.js');
 const { refuseInDaemon } = require('./daemon_event.js');
 const { invoke } = require('./operation.js');
 
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
+/** @type {(handle: Owner['handle'], options?: aspen.PlacementOptions) => Promise<aspen.Placement[]>} */
 async function placements(handle, options) {
   const { timeoutMs, signal, kind = 'store' } = checkOptions(options);
   /** @type {api.Placement[]} */
@@ -18,6 +22,7 @@ async function placements(handle, options) {
   return all.map((one) => ({ ...one, leader: one.leader || null, pinnedLeader: one.pinnedLeader || null }));
 }
 
+/** @type {(handle: Owner['handle'], name: string, options?: aspen.MoveOptions) => Promise<void>} */
 async function moveReplicas(handle, name, options) {
   refuseInDaemon();
   const { timeoutMs, signal, kind = 'store', to = [], leader = '', unpin = false } = checkOptions(options);

@@ -2,7 +2,7 @@
 'use strict';
 
 const api = require('./api_gen.js');
-const native = require('./native.js');
+const native = /** @type {Record<string, Function>} */ (require('./native.js'));
 const { count, text } = require('./call.js');
 const { AspenError, errors } = require('./error.js');
 const { invoke, knownOptions } = require('./operation.js');
@@ -21,10 +21,14 @@ const { Jobs } = require('./jobs.js');
 const { openScope } = require('./scope.js');
 const { sql } = require('./sql.js');
 
+/** @import * as aspen from './index.js' */
+/** @import { Owner } from './operation.js' */
+
 // On a node, these are of the default store.
 class Stored {
   #owner;
 
+  /** @param {Owner} owner */
   constructor(owner) {
     this.#owner = owner;
     Object.defineProperties(this, {
@@ -38,90 +42,114 @@ class Stored {
     });
   }
 
+  /** @type {aspen.Store['scope']} */
   scope(options) {
     return openScope(this.#owner, options);
   }
 
+  /** @type {aspen.Store['sql']} */
   sql(query, params, options) {
     return sql(new Plugins(this.#owner), query, params, options);
   }
 
+  /** @type {aspen.Store['map']} */
   map(name) {
     return collections.map(this.#owner, name);
   }
 
+  /** @type {aspen.Store['set']} */
   set(name) {
     return collections.set(this.#owner, name);
   }
 
+  /** @type {aspen.Store['list']} */
   list(name) {
     return collections.list(this.#owner, name);
   }
 
+  /** @type {aspen.Store['cell']} */
   cell(name) {
     return collections.cell(this.#owner, name);
   }
 
+  /** @type {aspen.Store['once']} */
   once(name) {
     return collections.once(this.#owner, name);
   }
 
+  /** @type {aspen.Store['priorityQueue']} */
   priorityQueue(name) {
     return collections.priorityQueue(this.#owner, name);
   }
 
+  /** @type {aspen.Store['lock']} */
   lock(name, options) {
     return locks.lock(this.#owner, name, options);
   }
 
+  /** @type {aspen.Store['locks']} */
   locks(options) {
     return locks.listClaims(this.#owner, options);
   }
 
+  /** @type {aspen.Store['tryLock']} */
   tryLock(name, options) {
     return locks.tryLock(this.#owner, name, options);
   }
 
+  /** @type {aspen.Store['semaphore']} */
   semaphore(name, permits, options) {
     return locks.semaphore(this.#owner, name, permits, options);
   }
 
+  /** @type {aspen.Store['election']} */
   election(name, options) {
     return locks.election(this.#owner, name, options);
   }
 
+  /** @type {aspen.Store['barrier']} */
   barrier(name, parties, options) {
     return locks.barrier(this.#owner, name, parties, options);
   }
 
+  /** @type {aspen.Store['counter']} */
   counter(name) {
     return numbers.counter(this.#owner, name);
   }
 
+  /** @type {aspen.Store['sequence']} */
   sequence(name, options) {
     return numbers.sequence(this.#owner, name, options);
   }
 
+  /** @type {aspen.Store['rateLimiter']} */
   rateLimiter(name, rate, options) {
     return numbers.rateLimiter(this.#owner, name, rate, options);
   }
 
+  /** @type {aspen.Store['queue']} */
   queue(name, settings) {
     return new Queue(this.#owner, name, settings);
   }
 
+  /** @type {aspen.Store['queues']} */
   queues(options) {
     return listQueues(this.#owner, options);
   }
 }
 
 class Store extends Stored {
+  /**
+   * @param {Owner} owner
+   * @param {string} name
+   */
   constructor(owner, name) {
     super(owner);
     Object.defineProperty(this, 'name', { value: name, enumerable: true });
   }
 }
 
+/** @type {(replicas: number | undefined) => number} */
 const replicaCount = (replicas) => Math.min(count(replicas, 'replicas') ?? 0, 2 ** 32 - 1);
 
 // The named stores of one node.
@@ -129,6 +157,7 @@ class Stores {
   #node;
   #known = new Map();  // { owner, store } by serial
 
+  /** @param {Owner} node */
   constructor(node) {
     this.#node = node;
   }
@@ -138,12 +167,13 @@ class Stores {
     return [...new Set([this.#node, ...Array.from(this.#known.values(), ({ owner }) => owner)])];
   }
 
+  /** @type {aspen.StoreMethods['store']} */
   get(name) {
     const node = this.#node;
     const found = text(name, 'name') === '' ? [0] : native.store(node.handle, name);
     if (typeof found === 'number') {
-      const { name: code, text: message } = Object.values(errors).find(({ number }) => number === found);
-      throw AspenError.local(code, message);
+      const error = Object.values(errors).find(({ number }) => number === found) ?? errors.INTERNAL;
+      throw AspenError.local(error.name, error.text);
     }
     const [serial, handle] = found;
     if (!this.#known.has(serial)) {
@@ -158,16 +188,19 @@ class Stores {
     return this.#known.get(serial).store;
   }
 
+  /** @type {aspen.StoreMethods['createStore']} */
   async create(name, options) {
     const { replicas, ...call } = knownOptions(options, 'replicas');
     await invoke(api.storeCreate, this.#node.handle, call, text(name, 'name'), replicaCount(replicas));
     return this.get(name);
   }
 
+  /** @type {aspen.StoreMethods['deleteStore']} */
   async delete(name, options) {
     await invoke(api.storeDelete, this.#node.handle, options, text(name, 'name'));
   }
 
+  /** @type {aspen.StoreMethods['stores']} */
   async list(options) {
     return invoke(api.storeList, this.#node.handle, options);
   }

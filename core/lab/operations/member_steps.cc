@@ -94,7 +94,10 @@ bool remove_member(Console& console, Machine& machine) {
   const std::optional<size_t> expendable = console.any_expendable();
   console.begin_faults(cluster.size() > 3 && expendable != index ? expendable : std::nullopt);
   cluster.expect_removal(index);
+  const auto incarnation = machine.incarnation();
   if (!remove_node(console, machine, node, false)) return false;
+  // One that was down may have gone with its copies, and three replicas survive only one such loss.
+  if (machine.engine() == nullptr || machine.incarnation() != incarnation) cluster.expendable = SIZE_MAX;
   cluster.retire(index);
   cluster.renew_ticket();
   return true;
