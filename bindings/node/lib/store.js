@@ -54,32 +54,32 @@ class Stored {
 
   /** @type {aspen.Store['map']} */
   map(name) {
-    return collections.map(this.#owner, name);
+    return /** @type {aspen.ReplicatedMap} */ (/** @type {unknown} */ (collections.map(this.#owner, name)));
   }
 
   /** @type {aspen.Store['set']} */
   set(name) {
-    return collections.set(this.#owner, name);
+    return /** @type {aspen.ReplicatedSet} */ (/** @type {unknown} */ (collections.set(this.#owner, name)));
   }
 
   /** @type {aspen.Store['list']} */
   list(name) {
-    return collections.list(this.#owner, name);
+    return /** @type {aspen.ReplicatedList} */ (/** @type {unknown} */ (collections.list(this.#owner, name)));
   }
 
   /** @type {aspen.Store['cell']} */
   cell(name) {
-    return collections.cell(this.#owner, name);
+    return /** @type {aspen.Cell} */ (/** @type {unknown} */ (collections.cell(this.#owner, name)));
   }
 
   /** @type {aspen.Store['once']} */
   once(name) {
-    return collections.once(this.#owner, name);
+    return /** @type {aspen.OnceCell} */ (/** @type {unknown} */ (collections.once(this.#owner, name)));
   }
 
   /** @type {aspen.Store['priorityQueue']} */
   priorityQueue(name) {
-    return collections.priorityQueue(this.#owner, name);
+    return /** @type {aspen.PriorityQueue} */ (/** @type {unknown} */ (collections.priorityQueue(this.#owner, name)));
   }
 
   /** @type {aspen.Store['lock']} */
@@ -172,8 +172,8 @@ class Stores {
     const node = this.#node;
     const found = text(name, 'name') === '' ? [0] : native.store(node.handle, name);
     if (typeof found === 'number') {
-      const error = Object.values(errors).find(({ number }) => number === found) ?? errors.INTERNAL;
-      throw AspenError.local(error.name, error.text);
+      const error = Object.values(errors).find(({ number }) => number === found);
+      throw AspenError.local(error?.name ?? 'INTERNAL', error?.text ?? `error ${found}`);
     }
     const [serial, handle] = found;
     if (!this.#known.has(serial)) {

@@ -83,7 +83,7 @@ class Partitions:
     def __init__(self, node: Stores, name: str, count: int) -> None:
         self._node = node
         self.name = name
-        self.stores = tuple((node.store(f"{name}-{number}") for number in range(count)))
+        self.stores = tuple([node.store(f"{name}-{number}") for number in range(count)])
 
     def of(self, key: Bytes) -> Store:
         """As `aspen.Partitions.of`."""
