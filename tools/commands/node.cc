@@ -176,11 +176,18 @@ Result<> check_serves(const Json& status) {
 Result<> serve(const Node& node, const NodeArguments& arguments, std::string members, aspen_cq_t* queue,
                Signals& signals) {
   constexpr int64_t kLookPeriod = 1'000'000'000;
+  constexpr size_t kGroupsPerPeriod = 512;  // the status visits them all, so with many it is read less often
+  size_t periods_to_skip = 0;
   bool told = false;
   TOOLS_TRY(const AccessWatch access, AccessWatch::start(node.get()));
   while (!signals.wait(nullptr, kLookPeriod)) {
+    if (periods_to_skip > 0 && access.check()) {
+      --periods_to_skip;
+      continue;
+    }
     const Result<Json> status = status_of(node);
     if (!status) continue;
+    periods_to_skip = status->value("groups_omitted", size_t{0}) / kGroupsPerPeriod;
     TOOLS_CHECK(check_serves(*status));
     TOOLS_CHECK(access.check());
     if (arguments.ticket_file.empty() || members == members_of(*status)) continue;
