@@ -11,7 +11,7 @@ function(aspen_shared name)
   add_library(${name} SHARED $<TARGET_OBJECTS:aspen_capi>)
   target_link_libraries(${name} PRIVATE aspen_node aspen_options)
   aspen_link_fastest_first(${name})
-  target_include_directories(${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+  target_include_directories(${name} PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_FUNCTION_LIST_DIR}/include>)
   target_link_options(${name} PRIVATE -Wl,--version-script=${exports} -Wl,--gc-sections ${ARGN})
   target_link_options(${name} PRIVATE -Wl,-z,nodelete)  # its exit handler must outlive dlclose
   if(NOT ASPEN_SANITIZE)
@@ -23,6 +23,7 @@ endfunction()
 aspen_shared(aspen $<$<CONFIG:Release>:-Wl,--strip-all>)
 # The soname changes only if the ABI breaks, which scripts/abi prevents.
 set_target_properties(aspen PROPERTIES SOVERSION 0 VERSION ${PROJECT_VERSION})
+add_subdirectory(simulation)
 
 if(ASPEN_TESTS)
   # The header alone, as the oldest C and the C++ its users have; the asserted sizes are in the C one.

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "capi/simulated.h"
 #include "core/base/fork.h"
 #include "core/rt/spinner.h"
 
@@ -14,6 +15,7 @@ namespace aspen::capi {
 
 bool set_in_a_moment(const std::atomic<bool>& flag, int64_t timeout_ns) {
   if (flag) return true;
+  if (simulated != nullptr) return false;
   thread_local rt::Spinner spinner;
   return spinner.spin([&flag] { return flag.load(); }, timeout_ns < 0 ? kSecond : timeout_ns);
 }
@@ -74,6 +76,7 @@ size_t CompletionQueue::poll(aspen_event_t* events, size_t max) {
 
 bool CompletionQueue::wait(int64_t timeout_ns) {
   if (set_in_a_moment(has_events_, timeout_ns)) return true;
+  if (Simulated* simulation = simulated) return simulation->wait(has_events_, timeout_ns);
   std::unique_lock lock(mutex_);
   return wait_until_done(ready_, lock, timeout_ns, waiting_, [this] { return !events_.empty(); });
 }

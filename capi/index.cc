@@ -1,9 +1,9 @@
 // Secondary indexes (aspen_index_*).
 #include <algorithm>
-#include <chrono>
 #include <nlohmann/json.hpp>
 
 #include "capi/kv_call.h"
+#include "capi/simulated.h"
 #include "core/base/wire.h"
 #include "core/kv/index_commands.h"
 #include "core/kv/index_limits.h"
@@ -186,10 +186,10 @@ int32_t aspen_index_scan(aspen_node_t* node, const char* name, const aspen_index
   const int64_t timeout_ns = timeout_or_default(call.timeout_ns);
   // The list is read after the page, so an index that is still in it is the one that the page came from.
   auto done = [state, previous, timeout_ns, index = Bytes(name), engine = node->handle->node.get(),
-               began = std::chrono::steady_clock::now()](Result<kv::IndexScanReply> reply) {
+               began = aspen::capi::program_env().now()](Result<kv::IndexScanReply> reply) {
     if (!reply || previous == 0) return complete_scan(*state, std::move(reply));
-    const std::chrono::nanoseconds spent = std::chrono::steady_clock::now() - began;
-    engine->indexes(std::max<int64_t>(timeout_ns - spent.count(), 1),
+    const int64_t spent = aspen::capi::program_env().now() - began;
+    engine->indexes(std::max<int64_t>(timeout_ns - spent, 1),
                     [state, previous, index, page = std::move(reply)](Result<kv::IndexList> list) mutable {
                       const Result<> same = check_same_index(list, index, previous);
                       same ? complete_scan(*state, std::move(page))

@@ -5,6 +5,7 @@
 #include "capi/arguments.h"
 #include "capi/kv_call.h"
 #include "capi/limits_gen.h"
+#include "capi/simulated.h"
 #include "core/base/limits.h"
 #include "core/base/release.h"
 #include "core/crypto/statement.h"
@@ -12,7 +13,6 @@
 #include "core/kv/index_limits.h"
 #include "core/kv/transaction_limits.h"
 #include "core/modules/revocation/ids.h"
-#include "core/rt/env.h"
 
 namespace {
 
@@ -170,7 +170,7 @@ int32_t aspen_ticket_inspect(const char* ticket, aspen_op_t** op) {
   aspen::capi::OpResult result;
   // One that has expired can be read all the same.
   auto parsed = aspen::crypto::parse_ticket(ticket, 0);
-  auto valid = aspen::crypto::parse_ticket(ticket, aspen::rt::system_env().wall_now());
+  auto valid = aspen::crypto::parse_ticket(ticket, aspen::capi::program_env().wall_now());
   if (!valid) result.error = valid.error();
   if (parsed) {
     const aspen::crypto::Grant& invitation = parsed->chain.back();

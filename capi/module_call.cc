@@ -1,5 +1,6 @@
 #include "capi/module_call.h"
 
+#include "capi/simulated.h"
 #include "core/module/status.h"
 
 namespace aspen::capi {
@@ -16,13 +17,18 @@ void ModuleHandle::close() const {
 }
 
 OpenHandle::OpenHandle(ModuleHandle handle) : handle_(std::move(handle)) {
+  if (Simulated* simulation = simulated) {
+    if (const auto owner = handle_.node.lock()) simulation->opened(this, *owner, handle_.kind->name);
+  }
   const std::string_view kind = handle_.kind->name;
   if (kind != "daemon host" && kind != "wasm host") return;
   if (const auto owner = handle_.node.lock()) owner->root.hosts_daemons = true;
 }
 
 void OpenHandle::close() {
-  if (!closed_.exchange(true)) handle_.close();
+  if (closed_.exchange(true)) return;
+  if (Simulated* simulation = simulated) simulation->closed(this);
+  handle_.close();
 }
 
 bool OpenHandle::begin_wait(const std::shared_ptr<OpState>& state) {

@@ -4,6 +4,7 @@
 
 #include "capi/plugin_library.h"
 #include "capi/publish_buffer.h"
+#include "capi/simulated.h"
 #include "core/base/printable.h"
 
 namespace aspen::capi {
@@ -86,6 +87,7 @@ void OpState::complete() {
   const bool wake_waiting = waiting_ > 0;
   lock.unlock();
   settled_.store(true, std::memory_order_release);
+  if (Simulated* simulation = simulated) simulation->completed();
   if (event.wake) queue_->wake();
   if (wake_waiting) completed_.notify_all();
 }
@@ -111,6 +113,12 @@ bool OpState::wait(int64_t timeout_ns) {
 }
 
 bool OpState::wait(std::unique_lock<std::mutex>& lock, int64_t timeout_ns) {
+  if (Simulated* simulation = simulated; simulation != nullptr && !done_) {
+    lock.unlock();
+    (void)simulation->wait(settled_, timeout_ns);
+    lock.lock();
+    if (timeout_ns >= 0) return done_;
+  }
   return wait_until_done(completed_, lock, timeout_ns, waiting_, [this] { return done_; });
 }
 

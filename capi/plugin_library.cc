@@ -4,6 +4,7 @@
 
 #include "capi/node_handle.h"
 #include "capi/plugin_file.h"
+#include "capi/simulated.h"
 #include "core/base/codes.h"
 #include "core/modules/plugin/plugins.h"
 
@@ -133,6 +134,7 @@ class PluginLibrary final : public plugin::Library {
 }  // namespace
 
 void enable_plugins(NodeHandle& handle) {
+  if (simulated != nullptr) return;  // they run on threads of the engine
   const auto load = [&handle](
                         const std::string& name,
                         const plugin::LoadOptions& options) -> Result<std::unique_ptr<plugin::Library>> {

@@ -1,6 +1,7 @@
 #include "capi/publish_buffer.h"
 
 #include "capi/module_call.h"
+#include "capi/simulated.h"
 #include "core/modules/channel/channels.h"
 #include "core/modules/channel/payload.h"
 
@@ -23,7 +24,7 @@ bool PublishBuffer::try_append(node::Node& node, std::string_view channel,
     if (one.size > channel::kAllowanceBytesMax || (one.data == nullptr && one.size > 0)) return false;
     cost += channel::cost_of(channel, data_of(one));
   }
-  const TimeNs now = rt::system_env().coarse_now();
+  const TimeNs now = program_env().coarse_now();
   const auto lock = lock_eagerly(mutex_);
   const auto grant = grants_.find(channel);
   if (grant == grants_.end() || now >= grant->second.until) return false;
@@ -52,7 +53,7 @@ void PublishBuffer::seal() {
 }
 
 void PublishBuffer::renew(channel::Intake& intake, const std::string& channel) {
-  Grant grant{intake.allowance(channel), rt::system_env().coarse_now() + kLifetime};
+  Grant grant{intake.allowance(channel), program_env().coarse_now() + kLifetime};
   const auto lock = lock_eagerly(mutex_);
   if (grants_.size() >= kChannelsMax && !grants_.contains(channel)) grants_.clear();
   grants_.insert_or_assign(channel, std::move(grant));

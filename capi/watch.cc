@@ -1,5 +1,6 @@
 // Watches (aspen_watch_*).
 #include "capi/kv_call.h"
+#include "capi/simulated.h"
 #include "core/base/limits.h"
 
 using aspen::Bytes;
@@ -129,7 +130,12 @@ int32_t aspen_watch_open(aspen_node_t* node, const aspen_watch_options_t* option
 aspen_watch_t* aspen_op_take_watch(aspen_op_t* op) {
   if (op == nullptr) return nullptr;
   auto handle = op->state->take_watch();
-  return handle ? new aspen_watch{std::move(*handle)} : nullptr;
+  if (!handle) return nullptr;
+  auto* watch = new aspen_watch{std::move(*handle)};
+  if (aspen::capi::Simulated* simulation = aspen::capi::simulated) {
+    if (const auto node = watch->handle.node.lock()) simulation->opened(watch, *node, "watch");
+  }
+  return watch;
 }
 
 int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
@@ -151,7 +157,9 @@ int32_t aspen_watch_next(aspen_watch_t* watch, aspen_cq_t* queue, uint64_t tag, 
 }
 
 void aspen_watch_close(aspen_watch_t* watch) {
-  if (watch != nullptr) watch->handle.close();
+  if (watch == nullptr) return;
+  if (aspen::capi::Simulated* simulation = aspen::capi::simulated) simulation->closed(watch);
+  watch->handle.close();
 }
 
 void aspen_watch_free(aspen_watch_t* watch) {

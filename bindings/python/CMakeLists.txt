@@ -73,7 +73,7 @@ endif()
 set_target_properties(_native PROPERTIES INSTALL_RPATH "$ORIGIN" BUILD_WITH_INSTALL_RPATH ON)
 
 install(TARGETS _native DESTINATION aspen)
-install(FILES _aspen_command.py DESTINATION .)
+install(FILES _aspen_command.py _aspen_pytest.py DESTINATION .)
 cmake_path(GET library PARENT_PATH libraries)
 install(PROGRAMS ${libraries}/../bin/aspen DESTINATION aspen OPTIONAL)
 install(FILES ${libraries}/libaspen_dht.so DESTINATION aspen OPTIONAL)
@@ -81,3 +81,14 @@ install(CODE "file(GLOB layers \"${libraries}/aspen-*.so\")
   file(INSTALL \${layers} DESTINATION \"\${CMAKE_INSTALL_PREFIX}/aspen\")")
 # A wheel cannot hold symbolic links, so the library is copied under its soname.
 install(CODE "file(COPY_FILE \"${library}\" \"\${CMAKE_INSTALL_PREFIX}/aspen/libaspen.so.0\")")
+
+# The simulation library, and an empty one that needs it and has the engine's soname (aspen/_library.py).
+if(TARGET engine OR EXISTS ${libraries}/libaspen_sim.so)
+  file(CONFIGURE OUTPUT alias.cc CONTENT "")
+  add_library(aspen_sim_alias MODULE ${CMAKE_CURRENT_BINARY_DIR}/alias.cc)
+  target_link_options(aspen_sim_alias PRIVATE -Wl,-soname,libaspen.so.0 -Wl,--no-as-needed -L${libraries} -laspen_sim)
+  set_target_properties(aspen_sim_alias PROPERTIES INSTALL_RPATH "$ORIGIN" BUILD_WITH_INSTALL_RPATH ON)
+  add_dependencies(aspen_sim_alias _native)
+  install(TARGETS aspen_sim_alias DESTINATION aspen)
+  install(CODE "file(COPY_FILE \"${libraries}/libaspen_sim.so\" \"\${CMAKE_INSTALL_PREFIX}/aspen/libaspen_sim.so.0\")")
+endif()

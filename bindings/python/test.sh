@@ -42,4 +42,5 @@ export ASPEN_WASMTIME="${ASPEN_WASMTIME:-$root/build/venv/lib/libwasmtime.so}"
 export ASPEN_TORTURE="$root/torture"
 say "pytest (aspen command: ${ASPEN_BIN:-none; tests with processes are skipped})"
 cd "$work"
-PYTHONDONTWRITEBYTECODE=1 PYTHONPATH= "$venv/bin/python" -m pytest -q -ra -p no:cacheprovider --rootdir "$work" "$@" tests
+# Without the plug-in, so that these test libaspen.so. cross_lang_tests/live tests the simulation library.
+PYTHONDONTWRITEBYTECODE=1 PYTHONPATH= "$venv/bin/python" -m pytest -q -ra -p no:cacheprovider -p no:aspen --rootdir "$work" "$@" tests

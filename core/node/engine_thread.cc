@@ -1,6 +1,9 @@
 #include "core/node/engine_thread.h"
 
 #include <cstdlib>
+#include <list>
+#include <mutex>
+#include <thread>
 
 #include "core/base/blocked_signals.h"
 #include "core/base/limits.h"
@@ -24,19 +27,62 @@ void keep_heap_for_large_messages() {
   std::free(block);
 }
 
-}  // namespace
+class SystemThread final : public EngineThread {
+ public:
+  explicit SystemThread(NodeOptions options) : options_(std::move(options)) {}
+  ~SystemThread() override;
 
-void EngineThread::start(Node::Done<NodeFacts> opened) {
+  void start(Node::Done<NodeFacts> opened) override;
+  void close(Node::Done<void> done) override;
+  Node::OperationId enqueue(StoreDoor& door, const char* name, DurationNs timeout, bool waits,
+                            std::unique_ptr<Operation> operation) override;
+  StoreDoor& add_door(std::string store) override;
+  void run(StoreDoor& door, StoreDoor::Work work) override {
+    post([&door, work = std::move(work)]() mutable { door.run(std::move(work)); });
+  }
+  void cancel(StoreDoor& door, Node::OperationId id) override {
+    post([&door, id] { door.cancel(id); });
+  }
+  ProgramMachine::Ways machine_ways() override {
+    constexpr DurationNs kPatience = 2 * kSecond;
+    return {[this](std::move_only_function<void()> work) { loop_.post(std::move(work)); }, kPatience};
+  }
+
+ private:
+  void post(std::invocable auto work) {
+    const std::lock_guard lock(mutex_);
+    if (accepting_) loop_.post(std::move(work));
+  }
+  void main(Node::Done<NodeFacts> opened);
+  void begin_close();
+  void closed();
+
+  rt::Loop loop_;
+  NodeOptions options_;
+  std::mutex mutex_;
+  bool accepting_ = true;  // guarded by mutex_, as the next three
+  bool closed_ = false;
+  std::vector<Node::Done<void>> closers_;
+  std::list<StoreDoor> doors_;
+  std::atomic<uint64_t> next_operation_{1};
+  std::atomic<size_t> in_flight_{0};
+  Engine* engine_ = nullptr;  // these on the engine thread, while it runs
+  rt::Region* opening_ = nullptr;
+  std::thread thread_;
+};
+
+void SystemThread::start(Node::Done<NodeFacts> opened) {
   BlockedSignals blocked;
   thread_ = std::thread([this, opened = std::move(opened)]() mutable { main(std::move(opened)); });
+  ++running;
 }
 
-StoreDoor& EngineThread::add_door(std::string store) {
+StoreDoor& SystemThread::add_door(std::string store) {
   const std::lock_guard lock(mutex_);
   return doors_.emplace_back(engine_, in_flight_, std::move(store));
 }
 
-void EngineThread::main(Node::Done<NodeFacts> opened) {
+void SystemThread::main(Node::Done<NodeFacts> opened) {
   keep_heap_for_large_messages();
   SystemPlatform platform(loop_);
   Engine engine(platform, options_);
@@ -68,13 +114,13 @@ void EngineThread::main(Node::Done<NodeFacts> opened) {
   loop_.run();
 }
 
-EngineThread::~EngineThread() {
+SystemThread::~SystemThread() {
   if (!thread_.joinable()) return;  // it was never started: the process is out of threads
   close([](Result<>) {});
   thread_.join();
 }
 
-void EngineThread::close(Node::Done<void> done) {
+void SystemThread::close(Node::Done<void> done) {
   std::unique_lock lock(mutex_);
   if (closed_) {
     lock.unlock();
@@ -85,7 +131,7 @@ void EngineThread::close(Node::Done<void> done) {
 }
 
 // An open that is still under way ends first.
-void EngineThread::begin_close() {
+void SystemThread::begin_close() {
   opening_->cancel({rt::CancelKind::shutdown, "the node is closing"});
   opening_->close([this] {
     auto region = std::make_shared<rt::Region>(loop_.executor());
@@ -94,18 +140,19 @@ void EngineThread::begin_close() {
   });
 }
 
-void EngineThread::closed() {
+void SystemThread::closed() {
   std::vector<Node::Done<void>> closers;
   {
     std::lock_guard lock(mutex_);
     closed_ = true;
     closers = std::exchange(closers_, {});
   }
+  --running;
   for (Node::Done<void>& done : closers) done({});
   loop_.stop();
 }
 
-Node::OperationId EngineThread::enqueue(StoreDoor& door, const char* name, DurationNs timeout, bool waits,
+Node::OperationId SystemThread::enqueue(StoreDoor& door, const char* name, DurationNs timeout, bool waits,
                                         std::unique_ptr<Operation> operation) {
   Node::OperationId id = next_operation_.fetch_add(1, std::memory_order_relaxed);
   std::unique_lock lock(mutex_);
@@ -127,6 +174,13 @@ Node::OperationId EngineThread::enqueue(StoreDoor& door, const char* name, Durat
   operation->submission = {name, id, timeout, counts};
   loop_.post([&door, operation = std::move(operation)]() mutable { door.submit(std::move(operation)); });
   return id;
+}
+
+}  // namespace
+
+std::unique_ptr<EngineThread> EngineThread::make(NodeOptions options) {
+  if (const Make other = stand_in) return other(std::move(options));
+  return std::make_unique<SystemThread>(std::move(options));
 }
 
 }  // namespace aspen::node

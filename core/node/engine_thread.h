@@ -1,11 +1,8 @@
-// The thread that runs a node's Engine, and the way to it from other threads.
+// The thread that runs a node's Engine, and the way to it from other threads. The simulation library
+// (capi/simulation) puts a machine of a simulated world in its place.
 //
 // Thread safety: any thread but the engine's; callbacks run on the engine thread.
 #pragma once
-
-#include <list>
-#include <mutex>
-#include <thread>
 
 #include "core/node/node.h"
 
@@ -13,42 +10,31 @@ namespace aspen::node {
 
 class EngineThread {
  public:
-  explicit EngineThread(NodeOptions options) : options_(std::move(options)) {}
+  using Make = std::unique_ptr<EngineThread> (*)(NodeOptions options);
+  // A real thread, unless there is a stand-in.
+  static std::unique_ptr<EngineThread> make(NodeOptions options);
+  static inline std::atomic<Make> stand_in = nullptr;
+  // Real threads whose node has not closed.
+  static inline std::atomic<size_t> running = 0;
+
+  EngineThread() = default;
   // Closes the node first when that was not done, and waits.
-  ~EngineThread();
+  virtual ~EngineThread() = default;
+  EngineThread(const EngineThread&) = delete;
+  EngineThread& operator=(const EngineThread&) = delete;
 
   // These are as Node's.
-  void start(Node::Done<NodeFacts> opened);
-  void close(Node::Done<void> done);
-  Node::OperationId enqueue(StoreDoor& door, const char* name, DurationNs timeout, bool waits,
-                            std::unique_ptr<Operation> operation);
+  virtual void start(Node::Done<NodeFacts> opened) = 0;
+  virtual void close(Node::Done<void> done) = 0;
+  virtual Node::OperationId enqueue(StoreDoor& door, const char* name, DurationNs timeout, bool waits,
+                                    std::unique_ptr<Operation> operation) = 0;
 
   // It lasts as long as this.
-  StoreDoor& add_door(std::string store);
-  // Dropped once the node is closing.
-  void post(std::invocable auto work) {
-    const std::lock_guard lock(mutex_);
-    if (accepting_) loop_.post(std::move(work));
-  }
-  rt::Loop& loop() { return loop_; }
-
- private:
-  void main(Node::Done<NodeFacts> opened);
-  void begin_close();
-  void closed();
-
-  rt::Loop loop_;
-  NodeOptions options_;
-  std::mutex mutex_;
-  bool accepting_ = true;  // guarded by mutex_, as the next three
-  bool closed_ = false;
-  std::vector<Node::Done<void>> closers_;
-  std::list<StoreDoor> doors_;
-  std::atomic<uint64_t> next_operation_{1};
-  std::atomic<size_t> in_flight_{0};
-  Engine* engine_ = nullptr;  // these on the engine thread, while it runs
-  rt::Region* opening_ = nullptr;
-  std::thread thread_;
+  virtual StoreDoor& add_door(std::string store) = 0;
+  // As StoreDoor's. Dropped once the node is closing.
+  virtual void run(StoreDoor& door, StoreDoor::Work work) = 0;
+  virtual void cancel(StoreDoor& door, Node::OperationId id) = 0;
+  virtual ProgramMachine::Ways machine_ways() = 0;
 };
 
 }  // namespace aspen::node

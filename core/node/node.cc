@@ -41,7 +41,7 @@ Node::Node(std::unique_ptr<EngineThread> own, EngineThread& thread, std::string 
 Node::~Node() = default;
 
 std::unique_ptr<Node> Node::start(NodeOptions options, Done<NodeFacts> opened) {
-  auto thread = std::make_unique<EngineThread>(std::move(options));
+  auto thread = EngineThread::make(std::move(options));
   EngineThread& running = *thread;
   std::unique_ptr<Node> node(new Node(std::move(thread), running, ""));
   running.start(std::move(opened));
@@ -70,7 +70,7 @@ Node::OperationId Node::enqueue(const char* name, DurationNs timeout, bool waits
 }
 
 void Node::post_to_store(StoreDoor::Work work) {
-  thread_.post([&door = door_, work = std::move(work)]() mutable { door.run(std::move(work)); });
+  thread_.run(door_, std::move(work));
 }
 
 template <typename T, typename F>
@@ -88,10 +88,7 @@ Node::OperationId Node::open_group(GroupSpec spec, DurationNs timeout, Done<void
 }
 
 Node::OperationId Node::open_group(ProgramGroup program, DurationNs timeout, Done<void> done) {
-  constexpr DurationNs kPatience = 2 * kSecond;
-  const ProgramMachine::Ways ways{
-      [&loop = thread_.loop()](std::move_only_function<void()> work) { loop.post(std::move(work)); },
-      kPatience};
+  const ProgramMachine::Ways ways = thread_.machine_ways();
   return submit<void>("open group", timeout, std::move(done),
                       [program = std::move(program), ways](const Target& to, rt::Cx& cx) mutable {
                         return to.engine.open_program_group(cx, std::move(program), ways);
@@ -160,7 +157,7 @@ Node::OperationId Node::group_status(raft::GroupId id, DurationNs timeout, Done<
 }
 
 void Node::cancel(OperationId id) {
-  thread_.post([&door = door_, id] { door.cancel(id); });
+  thread_.cancel(door_, id);
 }
 
 Node::OperationId Node::write(kv::Command command, DurationNs timeout, Done<kv::WriteReply> done) {

@@ -22,6 +22,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Literal
 
+from . import _library  # noqa: F401  (first: it chooses the engine that `_native` binds to)
 from . import _native, aio
 from . import tuple as tuple
 from ._admin._admin import Admin

@@ -71,6 +71,22 @@ class DiskHome final : public node::Home {
   std::optional<node::NodeFile> node_;
 };
 
+// A lane that is in a list while it lives, so that a crash finds those that are left.
+class ListedLane final : public rt::Lane {
+ public:
+  ListedLane(std::vector<DiskLane*>& list, rt::Executor& executor, Disk& disk, DiskWork work)
+      : list_(list), lane_(executor, disk, work) {
+    list_.push_back(&lane_);
+  }
+  ~ListedLane() override { std::erase(list_, &lane_); }
+
+  Result<> submit(Work work, Work done) override { return lane_.submit(std::move(work), std::move(done)); }
+
+ private:
+  std::vector<DiskLane*>& list_;
+  DiskLane lane_;
+};
+
 }  // namespace
 
 // One start: the host, what the engine stands on, the engine.
@@ -121,9 +137,7 @@ class Machine::Incarnation final : public node::Platform {
   }
   std::unique_ptr<rt::Lane> open_lane(node::LaneUse use) override {
     DiskWork work = use == node::LaneUse::log ? DiskWork::sync : DiskWork::flush;
-    auto lane = std::make_unique<DiskLane>(host_.executor(), machine_.disk_, work);
-    lanes_.push_back(lane.get());
-    return lane;
+    return std::make_unique<ListedLane>(lanes_, host_.executor(), machine_.disk_, work);
   }
 
   void close() {
@@ -192,7 +206,7 @@ class Machine::Incarnation final : public node::Platform {
   std::shared_ptr<Mount> mount_;
   Host host_;
   KernelOracles oracles_;
-  std::vector<DiskLane*> lanes_;  // destroyed with the engine, at its close
+  std::vector<DiskLane*> lanes_;  // outlives the engine, which owns them
   node::Engine engine_;
   rt::Region opening_;
   std::optional<rt::Region> closing_;

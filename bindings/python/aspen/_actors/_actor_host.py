@@ -49,7 +49,7 @@ class Host(Dispatcher):
         self._handle = handle
         self._pool = Pool(f"aspen actor {cls.kind}", _THREADS_MAX)
         self._failures = FailureLog()
-        self._bridges: set[Bridge] = set()
+        self._bridges: dict[Bridge, None] = {}  # ordered, for replays
         self._next = partial(_native.actor_host_next, handle, 0)
         self._intake = Intake(self._next) if loop is None else None
         self._lingering = threading.Lock()
@@ -129,11 +129,11 @@ class Host(Dispatcher):
         else:
             result = method.call(instance, work.params)
         if type(result) not in _NOT_AWAITABLE:
-            self._bridges.add(bridge := Bridge(self._loop))
+            self._bridges[bridge := Bridge(self._loop)] = None
             try:
                 result = bridge.resolve(result)
             finally:
-                self._bridges.discard(bridge)
+                del self._bridges[bridge]
         return to_json(result, "result", method.returns_containers), self._class.save(instance, unknown)
 
 

@@ -28,10 +28,10 @@ class Parent:
     def __init__(self, deadline: float | None) -> None:
         self.deadline = deadline
         self.ended = False
-        self._children: set[weakref.ref[_native.Op | _native.RpcStream]] = set()
+        self._children: dict[weakref.ref[_native.Op | _native.RpcStream], None] = {}  # ordered, for replays
 
     def adopt(self, child: _native.Op | _native.RpcStream) -> None:
-        self._children.add(weakref.ref(child, self._children.discard))
+        self._children[weakref.ref(child, self._children.pop)] = None
         if self.ended:
             self.end()
 

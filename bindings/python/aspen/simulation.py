@@ -1,0 +1,19 @@
+"""Tests a program on a simulated cluster, in virtual time. Under pytest, use the fixture `simulation`:
+
+    async def test_transfers(simulation):
+        await simulation.start(main)            # main(node) is the program; it runs again after a crash
+        client = await simulation.connect()
+        with simulation.faults("all"):
+            ...
+
+Elsewhere, set ASPEN_SIMULATION=1 and call `run`.
+"""
+
+from ._simulation._runner import SimulationFailed, run
+from ._simulation._scheduler import NotReplayable
+from ._simulation._simulation import Host, Simulation
+
+__all__ = ["Host", "NotReplayable", "Simulation", "SimulationFailed", "run"]
+
+for _public in map(globals().__getitem__, __all__):
+    _public.__module__ = __name__

@@ -1,0 +1,227 @@
+#include "capi/simulation/hosted_node.h"
+
+#include "capi/simulation/run.h"
+#include "core/base/limits.h"
+
+namespace aspen::simulation {
+
+// An operation of the program's, with its line in the timeline.
+class HostedNode::Call final : public node::Operation {
+ public:
+  Call(HostedNode& node, std::unique_ptr<node::Operation> inner) : node_(node), inner_(std::move(inner)) {}
+  ~Call() override { finish(std::unexpected(Error(Code::SHUTDOWN, Applied::NO, "the node is closed"))); }
+  Call(const Call&) = delete;
+  Call& operator=(const Call&) = delete;
+
+  void begin() {
+    began = node_.run_.now();
+    skipped = node_.run_.skipped();
+    if (submission.timeout > 0 && submission.timeout < kRunTimeMax) deadline = began + submission.timeout;
+    node_.calls_.emplace(submission.id, this);
+    const std::string_view name = submission.name;
+    if (name == "queue_take" || name == "queue_try_take") node_.takes_items = true;
+  }
+  void prepare(const node::Target& target, uint64_t id) override { inner_->prepare(target, id); }
+  rt::Task<Result<>> run(const node::Target& target, rt::Cx& cx) override { return inner_->run(target, cx); }
+  void finish(Result<> outcome) override {
+    if (std::exchange(finished_, true)) return;
+    if (began != kNever) {
+      node_.calls_.erase(submission.id);
+      if (node_.killed_.empty()) {
+        node_.run_.called(node_.host_, submission.name, outcome, began);
+      } else {
+        outcome = std::unexpected(Error(Code::SHUTDOWN, Applied::MAYBE, node_.killed_));
+      }
+    }
+    inner_->finish(std::move(outcome));
+  }
+
+  TimeNs began = kNever;  // until the engine has it
+  TimeNs deadline = kNever;
+  DurationNs skipped = 0;  // by the run, before it began
+
+ private:
+  HostedNode& node_;
+  std::unique_ptr<node::Operation> inner_;
+  bool finished_ = false;
+};
+
+class HostedNode::Thread final : public node::EngineThread {
+ public:
+  Thread(std::shared_ptr<Run> run, std::shared_ptr<HostedNode> node)
+      : run_(std::move(run)), node_(std::move(node)) {}
+  ~Thread() override {
+    close([](const Result<>&) {});
+    run_->await_close(*node_);
+  }
+  Thread(const Thread&) = delete;
+  Thread& operator=(const Thread&) = delete;
+
+  void start(node::Node::Done<node::NodeFacts> opened) override {
+    node_->opened_ = std::move(opened);
+    run_->post([node = node_] { node->open(); });
+  }
+  void close(node::Node::Done<void> done) override {
+    std::unique_lock lock(node_->mutex_);
+    if (node_->closed_) {
+      lock.unlock();
+      return done({});
+    }
+    node_->closers_.push_back(std::move(done));
+    if (!std::exchange(node_->accepting_, false)) return;
+    run_->post([node = node_] {
+      if (node->machine_ != nullptr) node->machine_->stop();
+    });
+  }
+  node::Node::OperationId enqueue(node::StoreDoor& door, const char* name, DurationNs timeout, bool waits,
+                                  std::unique_ptr<node::Operation> operation) override {
+    const uint64_t id = node_->next_operation_++;
+    std::unique_ptr<Call> call(new Call(*node_, std::move(operation)));
+    call->submission = {name, id, timeout, waits ? 0U : 1U};
+    post(
+        [&node = *node_, &door, call = std::move(call)]() mutable {
+          if (call->submission.counts > 0 && node.in_flight_ >= limits::kOpsInFlightMax) {
+            return call->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}",
+                                     node.in_flight_.load(), limits::kOpsInFlightMax));
+          }
+          node.in_flight_ += call->submission.counts;
+          call->begin();
+          door.submit(std::move(call));
+        },
+        waits);
+    return id;
+  }
+  node::StoreDoor& add_door(std::string store) override {
+    const std::lock_guard lock(node_->mutex_);
+    return node_->doors_.emplace_back(node_->engine_, node_->in_flight_, std::move(store));
+  }
+  void run(node::StoreDoor& door, node::StoreDoor::Work work) override {
+    post([&door, work = std::move(work)]() mutable { door.run(std::move(work)); });
+  }
+  void cancel(node::StoreDoor& door, node::Node::OperationId id) override {
+    post([&door, id] { door.cancel(id); });
+  }
+  node::ProgramMachine::Ways machine_ways() override {
+    // No patience: the engine cannot block for the program, which runs in turn with it.
+    return {[run = std::weak_ptr(run_), weak = std::weak_ptr(node_)](std::move_only_function<void()> work) {
+              const auto kept = run.lock();
+              if (const auto node = weak.lock(); node && kept) node->post(std::move(work));
+            },
+            0};
+  }
+
+ private:
+  // What is refused is destroyed outside the lock, because an operation then calls back.
+  void post(std::move_only_function<void()>&& work, bool waits = false) {
+    const std::lock_guard lock(node_->mutex_);
+    if (node_->accepting_) node_->post(std::move(work), waits);
+  }
+
+  const std::shared_ptr<Run> run_;
+  const std::shared_ptr<HostedNode> node_;
+};
+
+std::unique_ptr<node::EngineThread> HostedNode::make(std::shared_ptr<Run> run, uint32_t host,
+                                                     node::NodeOptions options) {
+  auto node = std::make_shared<HostedNode>(*run, host, std::move(options));
+  return std::make_unique<Thread>(std::move(run), std::move(node));
+}
+
+void HostedNode::post(std::move_only_function<void()> work, bool waits) {
+  run_.post(
+      [self = shared_from_this(), work = std::move(work)]() mutable {
+        auto taken = std::move(work);  // goes before the node, which an operation refers to
+        if (self->machine_ == nullptr) return;
+        self->machine_->host()->deliver([node = self.get(), work = std::move(taken)]() mutable {
+          if (node->engine() != nullptr) work();
+        });
+      },
+      waits);
+}
+
+void HostedNode::open() {
+  const Result<lab::Machine*> machine = run_.place(shared_from_this());
+  if (!machine) {
+    finish_open(std::unexpected(machine.error()));
+    return finish_close();
+  }
+  machine_ = *machine;
+  machine_->after_turn = [this] { look(); };
+}
+
+void HostedNode::look() {
+  if (machine_ == nullptr) return;
+  if (opened_ && engine() != nullptr) {
+    engine_ = engine();
+    id_ = engine_->id().to_string();
+    finish_open(node::NodeFacts{id_, static_cast<const module::Host*>(engine_)->address()});
+  }
+  if (machine_->state() != lab::Machine::State::off) return;
+  finish_open(std::unexpected(machine_->failure().value_or(Error(Code::SHUTDOWN, "the node is closing"))));
+  finish_close();
+}
+
+void HostedNode::finish_open(Result<node::NodeFacts> facts) {
+  if (opened_) std::exchange(opened_, nullptr)(std::move(facts));
+}
+
+void HostedNode::finish_close() {
+  machine_ = nullptr;
+  std::unique_lock lock(mutex_);
+  accepting_ = false;
+  closed_ = true;
+  auto closers = std::exchange(closers_, {});
+  lock.unlock();
+  for (node::Node::Done<void>& done : closers) done({});
+  run_.completed();
+}
+
+void HostedNode::kill(const std::string& why) {
+  if (machine_ == nullptr) return;
+  killed_ = why;
+  std::exchange(machine_, nullptr)->crash(lab::DiskCrash::power_cut);
+  while (!calls_.empty()) calls_.begin()->second->finish({});
+  finish_open(std::unexpected(Error(Code::SHUTDOWN, why)));
+  finish_close();
+}
+
+void HostedNode::visit_stores(const std::function<void(const node::StoreClient&)>& visit) {
+  if (engine() == nullptr || machine_->paused()) return;
+  const std::lock_guard lock(mutex_);
+  machine_->host()->deliver([&] {
+    for (node::StoreDoor& door : doors_) {
+      if (&door == &doors_.front() || door.store_id() != 0) door.run(visit);
+    }
+  });
+}
+
+std::vector<std::string_view> HostedNode::calls() const {
+  std::vector<std::string_view> names;
+  for (const auto& [id, call] : calls_) {
+    if (call->submission.counts > 0) names.emplace_back(call->submission.name);
+  }
+  if (opened_) names.emplace_back("open");
+  return names;
+}
+
+TimeNs HostedNode::next_deadline() const {
+  TimeNs first = kNever;
+  for (const auto& [id, call] : calls_) first = std::min(first, call->deadline);
+  return first;
+}
+
+void HostedNode::enforce_deadlines() {
+  if (engine() == nullptr || machine_->paused()) return;
+  std::vector<node::Operation::Submission> overdue;
+  for (const auto& [id, call] : calls_) {
+    if (call->skipped != run_.skipped() && call->deadline <= run_.now()) overdue.push_back(call->submission);
+  }
+  for (const node::Operation::Submission& call : overdue) {
+    machine_->host()->deliver([&] {
+      if (const auto found = engine_->cancels.find(call.id); found != engine_->cancels.end())
+        found->second.cancel({rt::CancelKind::deadline, fmt::format("task {}: the deadline passed", call.name)});
+    });
+  }
+}
+
+}  // namespace aspen::simulation
