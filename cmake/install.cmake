@@ -2,12 +2,12 @@
 
 include(CMakePackageConfigHelpers)
 
-install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+install(TARGETS aspen aspen_sim_library EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
 if(TARGET aspen_dht)
   install(TARGETS aspen_dht LIBRARY DESTINATION lib OPTIONAL)
 endif()
 install(FILES capi/include/aspen.h capi/include/aspen.hpp capi/include/aspen_guest.h capi/include/aspen_plugin.h
-  DESTINATION include)
+  capi/include/aspen_sim.h DESTINATION include)
 install(DIRECTORY capi/include/aspen DESTINATION include)
 install(FILES LICENSE DESTINATION share/doc/aspen)
 if(TARGET aspen_command)
@@ -18,5 +18,8 @@ install(EXPORT aspen NAMESPACE aspen:: FILE aspenConfig.cmake DESTINATION lib/cm
 write_basic_package_version_file(aspenConfigVersion.cmake COMPATIBILITY SameMajorVersion)
 install(FILES ${PROJECT_BINARY_DIR}/aspenConfigVersion.cmake DESTINATION lib/cmake/aspen)
 
-configure_file(cmake/aspen.pc.in aspen.pc @ONLY)
-install(FILES ${PROJECT_BINARY_DIR}/aspen.pc DESTINATION lib/pkgconfig)
+foreach(package aspen aspen-sim)
+  string(REPLACE "-" "_" library ${package})
+  configure_file(cmake/aspen.pc.in ${package}.pc @ONLY)
+  install(FILES ${PROJECT_BINARY_DIR}/${package}.pc DESTINATION lib/pkgconfig)
+endforeach()

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from common import RELEASE, ROOT, SONAME, run
 
+SIMULATOR = "libaspen_sim.so.0"
 HEADER_ONLY_PACKAGES = {"libcli11-dev", "nlohmann-json3-dev"}
 NOTICE = """\
 aspen includes the libraries below. Each one's licence is in the file named after its Debian package; the texts that
@@ -43,8 +44,8 @@ class Bundle:
 
     def copy_binaries(self, engine: Path, command: Path, libraries: Path) -> None:
         shutil.copytree(self.libraries, libraries)
-        layers = [(layer, engine.parent / layer.name) for layer in self.layers]
-        for source, target in ((self.engine, engine), (self.command, command), *layers):
+        beside = [(file, engine.parent / file.name) for file in (*self.layers, self.engine.with_name(SIMULATOR))]
+        for source, target in ((self.engine, engine), (self.command, command), *beside):
             shutil.copy(source, target)
             search = (f"$ORIGIN/{os.path.relpath(folder, target.parent)}" for folder in (engine.parent, libraries))
             run("patchelf", "--force-rpath", "--set-rpath", ":".join(search), target)

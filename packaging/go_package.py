@@ -9,7 +9,7 @@ from pathlib import Path
 
 from common import OUT, ROOT, VERSION, write_tarball
 
-LINK = 'package aspen\n\n// #cgo pkg-config: aspen\nimport "C"\n'
+LINK = 'package aspen\n\n// #cgo !aspensim pkg-config: aspen\n// #cgo aspensim pkg-config: aspen-sim\nimport "C"\n'
 
 
 def module_path(text: str) -> str:
@@ -44,8 +44,9 @@ def write_proxy(tree: Path, root: str, suffix: str = "") -> None:
 
 def write(module: str, work: Path) -> None:
     tree = work / f"aspen-{VERSION}-go"
-    shutil.copytree(ROOT / "bindings/go", tree, ignore=shutil.ignore_patterns("*_test.go", "test.sh", "testdata", ".*"))
-    for file in ("capi/include/aspen.h", "LICENSE"):
+    tests = shutil.ignore_patterns("*_test.go", "test.sh", "testdata", "simulationtest", ".*")
+    shutil.copytree(ROOT / "bindings/go", tree, ignore=tests)
+    for file in ("capi/include/aspen.h", "capi/include/aspen_sim.h", "LICENSE"):
         shutil.copy(ROOT / file, tree)
     (tree / "link.go").write_text(LINK)
     write_tarball(tree, f"{tree.name}.tar.gz")

@@ -4,5 +4,7 @@ package aspen
 // that uses pkg-config.
 
 // #cgo CFLAGS: -I${SRCDIR}/../../capi/include
-// #cgo LDFLAGS: -L${SRCDIR}/../../build/release/lib -laspen -Wl,-rpath,${SRCDIR}/../../build/release/lib
+// #cgo LDFLAGS: -L${SRCDIR}/../../build/release/lib -Wl,-rpath,${SRCDIR}/../../build/release/lib
+// #cgo !aspensim LDFLAGS: -laspen
+// #cgo aspensim LDFLAGS: -laspen_sim
 import "C"

@@ -239,6 +239,9 @@ func newNode(pointer *C.aspen_node_t) *Node {
 	}}
 	// The last resort of a program that forgot Close. It must not wait in the collector's goroutine.
 	runtime.SetFinalizer(node, (*Node).beginClose)
+	if simulated != nil {
+		simulated.opened(node)
+	}
 	return node
 }
 

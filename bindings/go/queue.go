@@ -30,6 +30,12 @@ var shared struct {
 	queue *queue
 }
 
+// simulated is set during a run of Simulate, which has to know of every operation and node.
+var simulated interface {
+	wake()
+	opened(node *Node)
+}
+
 // theQueue makes the queue when it is first needed. It lives as long as the process.
 func theQueue() (*queue, error) {
 	shared.mu.Lock()
@@ -105,6 +111,9 @@ var doneChannels = sync.Pool{New: func() any { return make(chan struct{}, 1) }}
 
 // expect makes the operation of a new tag.
 func (q *queue) expect() (*operation, C.uint64_t) {
+	if simulated != nil {
+		simulated.wake()
+	}
 	op := &operation{done: doneChannels.Get().(chan struct{})}
 	q.mu.Lock()
 	defer q.mu.Unlock()

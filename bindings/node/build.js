@@ -52,6 +52,8 @@ function copyEngine(from) {
   for (const plugin of fs.readdirSync(from).filter((name) => /^(libaspen_dht|aspen-\w+)\.so$/.test(name))) {
     fs.copyFileSync(path.join(from, plugin), path.join(out, plugin));
   }
+  const simulator = path.join(from, 'libaspen_sim.so');
+  if (fs.existsSync(simulator)) fs.copyFileSync(simulator, path.join(out, 'libaspen_sim.so.0'));
   const command = path.join(from, '..', 'bin', 'aspen');
   if (fs.existsSync(command)) fs.copyFileSync(command, path.join(out, 'aspen'));
 }
@@ -112,6 +114,15 @@ async function buildAddon() {
     '-o', path.join(out, 'aspen.node'), '-L', out, '-l:libaspen.so.0', '-Wl,-rpath,$ORIGIN', '-s',
   ]);
   for (const object of objects) fs.rmSync(object);
+  if (!fs.existsSync(path.join(out, 'libaspen_sim.so.0'))) return;
+  // It has the engine's soname. So once it is loaded, aspen.node and all plug-ins bind to the simulation library.
+  const object = path.join(out, 'simulation.o');
+  await compileAll([[...compile, '-c', path.join(sources, 'simulation', 'addon.cc'), '-o', object]]);
+  run(compiler, [
+    '-shared', object, '-o', path.join(out, 'simulation.node'), '-Wl,-soname,libaspen.so.0',
+    '-L', out, '-l:libaspen_sim.so.0', '-Wl,-rpath,$ORIGIN', '-s',
+  ]);
+  fs.rmSync(object);
 }
 
 if (process.platform !== 'linux') fail(`there is no engine for ${process.platform} yet, only for linux`);

@@ -62,7 +62,7 @@ ASPEN_API uint8_t aspen_sim_next(aspen_sim_t* sim);
 /* Ends the current run: heals all faults, lets handlers finish, checks for leaks, and crashes every host.
  * No node opens from then until aspen_sim_next or aspen_sim_free. */
 ASPEN_API void aspen_sim_end(aspen_sim_t* sim);
-/* The run has failed. The first reason counts, and the run goes on. */
+/* The run has failed. The first reason counts, and the run goes on. It may follow aspen_sim_end. */
 ASPEN_API void aspen_sim_fail(aspen_sim_t* sim, const char* reason);
 /* After the last run: the failure, its seed and faults, the replay command and the timeline's path. Empty if
  * the test has passed. */

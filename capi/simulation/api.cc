@@ -208,8 +208,9 @@ uint8_t aspen_sim_next(aspen_sim_t* sim) {
   aspen_sim_end(sim);
   if (sim != nullptr && std::exchange(sim->current, false)) {
     const std::lock_guard lock(sim->run->mutex);
+    simulation::Outcome outcome = sim->run->end();
     simulation::Current::instance().end();
-    sim->run->take_inputs();
+    if (sim->search) sim->search->record(std::move(outcome));
   }
   if (sim == nullptr || !sim->search || !sim->search->trial()) return 0;
   auto run = simulation::Current::instance().begin(sim->options, *sim->search->trial());
@@ -227,15 +228,16 @@ void aspen_sim_end(aspen_sim_t* sim) {
   if (sim == nullptr || !std::exchange(sim->running, false)) return;
   while (aspen_sim_settle(sim) == 0) aspen_sim_sleep(sim, simulation::kSettlePeriod);
   std::unique_lock lock(sim->run->mutex);
-  simulation::Outcome outcome = sim->run->end();
+  sim->run->stop_all("the simulation has ended");
   std::vector<std::thread> programs = std::exchange(sim->programs, {});
   lock.unlock();
   for (std::thread& program : programs) program.join();
-  if (sim->search) sim->search->record(std::move(outcome));
 }
 
 void aspen_sim_fail(aspen_sim_t* sim, const char* reason) {
-  with_run(sim, [&](Run& run) { run.fail(reason != nullptr ? reason : ""); });
+  if (sim == nullptr || !sim->run) return;
+  const std::lock_guard lock(sim->run->mutex);
+  sim->run->fail(reason != nullptr ? reason : "");
 }
 
 const char* aspen_sim_report(const aspen_sim_t* sim) {

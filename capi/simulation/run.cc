@@ -307,7 +307,7 @@ std::string Run::trace() {
 }
 
 Outcome Run::end() {
-  stop_all("the simulation has ended");
+  take_inputs();
   for (Host& host : hosts_) host.slots.clear();
   agenda_.clear();
   world_->events().clear();

@@ -74,7 +74,9 @@ class Run {
   bool failed() const { return !failure_.empty(); }
   // Fails, and ends all nodes.
   void stop(std::string_view reason);
-  // Ends all nodes and the world.
+  // Ends all nodes.
+  void stop_all(const std::string& why);
+  // Destroys the world. Requires: stopped.
   Outcome end();
   std::string trace();
 
@@ -111,7 +113,6 @@ class Run {
   void start(uint32_t host, lab::Machine& machine, node::NodeOptions options);
   void start_member(uint32_t host);
   void supervise(uint64_t round);
-  void stop_all(const std::string& why);
   std::string describe_calls();
   void read_clock() { now_ = world_->now() - formed_ + skipped_; }
 

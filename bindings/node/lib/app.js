@@ -13,6 +13,14 @@ const { Node, connect } = require('./node.js');
 const GRACE_MS = 25_000;  // Kubernetes kills a process after 30 s
 const GRACE_MS_MAX = 86_400_000;
 
+/** @typedef {{ node?: aspen.Node, run?: AppRun }} State */
+
+/**
+ * In a simulation each start of a host has its own state, so that one App can run on several.
+ * @type {{ stateOf?: (app: App) => State | undefined }}
+ */
+const simulated = {};
+
 /** @type {<T extends object>(options: T | undefined, ...names: string[]) => Partial<T>} */
 function onlyOptions(options, ...names) {
   const name = names.join(', ');
@@ -42,10 +50,8 @@ class App {
   #onStart = [];
   /** @type {(() => unknown)[]} */
   #onStop = [];
-  /** @type {aspen.Node | undefined} */
-  #node;
-  /** @type {AppRun | undefined} */
-  #run;
+  /** @type {State} */
+  #own = {};
 
   /** @param {aspen.AppOptions} [options] */
   constructor(options) {
@@ -109,7 +115,7 @@ class App {
   }
 
   get node() {
-    if (this.#node) return this.#node;
+    if (this.#state.node) return this.#state.node;
     throw AspenError.local('INVALID_ARGUMENT', 'the app has no node yet; await app.start() first');
   }
 
@@ -130,7 +136,7 @@ class App {
     if (unserved !== undefined) {
       throw AspenError.local('INVALID_ARGUMENT', `service ${unserved} has options, but no method is declared for it`);
     }
-    this.#run = new AppRun({
+    this.#state.run = new AppRun({
       open: async () => this.#use(node ?? await /** @type {Function} */ (connect)()),
       closesNode: node === undefined,
       graceMs,
@@ -139,18 +145,18 @@ class App {
       onStart: this.#onStart,
       onStop: this.#onStop,
     });
-    await this.#run.started;
+    await this.#state.run.started;
   }
 
   /** @type {aspen.App['stop']} */
   async stop(options) {
     const { signal } = onlyOptions(options, 'signal');
     if (signal !== undefined && !(signal instanceof AbortSignal)) throw new TypeError('signal must be an AbortSignal');
-    await this.#run?.stop(signal);
+    await this.#state.run?.stop(signal);
   }
 
   async wait() {
-    const error = await this.#run?.ended;
+    const error = await this.#state.run?.ended;
     if (error !== undefined) throw error;
   }
 
@@ -158,11 +164,15 @@ class App {
     return this.stop();
   }
 
+  get #state() {
+    return simulated.stateOf?.(this) ?? this.#own;
+  }
+
   /** @param {aspen.Node} node */
   #use(node) {
     if (!this.#intercepted.has(node)) node.intercept(...this.#interceptors);
     this.#intercepted.add(node);
-    return (this.#node = node);
+    return (this.#state.node = node);
   }
 
   /** @returns {Declared[]} */
@@ -196,8 +206,8 @@ class App {
   }
 
   #refuseRunning() {
-    if (this.#run?.running) throw AspenError.local('INVALID_ARGUMENT', 'the app is running; await app.stop() first');
+    if (this.#state.run?.running) throw AspenError.local('INVALID_ARGUMENT', 'the app is running; await app.stop() first');
   }
 }
 
-module.exports = { App, GRACE_MS, GRACE_MS_MAX };
+module.exports = { App, GRACE_MS, GRACE_MS_MAX, simulated };

@@ -362,6 +362,17 @@ Napi::Value log_to_stderr(Info info) {
   return info.Env().Undefined();
 }
 
+// setManual(on): completions then wait for drain()
+Napi::Value set_manual(Info info) {
+  Instance::of(info.Env()).queue().set_manual(get_flag(info[0]));
+  return info.Env().Undefined();
+}
+
+// drain() -> how many operations it has settled
+Napi::Value drain(Info info) {
+  return Napi::Number::New(info.Env(), static_cast<double>(Instance::of(info.Env()).queue().drain(info.Env())));
+}
+
 // limits() -> {KEY_BYTES: 4096, ...}
 Napi::Value limits(Info info) {
   Napi::Object table = Napi::Object::New(info.Env());
@@ -383,6 +394,8 @@ Napi::Object init(Napi::Env env, Napi::Object exports) {
   add_function(exports, "status", status);
   add_function(exports, "cancel", cancel);
   add_function(exports, "collect", collect);
+  add_function(exports, "setManual", set_manual);
+  add_function(exports, "drain", drain);
   add_function(exports, "shutDown", shut_down);
   add_function(exports, "get", get);
   add_function(exports, "put", put);

@@ -106,6 +106,7 @@ class Instance {
   void discard(const DraftPtr& draft);
   // Ends everything, waiting for nodes to close. Promises in flight stay unsettled.
   void shut_down();
+  Queue& queue() { return queue_; }
 
  private:
   struct Pending {

@@ -87,12 +87,18 @@ void Queue::wait() {
 }
 
 void Queue::on_turn(napi_env env, napi_value, void* self, void*) {
-  if (env != nullptr) static_cast<Queue*>(self)->drain(env);
+  if (env != nullptr && !static_cast<Queue*>(self)->manual_) static_cast<Queue*>(self)->drain(env);
 }
 
-void Queue::drain(napi_env env) {
+void Queue::set_manual(bool manual) {
+  manual_ = manual;
+  if (running()) wake();
+}
+
+size_t Queue::drain(napi_env env) {
   std::array<aspen_event_t, kEventsPerPoll> events;
-  for (size_t taken = 0; queue_ != nullptr && taken < kEventsPerTurn;) {
+  size_t taken = 0;
+  while (queue_ != nullptr && taken < kEventsPerTurn) {
     size_t count = aspen_cq_poll(queue_, events.data(), events.size());
     if (count == 0) break;
     taken += count;
@@ -103,5 +109,6 @@ void Queue::drain(napi_env env) {
       if (scope != nullptr) napi_close_handle_scope(env, scope);
     }
   }
-  if (queue_ != nullptr) wake();
+  if (queue_ != nullptr && !manual_) wake();
+  return taken;
 }

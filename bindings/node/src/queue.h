@@ -41,9 +41,12 @@ class Queue {
   void hold();
   void release();
 
+  // A simulation takes the completions itself, at points that a seed repeats. drain() returns their number.
+  void set_manual(bool manual);
+  size_t drain(napi_env env);
+
  private:
   static void on_turn(napi_env env, napi_value, void* self, void*);
-  void drain(napi_env env);
   void wait();
   void wake();
 
@@ -55,4 +58,5 @@ class Queue {
   std::atomic<bool> stopping_{false};
   std::thread thread_;
   size_t holds_ = 0;
+  bool manual_ = false;
 };

@@ -56,21 +56,11 @@ class Simulation {
   Node connect(NodeOptions options = {}) const { return aspen::connect(ticket(), std::move(options)).get(); }
 
   // Runs `program` on a new host, and again after each restart. It runs until after the test's function has
-  // returned, so it must not refer to that function's variables. An exception other than kShutdown fails the test.
+  // returned, so it must not refer to that function's variables. An exception fails the test, unless the host has crashed.
   Host start(const std::string& name, Program program) {
-    Program& kept = programs_.emplace_back([sim = sim_, name, program = std::move(program)](Node node) {
-      try {
-        program(std::move(node));
-      } catch (const Error& error) {
-        if (error.code != Code::kShutdown) aspen_sim_fail(sim, (name + ": " + error.what()).c_str());
-      } catch (...) {
-        aspen_sim_fail(sim, (name + ": " + detail::exception_text()).c_str());
-      }
-    });
-    const auto call = [](aspen_node_t* node, void* context) { (*static_cast<Program*>(context))(Node::borrow(node)); };
-    Host host = 0;
-    check(aspen_sim_start(sim_, name.c_str(), call, &kept, &host));
-    return host;
+    Started& started = programs_.emplace_back(Started{sim_, name, std::move(program)});
+    check(aspen_sim_start(sim_, name.c_str(), &Started::run, &started, &started.host));
+    return started.host;
   }
 
   // 0 if there is none.
@@ -88,6 +78,24 @@ class Simulation {
   void free_disk(Host host) const { inject(ASPEN_SIM_FREE_DISK, host, host); }
 
  private:
+  struct Started {
+    static void run(aspen_node_t* node, void* context) {
+      const Started& self = *static_cast<Started*>(context);
+      const int64_t start = std::abs(aspen_sim_host_state(self.sim, self.host));
+      try {
+        self.program(Node::borrow(node));
+      } catch (...) {
+        const bool crashed = start == 0 || std::abs(aspen_sim_host_state(self.sim, self.host)) != start;
+        if (!crashed) aspen_sim_fail(self.sim, (self.name + ": " + detail::exception_text()).c_str());
+      }
+    }
+
+    aspen_sim_t* sim;
+    std::string name;
+    Program program;
+    Host host = 0;
+  };
+
   static void check(int32_t status) {
     if (status != ASPEN_OK) throw Error(static_cast<Code>(status), aspen_sim_message());
   }
@@ -96,7 +104,7 @@ class Simulation {
   }
 
   aspen_sim_t* sim_;
-  std::list<Program> programs_;
+  std::list<Started> programs_;
 };
 
 // Calls `test` once for each run. A run fails if it throws. Throws SimulationFailed.

@@ -1,0 +1,134 @@
+// Runs a test for each seed; the library chooses the runs, shrinks a failure and writes the report. See simulation.d.ts.
+'use strict';
+
+const { createHook } = require('node:async_hooks');
+const path = require('node:path');
+const native = /** @type {Record<string, any>} */ (require('./native.js'));
+const { simulated } = require('./app.js');
+const { newTag } = require('./call.js');
+const { Process, Scheduler, processes } = require('./simulated/scheduler.js');
+const { Simulation, durationOf } = require('./simulated/simulation.js');
+
+/** @import * as types from './simulation.js' */
+/** @import { World } from './simulated/scheduler.js' */
+
+const SETTLE_MS = 100;
+const TIMERS_MS_MAX = 60_000;  // for those of the test to run out, after it has returned
+const OPTIONS = ['seeds', 'members', 'busyMsMax'];
+const UNCAUGHT = ['uncaughtException', 'unhandledRejection'];
+/** @type {[RegExp, string][]} by the types of async resources */
+const FORBIDDEN = [
+  [/^(TCP|UDP|TLS|GETADDRINFO|GETNAMEINFO|QUERYWRAP|PIPECONNECT|PIPESERVER)/, 'uses a real socket'],
+  [/^PROCESSWRAP$/, 'starts a process'],
+  [/^WORKER$/, 'starts a thread'],
+  [/^(FSREQ|FSEVENT|STATWATCHER|ZLIB)|REQUEST$/, 'works on a background thread, as files, import(), zlib and crypto do'],
+];
+
+class SimulationFailed extends Error {
+  name = 'SimulationFailed';
+}
+
+simulated.stateOf = (app) => {
+  const kept = processes.getStore()?.kept;
+  if (kept !== undefined && !kept.has(app)) kept.set(app, {});
+  return kept?.get(app);
+};
+
+const outsideWork = createHook({
+  init(_, type) {
+    const owner = type === 'PROMISE' ? undefined : processes.getStore();
+    const what = owner && FORBIDDEN.find(([pattern]) => pattern.test(type))?.[1];
+    if (!what) return;
+    const advice = 'replace that part with a fake or a synchronous call';
+    owner.scheduler.fail(new Error(`the program ${what} (${type}), which a seed cannot replay; ${advice}`));
+  },
+});
+
+/** @type {(word: string) => string} */
+const quoted = (word) => `'${word.replaceAll("'", "'\\''")}'`;
+
+/** @type {(test: unknown, name: string) => string} */
+function replayCommand(test, name) {
+  const pattern = `^${name.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$`;
+  const only = typeof test === 'string' ? '' : `--test --test-name-pattern=${quoted(pattern)} `;
+  return `ASPEN_SIM_SEEDS={seeds} node ${only}${quoted(path.relative('', process.argv[1] ?? ''))}`;
+}
+
+/** @type {(scheduler: Scheduler, simulation: Simulation, body: Function) => Promise<void>} */
+async function runTest(scheduler, simulation, body) {
+  await body(simulation);
+  const left = () => scheduler.timers.filter((timer) => timer.owner.host === 0 && timer.hasRef()).length;
+  const end = simulation.nowMs + TIMERS_MS_MAX;
+  do await simulation.sleep(SETTLE_MS); while (left() > 0 && simulation.nowMs < end);
+  if (left() > 0) throw new Error(`the test has leaked timers (${left()}); end each loop and interval before it returns`);
+  while (!scheduler.world.settle()) {
+    scheduler.afterAdvance();
+    await simulation.sleep(SETTLE_MS);
+  }
+  scheduler.stopping = true;
+}
+
+/** @type {(world: World, members: number, body: Function) => Promise<unknown>} resolves to what the run threw */
+async function runOnce(world, members, body) {
+  const scheduler = new Scheduler(world);
+  const simulation = new Simulation(scheduler, members);
+  const emitter = /** @type {NodeJS.EventEmitter} */ (process);
+  const fail = (/** @type {unknown} */ error) => scheduler.fail(error);
+  const listeners = UNCAUGHT.map((event) => /** @type {(() => void)[]} */ (emitter.rawListeners(event)));
+  const { ASPEN_TICKET: ticket } = process.env;
+  process.env.ASPEN_TICKET = simulation.ticket;
+  for (const event of UNCAUGHT) emitter.removeAllListeners(event).on(event, fail);
+  native.setManual(true);
+  outsideWork.enable();
+  try {
+    processes.run(new Process(scheduler, 0), () => runTest(scheduler, simulation, body).catch(fail));
+    await scheduler.run(native.drain);
+  } finally {
+    outsideWork.disable();
+    scheduler.stopping = true;
+    world.end();
+    do await new Promise(setImmediate); while (native.drain() > 0);
+    native.setManual(false);
+    await Promise.allSettled(scheduler.nodes.map((node) => native.close(node, newTag())));
+    for (const [index, event] of UNCAUGHT.entries()) {
+      emitter.off(event, fail);
+      for (const listener of listeners[index]) emitter.on(event, listener);
+    }
+    if (ticket === undefined) delete process.env.ASPEN_TICKET;
+    else process.env.ASPEN_TICKET = ticket;
+  }
+  return scheduler.error;
+}
+
+/** @type {typeof types.simulate} */
+async function simulate(test, body, options = {}) {
+  const name = typeof test === 'string' ? test : test?.name;
+  if (typeof test === 'function' || typeof name !== 'string' || typeof body !== 'function') {
+    throw new TypeError('simulate takes the test context or a name, and then a function: simulate(t, async (simulation) => {})');
+  }
+  const unknown = Object.keys(options).find((key) => !OPTIONS.includes(key));
+  if (unknown !== undefined) throw new TypeError(`unknown option ${JSON.stringify(unknown)}; the options are ${OPTIONS.join(', ')}`);
+  const { seeds = '', members = 3, busyMsMax } = options;
+  if (members !== members >>> 0 || members === 0) throw new RangeError(`members is ${members}; 1 to 9`);
+  if (native.simulator === undefined) {
+    throw new Error("aspen was loaded without its simulation library; require 'aspen/simulation' before 'aspen'");
+  }
+  const { make, ...functions } = native.simulator;
+  let handle = make(members, name, String(seeds), replayCommand(test, name), durationOf(busyMsMax, 'busyMsMax'));
+  const world = Object.fromEntries(Object.entries(functions).map(([key, call]) => [key, (/** @type {unknown[]} */ ...rest) => {
+    if (handle === undefined) throw new Error('this simulation has ended');
+    return call(handle, ...rest);
+  }]));
+  try {
+    let cause;
+    while (world.next()) cause = await runOnce(world, members, body);
+    const report = world.report().trimEnd();
+    if (report !== '') throw new SimulationFailed(report, cause === undefined ? {} : { cause });
+  } finally {
+    world.free();
+    handle = undefined;
+  }
+}
+
+exports.simulate = simulate;
+exports.SimulationFailed = SimulationFailed;
