@@ -24,6 +24,7 @@ from demo_support import BUILD, WORK, Cluster, checked  # noqa: E402
 sys.path += map(str, Path(WORK).glob("venv/lib/*/site-packages"))  # for the tests that import aspen themselves
 
 SOURCES = Path(__file__).parent / "programs"
+collect_ignore = ["simulated"]  # test_simulation.py runs these under the plug-in
 
 
 @functools.cache

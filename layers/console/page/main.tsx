@@ -21,6 +21,7 @@ import { Mirrors } from './views/mirrors';
 import { Overview } from './views/overview';
 import { Pipeline, Pipelines } from './views/pipelines';
 import { Queue, Queues } from './views/queues';
+import { Simulation } from './views/simulation';
 import { Sql } from './views/sql';
 import { Issue, Issues, Patch, Patches } from './views/topics';
 
@@ -69,6 +70,7 @@ const SECTIONS: Record<string, Section[]> = {
     ['Quotas', { '/quotas': Quotas }],
     ['Audit log', { '/audit': Audit }],
   ],
+  Testing: [['Simulations', { '/simulation': Simulation }]],
 };
 const SCREENS = new Map(Object.values(SECTIONS).flatMap((all) => all.flatMap(([, views]) => Object.entries(views))));
 

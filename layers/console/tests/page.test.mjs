@@ -184,3 +184,20 @@ test('sees a killed leader, and then the loss of the quorum', async () => {
   await state('unhealthy');
   await sees('no quorum');
 });
+
+test("quick: shows a simulation's timeline", async () => {
+  const choose = (text) => page.getByLabel('Timeline file').setInputFiles({ name: 't.json', mimeType: 'application/json', buffer: Buffer.from(text) });
+  const event = (kind, text) => ({ seconds: 1.5, host: 1, kind, text, lasted: 0 });
+  await link('Simulations').click();
+  await choose('{}');
+  await sees('t.json is not a timeline');
+  await choose(JSON.stringify({
+    format: 'aspen-timeline', version: 1, test: 'test_refund', seed: '7', failure: 'paid twice', replay: 'pytest --aspen-seeds 7:2',
+    hosts: ['test', '<b>worker</b>'], dropped: 0, events: [event('call', 'write'), event('fault', 'crash for 2.0 s')],
+  }));
+  await sees('paid twice', region('Failure'));
+  await region('Timeline').getByRole('cell', { name: '<b>worker</b>' }).first().waitFor();
+  await button('Hide successful calls').click();
+  await region('Timeline').getByRole('cell', { name: 'write' }).waitFor({ state: 'detached' });
+  await sees('crash for 2.0 s', region('Timeline'));
+});

@@ -1,0 +1,113 @@
+//go:build aspensim && go1.25
+
+//go:debug asynctimerchan=0
+package simulationtest
+
+import (
+	"aspen"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func simulate(t *testing.T, seeds string, test func(context.Context, *aspen.Simulation) error) string {
+	t.Setenv("ASPEN_SIM_TIMELINES", t.TempDir())
+	if err := aspen.Simulate(t, aspen.SimulationOptions{Seeds: seeds}, test); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+func TestAWorkflowSleepsThroughACrash(t *testing.T) {
+	const month = 30 * 24 * time.Hour
+	report := simulate(t, "1", func(ctx context.Context, sim *aspen.Simulation) error {
+		var starts atomic.Int32
+		host := sim.Start("worker", func(ctx context.Context, node *aspen.Node) error {
+			start := starts.Add(1)
+			_, err := node.Jobs().Workflow(ctx, "month", aspen.JobWorkerOptions{},
+				func(_ context.Context, flow *aspen.Workflow) (any, error) { return start, flow.Sleep(month) })
+			return err
+		})
+		client, err := sim.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		began := time.Now()
+		job, err := client.Jobs().Submit(ctx, "month", nil)
+		if err != nil {
+			return err
+		}
+		time.Sleep(time.Hour)
+		sim.Crash(host, time.Minute)
+		early, cancel := context.WithTimeout(ctx, 24*time.Hour)
+		defer cancel()
+		var start int
+		if err := job.Result(early, &start); !errors.Is(err, aspen.ErrDeadlineExceeded) {
+			return fmt.Errorf("after a day: %v", err)
+		}
+		err = job.Result(ctx, &start)
+		if late := time.Since(began) - month; err != nil || start != 2 || late < 0 || late > 5*time.Second {
+			return fmt.Errorf("start %d, %v late: %v", start, late, err)
+		}
+		return nil
+	})
+	if report != "" {
+		t.Fatal(report)
+	}
+}
+
+func TestASeedHasTheSameFaults(t *testing.T) {
+	faults := func(seed string) (lines []string) {
+		report := simulate(t, seed, func(ctx context.Context, sim *aspen.Simulation) error {
+			sim.Start("idle", func(context.Context, *aspen.Node) error { return nil })
+			sim.Faults("all")
+			time.Sleep(10 * time.Second)
+			return errors.New("for the timeline")
+		})
+		var timeline struct{ Events []struct{ Kind, Text string } }
+		data, err := os.ReadFile(regexp.MustCompile(`timeline: (\S+)`).FindStringSubmatch(report)[1])
+		if err != nil || json.Unmarshal(data, &timeline) != nil {
+			t.Fatal(report, err)
+		}
+		for _, event := range timeline.Events {
+			if event.Kind == "fault" {
+				lines = append(lines, event.Text)
+			}
+		}
+		return lines
+	}
+	const numbers = ":1,2,3,4,5,6,7,8"
+	first, again, other := faults("1"+numbers), faults("1"+numbers), faults("2"+numbers)
+	if len(first) == 0 || !slices.Equal(first, again) || slices.Equal(first, other) {
+		t.Fatal(first, again, other)
+	}
+}
+
+func TestLeaksFail(t *testing.T) {
+	for want, test := range map[string]func(context.Context, *aspen.Simulation) error{
+		"goroutines are still blocked": func(context.Context, *aspen.Simulation) error {
+			go func() { <-make(chan int) }()
+			return nil
+		},
+		"leaked handles: node (1)": func(ctx context.Context, _ *aspen.Simulation) error {
+			_, err := aspen.Connect(ctx, "")
+			return err
+		},
+		"there is no host 7": func(_ context.Context, sim *aspen.Simulation) error {
+			sim.Crash(7, 0)
+			return nil
+		},
+	} {
+		if report := simulate(t, "1:none", test); !strings.Contains(report, want) {
+			t.Errorf("want %q in %q", want, report)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+"""The simulation library as users run it: under pytest and `node --test`, with the installed packages."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from conftest import ROOT, WORK
+
+SOURCES = Path(__file__).parent / "simulated"
+PYTEST = [f"{WORK}/venv/bin/python", "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+ONE_TRACE = {
+    "python": [*PYTEST, "-s", "test_features.py::test_a_seed_gives_one_trace"],
+    "node": ["node", "--test", "--test-name-pattern=one trace", "features.test.mjs"],
+}
+BUGS = ["test_every_deposit_counts", "test_a_refund_is_paid_once", "test_every_order_has_one_invoice"]
+
+
+@pytest.fixture
+def run(tmp_path):
+    """Runs a command in a user's project, which has these tests and the example."""
+    for source in (*SOURCES.glob("*.*"), *ROOT.glob("examples/bank/*.py")):
+        shutil.copy(source, tmp_path)
+    (tmp_path / "node_modules").symlink_to(f"{WORK}/node/node_modules")
+
+    def run(*command, status=0, **variables):
+        options = {"cwd": tmp_path, "env": {**os.environ, **variables}, "timeout": 3000}
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **options)
+        assert done.returncode == status, done.stdout
+        return done.stdout
+
+    return run
+
+
+def traces_in(output):
+    return re.search(r"traces (\[.+\])", output)[1]
+
+
+@pytest.mark.parametrize("language", ONE_TRACE)
+def test_features(run, language):
+    everything = {"python": [*PYTEST, "-s", "-W", "error", "test_features.py"], "node": ["node", "--test"]}
+    assert traces_in(run(*everything[language])) == traces_in(run(*ONE_TRACE[language]))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("language", ONE_TRACE)
+def test_a_seed_gives_one_trace_in_100_processes(run, language):
+    assert len({traces_in(run(*ONE_TRACE[language], SEEDS="2")) for _ in range(100)}) == 1
+
+
+def find_and_replay(run, tmp_path, bug):
+    output = run(*PYTEST, f"test_bank.py::{bug}[buggy]", "--aspen-seeds", "1..200", status=1)
+    failure = re.search(r"seed \d+ failed: AssertionError: assert .*", output)[0]
+    timeline = json.loads((tmp_path / re.search(r"timeline: (\S+)", output)[1]).read_text())
+    assert timeline["events"][-1]["kind"] == "failure" and timeline["replay"] in output
+    program, *arguments = shlex.split(timeline["replay"][timeline["replay"].index("pytest ") :])
+    assert program == "pytest" and failure in run(*PYTEST, *arguments, status=1)
+
+
+def test_the_example_passes_ordinary_tests_and_its_fixed_version_some_seeds(run):
+    assert "5 passed" in run(*PYTEST, "test_bank.py", "-k", "ordinary or fixed", "--aspen-seeds", "1..2")
+
+
+@pytest.mark.parametrize("bug", [BUGS[1], *(pytest.param(bug, marks=pytest.mark.long) for bug in BUGS[::2])])
+def test_the_simulator_finds_a_bug_of_the_example(run, tmp_path, bug):
+    find_and_replay(run, tmp_path, bug)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("bug", BUGS)
+def test_the_fixed_example_passes_1000_seeds(run, bug):
+    run(*PYTEST, f"test_bank.py::{bug}[fixed]", "--aspen-seeds", "1..1000")
