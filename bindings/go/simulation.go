@@ -134,7 +134,9 @@ func (s *Simulation) inject(action C.int32_t, host, other Host, duration time.Du
 }
 
 // Crash cuts the host's power. It restarts after down.
-func (s *Simulation) Crash(host Host, down time.Duration) { s.inject(C.ASPEN_SIM_CRASH, host, host, down) }
+func (s *Simulation) Crash(host Host, down time.Duration) {
+	s.inject(C.ASPEN_SIM_CRASH, host, host, down)
+}
 
 // Restart starts a host that has crashed.
 func (s *Simulation) Restart(host Host) { s.inject(C.ASPEN_SIM_RESTART, host, host, 0) }
@@ -155,7 +157,9 @@ func (s *Simulation) Isolate(host Host, d time.Duration) { s.Partition(host, hos
 func (s *Simulation) Heal() { s.inject(C.ASPEN_SIM_HEAL, 0, 0, 0) }
 
 // FillDisk leaves no free space for the host's nodes.
-func (s *Simulation) FillDisk(host Host, d time.Duration) { s.inject(C.ASPEN_SIM_FILL_DISK, host, host, d) }
+func (s *Simulation) FillDisk(host Host, d time.Duration) {
+	s.inject(C.ASPEN_SIM_FILL_DISK, host, host, d)
+}
 
 // FreeDisk undoes FillDisk.
 func (s *Simulation) FreeDisk(host Host) { s.inject(C.ASPEN_SIM_FREE_DISK, host, host, 0) }

@@ -136,7 +136,8 @@ Result<> configure(aspen_sim& sim, const aspen_sim_options_t* options) {
   if (in.members > 0) sim.options.members = in.members;
   if (in.busy_ns_max > 0) sim.options.busy_max = in.busy_ns_max;
   ASPEN_TRY(sim.search,
-            Search::make({first_given({in.name, "test"}), first_given({getenv("ASPEN_SIM_SEEDS"), in.seeds, "1..10"}),
+            Search::make({first_given({in.name, "test"}),
+                          first_given({getenv("ASPEN_SIM_SEEDS"), in.seeds, "1..10"}),
                           in.command != nullptr ? in.command : own_command_line(),
                           first_given({in.timelines, getenv("ASPEN_SIM_TIMELINES"), "aspen-timelines"}),
                           in.unordered != 0}));
@@ -157,8 +158,8 @@ aspen_node_t* connect(const Run& run) {
 }
 
 // The thread of a program. After the program has returned, its node serves on until the host crashes.
-void run_program(const std::shared_ptr<Run>& run, uint32_t index, const std::function<void(aspen_node_t*)>& program,
-                 std::atomic<bool>& connected) {
+void run_program(const std::shared_ptr<Run>& run, uint32_t index,
+                 const std::function<void(aspen_node_t*)>& program, std::atomic<bool>& connected) {
   entered = {run, index};
   uint64_t start = 0;
   const auto is_up = [&] { return start = run->hosts()[index].starts, !run->hosts()[index].down; };
@@ -280,17 +281,20 @@ uint64_t aspen_sim_random(aspen_sim_t* sim) {
 }
 
 void aspen_sim_note(aspen_sim_t* sim, const char* text) {
-  with_run(sim, [&](Run& run) { run.note(simulation::host_in(sim->run), "note", text != nullptr ? text : ""); });
+  with_run(sim,
+           [&](Run& run) { run.note(simulation::host_in(sim->run), "note", text != nullptr ? text : ""); });
 }
 
 int32_t aspen_sim_sleep(aspen_sim_t* sim, int64_t duration_ns) {
-  if (sim != nullptr && sim->run) (void)sim->run->wait([] { return false; }, std::max<int64_t>(duration_ns, 0));
+  if (sim != nullptr && sim->run)
+    (void)sim->run->wait([] { return false; }, std::max<int64_t>(duration_ns, 0));
   return with_run(sim, [](Run&) {});
 }
 
 int32_t aspen_sim_start(aspen_sim_t* sim, const char* name, aspen_sim_program_fn program, void* context,
                         uint32_t* host) {
-  if (program == nullptr) return simulation::status_of(aspen::fail(aspen::Code::INVALID_ARGUMENT, "the program is NULL"));
+  if (program == nullptr)
+    return simulation::status_of(aspen::fail(aspen::Code::INVALID_ARGUMENT, "the program is NULL"));
   uint32_t index = 0;
   if (const int32_t status = aspen_sim_add_host(sim, name, &index); status != ASPEN_OK) return status;
   if (host != nullptr) *host = index;
@@ -319,7 +323,8 @@ uint32_t aspen_sim_leader(aspen_sim_t* sim) {
   return leader;
 }
 
-int32_t aspen_sim_inject(aspen_sim_t* sim, int32_t action, uint32_t host, uint32_t other, int64_t duration_ns) {
+int32_t aspen_sim_inject(aspen_sim_t* sim, int32_t action, uint32_t host, uint32_t other,
+                         int64_t duration_ns) {
   return with_run(sim, [&](Run& run) { return run.faults.inject(action, host, other, duration_ns); });
 }
 
@@ -362,7 +367,8 @@ uint8_t aspen_sim_host_busy(aspen_sim_t* sim, uint32_t host) {
   bool busy = false;
   with_run(sim, [&](Run& run) {
     run.take_inputs();
-    for (const simulation::HostedNode* node : run.nodes()) busy = busy || (node->host() == host && !node->calls().empty());
+    for (const simulation::HostedNode* node : run.nodes())
+      busy = busy || (node->host() == host && !node->calls().empty());
   });
   return busy ? 1 : 0;
 }

@@ -22,7 +22,8 @@ constexpr DurationNs kMemberRecovery = 2 * kSecond;
 
 Result<> Faults::inject(int32_t action, uint32_t host, uint32_t other, DurationNs duration) {
   if (const size_t count = run_.hosts().size(); host >= count || other >= count)
-    return fail(Code::INVALID_ARGUMENT, "there is no host {}; the last is {}", std::max(host, other), count - 1);
+    return fail(Code::INVALID_ARGUMENT, "there is no host {}; the last is {}", std::max(host, other),
+                count - 1);
   if (duration < 0 || duration > kRunTimeMax)
     return fail(Code::INVALID_ARGUMENT, "a fault lasts from 0 to {}", duration_text(kRunTimeMax));
   if (host == 0 && (action == ASPEN_SIM_CRASH || action == ASPEN_SIM_PAUSE))
@@ -34,10 +35,12 @@ Result<> Faults::inject(int32_t action, uint32_t host, uint32_t other, DurationN
   const Kind kind = kKinds.at(static_cast<size_t>(action - 1) / 2);
   if (action % 2 == 1) {
     // It takes the place of one in progress, whose end would otherwise end this one.
-    if (kind != Kind::partition) end_if([&](const Fault& one) { return one.kind == kind && one.host == host; });
+    if (kind != Kind::partition)
+      end_if([&](const Fault& one) { return one.kind == kind && one.host == host; });
     begin({kind, host, other, duration});
   } else {
-    end_if([&](const Fault& one) { return one.kind == kind && (one.host == host || kind == Kind::partition); });
+    end_if(
+        [&](const Fault& one) { return one.kind == kind && (one.host == host || kind == Kind::partition); });
   }
   return {};
 }
@@ -73,7 +76,8 @@ Result<> Faults::set_random(std::string_view kinds) {
 
 void Faults::heal() {
   (void)set_random("none");
-  end_if([&](const Fault& one) { return one.kind != Kind::crash || one.lasts > 0 || run_.is_member(one.host); });
+  end_if(
+      [&](const Fault& one) { return one.kind != Kind::crash || one.lasts > 0 || run_.is_member(one.host); });
 }
 
 // The gaps grow with the time, so that every program gets through in the end, and a month has few faults.
@@ -98,7 +102,8 @@ void Faults::draw(lab::Random& random, uint32_t number, TimeNs time) {
   const bool of_disk = fault.kind == Kind::slow_disk || fault.kind == Kind::full_disk;
   const bool of_network = fault.kind == Kind::loss || fault.kind == Kind::latency;
   const bool of_program = !of_disk && !of_network && programs > 0 && random.chance(0.7);
-  fault.host = static_cast<uint32_t>(of_program ? members + 1 + random.below(programs) : 1 + random.below(members));
+  fault.host =
+      static_cast<uint32_t>(of_program ? members + 1 + random.below(programs) : 1 + random.below(members));
   fault.other = fault.host;
   // The long ones outlast the default leases of locks, jobs and queues.
   const bool is_long = of_program && random.chance(0.4);
@@ -133,7 +138,8 @@ void Faults::spring_traps() {
 std::string Faults::describe(const Fault& fault) {
   std::string text(kKindNames.at(static_cast<size_t>(fault.kind)));
   if (fault.kind == Kind::loss || fault.kind == Kind::latency) text += " on the network";
-  if (fault.kind == Kind::partition && fault.other != fault.host) text += " from " + run_.hosts()[fault.other].name;
+  if (fault.kind == Kind::partition && fault.other != fault.host)
+    text += " from " + run_.hosts()[fault.other].name;
   return text;
 }
 
@@ -186,7 +192,8 @@ Faults::Undo Faults::impair_network(const Fault& fault) {
   }
   for (uint32_t member = 1; member <= run_.options().members && fault.kind == Kind::reset; ++member) {
     for (const Host::Slot& slot : run_.hosts()[fault.host].slots) {
-      if (member != fault.host) network.reset(slot.machine->address(), run_.hosts()[member].slots[0].machine->address());
+      if (member != fault.host)
+        network.reset(slot.machine->address(), run_.hosts()[member].slots[0].machine->address());
     }
   }
   return [this] { calm_network(); };

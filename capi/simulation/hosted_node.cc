@@ -219,7 +219,8 @@ void HostedNode::enforce_deadlines() {
   for (const node::Operation::Submission& call : overdue) {
     machine_->host()->deliver([&] {
       if (const auto found = engine_->cancels.find(call.id); found != engine_->cancels.end())
-        found->second.cancel({rt::CancelKind::deadline, fmt::format("task {}: the deadline passed", call.name)});
+        found->second.cancel(
+            {rt::CancelKind::deadline, fmt::format("task {}: the deadline passed", call.name)});
     });
   }
 }

@@ -41,7 +41,8 @@ Idle::Horizon Idle::survey() {
   // A daemon's timers are in its host's memory, where they cannot be seen from here.
   if (run_.leaks.is_open("daemon host")) return {.due = 0};
   for (const HostedNode* node : run_.nodes()) {
-    if (const TimeNs due = node->next_deadline(); due != kNever) horizon.due = std::min(horizon.due, due - kLead);
+    if (const TimeNs due = node->next_deadline(); due != kNever)
+      horizon.due = std::min(horizon.due, due - kLead);
   }
   for (const Host& host : run_.hosts()) {
     for (const Host::Slot& slot : host.slots) {
@@ -67,7 +68,8 @@ void Idle::survey(const kv::StateMachine& store, Horizon& horizon) {
   };
   add(store.next_due().value_or(0), kLead);
   for (const kv::Keyspace keyspace : {kv::Keyspace::user, kv::Keyspace::system}) {
-    for (const kv::Lease& lease : store.leases(0, limits::kLeasesMax, keyspace).value_or(std::vector<kv::Lease>()))
+    for (const kv::Lease& lease :
+         store.leases(0, limits::kLeasesMax, keyspace).value_or(std::vector<kv::Lease>()))
       horizon.ttl_max = std::max(horizon.ttl_max, lease.ttl);
   }
   const Bytes alarms = module::system_key(module::Area::actor_alarm, "");

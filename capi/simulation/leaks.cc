@@ -43,7 +43,8 @@ bool Leaks::is_open(std::string_view kind) {
   const std::vector<HostedNode*> nodes = run_.nodes();
   const std::lock_guard lock(mutex_);
   return std::ranges::any_of(handles_, [&](const auto& entry) {
-    return entry.second.kind == kind && std::ranges::find(nodes, entry.second.node, &HostedNode::id) != nodes.end();
+    return entry.second.kind == kind &&
+           std::ranges::find(nodes, entry.second.node, &HostedNode::id) != nodes.end();
   });
 }
 
@@ -84,19 +85,21 @@ void Leaks::sample(HostedNode& node) {
       for (const Counted& counted : kCounted) {
         if (std::string_view(module->name()) != counted.module) continue;
         module::Counters counters = module->status();
-        record(fmt::format("{} on {} (node {:.8}){}", counted.what, run_.hosts()[node.host()].name, node.id(), in_store),
+        record(fmt::format("{} on {} (node {:.8}){}", counted.what, run_.hosts()[node.host()].name, node.id(),
+                           in_store),
                counters[counted.count], counters[counted.progress]);
       }
     }
     if (!node.takes_items) return;
     ++reading_;
     store.operations
-        ->spawn("list queues",
-                [&queues = store.modules->get<coord::Queues>()](rt::Cx& cx) { return list_queues(cx, queues); })
+        ->spawn("list queues", [&queues = store.modules->get<coord::Queues>()](
+                                   rt::Cx& cx) { return list_queues(cx, queues); })
         .then([this, in_store](rt::Outcome<QueueList> outcome) {
           listed_ = --reading_ == 0 || listed_;
           for (const coord::queue::Info& queue : std::move(outcome).result().value_or(QueueList()))
-            record(fmt::format("items of the queue {:?}{}", queue.name, in_store), queue.in_flight, queue.acked);
+            record(fmt::format("items of the queue {:?}{}", queue.name, in_store), queue.in_flight,
+                   queue.acked);
         });
   });
 }
@@ -114,8 +117,10 @@ void Leaks::check_handles() {
     }
   }
   std::string text;
-  for (const auto& [kind, count] : left) text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", kind, count);
-  if (!text.empty()) run_.fail(fmt::format("the test has leaked handles: {}; close each one before it returns", text));
+  for (const auto& [kind, count] : left)
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", kind, count);
+  if (!text.empty())
+    run_.fail(fmt::format("the test has leaked handles: {}; close each one before it returns", text));
 }
 
 }  // namespace aspen::simulation

@@ -54,7 +54,8 @@ void Run::form() {
 
 Result<uint32_t> Run::add_host(const std::string& name) {
   if (name.empty() || name.size() > kHostNameBytesMax)
-    return aspen::fail(Code::INVALID_ARGUMENT, "a host's name is {} bytes; 1 to {}", name.size(), kHostNameBytesMax);
+    return aspen::fail(Code::INVALID_ARGUMENT, "a host's name is {} bytes; 1 to {}", name.size(),
+                       kHostNameBytesMax);
   if (hosts_.size() == kHostsMax)
     return aspen::fail(Code::LIMIT_EXCEEDED, "a simulation has at most {} hosts", kHostsMax);
   hosts_.push_back({printable_message(name)});
@@ -65,7 +66,8 @@ Result<uint32_t> Run::add_host(const std::string& name) {
 Host::Slot& Run::add_slot(uint32_t host, std::string dir, std::string listen) {
   std::vector<Host::Slot>& slots = hosts_[host].slots;
   // Of the loopback network, so that a ticket that escapes its run leads nowhere.
-  const std::string address = listen.empty() ? fmt::format("127.1.{}.{}:7000", host, slots.size() + 1) : listen;
+  const std::string address =
+      listen.empty() ? fmt::format("127.1.{}.{}:7000", host, slots.size() + 1) : listen;
   auto machine = std::make_unique<lab::Machine>(*world_, host * 1000 + slots.size() + 1, address);
   machine->disk().capacity = kDiskBytes;
   Host::Slot& slot = slots.emplace_back(std::move(dir), std::move(listen), std::move(machine));
@@ -105,8 +107,8 @@ Result<lab::Machine*> Run::place(const std::shared_ptr<HostedNode>& node) {
   if (found != host.slots.end() && !is_off(*found->machine))
     return aspen::fail(Code::IN_USE, "{} is in use by another node", options.dir);
   if (found == host.slots.end() && host.slots.size() == kHostMachinesMax) {
-    return aspen::fail(Code::LIMIT_EXCEEDED, "a simulated host has at most {} open nodes and data directories",
-                       kHostMachinesMax);
+    return aspen::fail(Code::LIMIT_EXCEEDED,
+                       "a simulated host has at most {} open nodes and data directories", kHostMachinesMax);
   }
   Host::Slot& slot = found != host.slots.end() ? *found : add_slot(node->host(), options.dir, listen);
   slot.node = node;
@@ -131,7 +133,8 @@ uint32_t Run::leader() {
     lab::Machine& machine = *hosts_[host].slots[0].machine;
     if (machine.engine() == nullptr) continue;
     const raft::Core& core = machine.replica()->driver().core();
-    if (core.role() == raft::Role::leader && core.term() > term) std::tie(found, term) = std::pair(host, core.term());
+    if (core.role() == raft::Role::leader && core.term() > term)
+      std::tie(found, term) = std::pair(host, core.term());
   }
   return found;
 }
@@ -247,7 +250,8 @@ std::string Run::describe_calls() {
   for (const HostedNode* node : nodes()) {
     const std::vector<std::string_view> calls = node->calls();
     const std::set<std::string_view> names(calls.begin(), calls.end());
-    if (!names.empty()) text += fmt::format("\n  {} waits in {}", hosts_[node->host()].name, fmt::join(names, ", "));
+    if (!names.empty())
+      text += fmt::format("\n  {} waits in {}", hosts_[node->host()].name, fmt::join(names, ", "));
   }
   return text;
 }
@@ -277,14 +281,15 @@ void Run::note(uint32_t host, std::string_view kind, std::string_view text, Dura
 
 void Run::called(uint32_t host, const char* name, const Result<>& outcome, TimeNs began) {
   if (world_) read_clock();
-  note(host, outcome ? "call" : "error", outcome ? name : fmt::format("{}: {}", name, outcome.error().to_string()),
-       now_ - began);
+  note(host, outcome ? "call" : "error",
+       outcome ? name : fmt::format("{}: {}", name, outcome.error().to_string()), now_ - began);
   faults.count_call(host);
 }
 
 void Run::fail(std::string_view reason) {
   if (failed() || !world_) return;
-  failure_ = reason.empty() ? "the test failed" : printable_message(reason.substr(0, kFailureBytesMax), "\n\t");
+  failure_ =
+      reason.empty() ? "the test failed" : printable_message(reason.substr(0, kFailureBytesMax), "\n\t");
   timeline_.add({now_, 0, "failure", failure_.substr(0, failure_.find('\n'))});
 }
 

@@ -17,7 +17,8 @@ namespace {
 constexpr size_t kFaultLinesMax = 20;
 constexpr size_t kFileNameBytesMax = 150;
 constexpr const char* kCauses =
-    "Look for state that outlives a run, and for real clocks, threads, files, sockets or unseeded randomness.";
+    "Look for state that outlives a run, and for real clocks, threads, files, sockets or unseeded "
+    "randomness.";
 
 template <typename Number>
 bool take_number(std::string_view& text, Number& number) {
@@ -82,7 +83,8 @@ void Search::record(Outcome outcome) {
       return shrink();
     case Phase::confirm:
       if (!outcome.failure.empty() && (options_.unordered || outcome.trace == kept_.trace)) return finish("");
-      if (options_.unordered) return finish("It passed when it ran again, so the replay may need several tries.");
+      if (options_.unordered)
+        return finish("It passed when it ran again, so the replay may need several tries.");
       return finish(fmt::format("It went differently when it ran again, so the replay may pass:\n{}\n{}",
                                 kept_.timeline.difference(outcome.timeline), kCauses));
   }
@@ -125,10 +127,12 @@ void Search::finish(const std::string& remark) {
   trial_.reset();
   const std::string faults = kept_.faults.empty() ? "none" : fmt::format("{}", fmt::join(kept_.faults, ","));
   // Without its faults, the seed runs twice again.
-  const std::string seeds = fmt::format("{}{}", kept_trial_.seed, phase_ == Phase::repeat ? "" : ":" + faults);
+  const std::string seeds =
+      fmt::format("{}{}", kept_trial_.seed, phase_ == Phase::repeat ? "" : ":" + faults);
   std::string command = options_.command;
   constexpr std::string_view kPlace = "{seeds}";
-  if (const size_t at = command.find(kPlace); at != std::string::npos) command.replace(at, kPlace.size(), seeds);
+  if (const size_t at = command.find(kPlace); at != std::string::npos)
+    command.replace(at, kPlace.size(), seeds);
 
   report_ = fmt::format("seed {} failed: {}", kept_trial_.seed, kept_.failure);
   if (!report_.ends_with('\n')) report_ += '\n';
@@ -136,11 +140,13 @@ void Search::finish(const std::string& remark) {
     report_ += fmt::format("shrunk from {} random faults to {}\n", faults_at_first_, kept_.faults.size());
   size_t lines = 0;
   for (const Timeline::Event& event : kept_.timeline.events) {
-    if (event.kind == "fault" && ++lines <= kFaultLinesMax) report_ += "  " + kept_.timeline.line(event) + "\n";
+    if (event.kind == "fault" && ++lines <= kFaultLinesMax)
+      report_ += "  " + kept_.timeline.line(event) + "\n";
   }
   if (lines > kFaultLinesMax) report_ += fmt::format("  and {} more faults\n", lines - kFaultLinesMax);
   if (!remark.empty()) report_ += remark + "\n";
-  report_ += printable_message(fmt::format("replay: {}\ntimeline: {}\n", command, write_timeline(command)), "\n");
+  report_ +=
+      printable_message(fmt::format("replay: {}\ntimeline: {}\n", command, write_timeline(command)), "\n");
 }
 
 std::string Search::write_timeline(const std::string& command) const {
@@ -148,7 +154,8 @@ std::string Search::write_timeline(const std::string& command) const {
                                      {"test", options_.name},      {"seed", std::to_string(kept_trial_.seed)},
                                      {"failure", kept_.failure},   {"replay", command}};
   kept_.timeline.write(document);
-  std::string name = options_.name.substr(options_.name.size() - std::min(options_.name.size(), kFileNameBytesMax));
+  std::string name =
+      options_.name.substr(options_.name.size() - std::min(options_.name.size(), kFileNameBytesMax));
   std::ranges::replace_if(name, [](unsigned char c) { return c > 127 || std::isalnum(c) == 0; }, '_');
   std::error_code ignored;  // writing fails then
   std::filesystem::create_directories(options_.timelines, ignored);

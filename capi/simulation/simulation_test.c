@@ -94,7 +94,8 @@ static void test_a_directory_is_on_a_simulated_disk(void) {
 }
 
 static void test_refusals(void) {
-  static const char* const kBadSeeds[] = {"x", "3..1", "1..", "-1", "1:", "1:2,", "1 ", "99999999999999999999"};
+  static const char* const kBadSeeds[] = {"x",  "3..1", "1..", "-1",
+                                          "1:", "1:2,", "1 ",  "99999999999999999999"};
   for (size_t i = 0; i < sizeof kBadSeeds / sizeof *kBadSeeds; ++i) {
     aspen_sim_t* sim = new_sim(kBadSeeds[i]);
     CHECK(!aspen_sim_next(sim));

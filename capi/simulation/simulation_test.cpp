@@ -74,7 +74,9 @@ TEST(Simulation, AFailureIsShrunkToOneFaultAndReplays) {
 }
 
 TEST(Simulation, ATestThatWaitsForEverIsStuck) {
-  const auto test = [](aspen::Simulation& simulation) { (void)simulation.connect().queue_take("empty").get(); };
+  const auto test = [](aspen::Simulation& simulation) {
+    (void)simulation.connect().queue_take("empty").get();
+  };
   const std::string report = report_of(test, "1:none");
   EXPECT_NE(report.find("stuck"), std::string::npos) << report;
   EXPECT_NE(report.find("test waits in queue_take"), std::string::npos) << report;

@@ -129,9 +129,10 @@ void Waiters::await_sleep(std::unique_lock<std::mutex>& lock) {
     if (napped > kRealSleepMax)
       run_.stop("a thread sleeps in real time, which does not replay; use aspen_sim_sleep");
     if (now - began > kRealWorkMax) {
-      run_.stop(fmt::format("a thread has not blocked for {} of real time, so virtual time cannot pass; wait "
-                            "with aspen_op_wait or aspen_sim_sleep instead of polling",
-                            duration_text(kRealWorkMax)));
+      run_.stop(
+          fmt::format("a thread has not blocked for {} of real time, so virtual time cannot pass; wait "
+                      "with aspen_op_wait or aspen_sim_sleep instead of polling",
+                      duration_text(kRealWorkMax)));
     }
   }
 }

@@ -370,7 +370,8 @@ Napi::Value set_manual(Info info) {
 
 // drain() -> how many operations it has settled
 Napi::Value drain(Info info) {
-  return Napi::Number::New(info.Env(), static_cast<double>(Instance::of(info.Env()).queue().drain(info.Env())));
+  return Napi::Number::New(info.Env(),
+                           static_cast<double>(Instance::of(info.Env()).queue().drain(info.Env())));
 }
 
 // limits() -> {KEY_BYTES: 4096, ...}

@@ -56,7 +56,8 @@ class Simulation {
   Node connect(NodeOptions options = {}) const { return aspen::connect(ticket(), std::move(options)).get(); }
 
   // Runs `program` on a new host, and again after each restart. It runs until after the test's function has
-  // returned, so it must not refer to that function's variables. An exception fails the test, unless the host has crashed.
+  // returned, so it must not refer to that function's variables. An exception fails the test, unless the host
+  // has crashed.
   Host start(const std::string& name, Program program) {
     Started& started = programs_.emplace_back(Started{sim_, name, std::move(program)});
     check(aspen_sim_start(sim_, name.c_str(), &Started::run, &started, &started.host));
@@ -67,14 +68,20 @@ class Simulation {
   Host leader() const { return aspen_sim_leader(sim_); }
   void faults(const std::string& kinds) const { check(aspen_sim_faults(sim_, kinds.c_str())); }
   // The host restarts after `down`; with zero it stays down.
-  void crash(Host host, Duration down = std::chrono::seconds(1)) const { inject(ASPEN_SIM_CRASH, host, host, down); }
+  void crash(Host host, Duration down = std::chrono::seconds(1)) const {
+    inject(ASPEN_SIM_CRASH, host, host, down);
+  }
   void restart(Host host) const { inject(ASPEN_SIM_RESTART, host, host); }
   void pause(Host host, Duration duration = {}) const { inject(ASPEN_SIM_PAUSE, host, host, duration); }
   void resume(Host host) const { inject(ASPEN_SIM_RESUME, host, host); }
-  void partition(Host a, Host b, Duration duration = {}) const { inject(ASPEN_SIM_PARTITION, a, b, duration); }
+  void partition(Host a, Host b, Duration duration = {}) const {
+    inject(ASPEN_SIM_PARTITION, a, b, duration);
+  }
   void isolate(Host host, Duration duration = {}) const { partition(host, host, duration); }
   void heal() const { inject(ASPEN_SIM_HEAL, 0, 0); }
-  void fill_disk(Host host, Duration duration = {}) const { inject(ASPEN_SIM_FILL_DISK, host, host, duration); }
+  void fill_disk(Host host, Duration duration = {}) const {
+    inject(ASPEN_SIM_FILL_DISK, host, host, duration);
+  }
   void free_disk(Host host) const { inject(ASPEN_SIM_FREE_DISK, host, host); }
 
  private:

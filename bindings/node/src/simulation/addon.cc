@@ -56,7 +56,9 @@ Napi::Value call(Function function, Info info, std::index_sequence<Index...> /*i
 
 template <typename Result, typename Sim, typename... Rest>
 void add(Napi::Object exports, const char* name, Result (*function)(Sim*, Rest...)) {
-  const auto wrapper = [function](Info info) { return call(function, info, std::index_sequence_for<Rest...>()); };
+  const auto wrapper = [function](Info info) {
+    return call(function, info, std::index_sequence_for<Rest...>());
+  };
   exports.Set(name, Napi::Function::New(exports.Env(), wrapper, name));
 }
 
