@@ -7,6 +7,7 @@
 #include "capi/include/aspen_sim.h"
 #include "capi/simulation/run.h"
 #include "core/base/utf8.h"
+#include "core/lab/world/disk_store.h"
 
 namespace aspen::simulation {
 namespace {
@@ -14,7 +15,8 @@ namespace {
 constexpr std::array<std::string_view, 8> kKindNames = {"crash",   "pause", "partition", "loss",
                                                         "latency", "reset", "slow-disk", "full-disk"};
 constexpr std::array kGapMeans = {50 * kMillisecond, 300 * kMillisecond, 1500 * kMillisecond};
-constexpr double kKindKept = 0.6;  // faults hide each other, so each seed leaves some kinds out
+constexpr double kKindKept = 0.6;               // faults hide each other, so each seed leaves some kinds out
+constexpr uint64_t kReserveBytes = 512U << 10;  // of a full disk; too little for logs and blobs
 constexpr DurationNs kLongTest = 300 * kSecond;
 constexpr DurationNs kMemberRecovery = 2 * kSecond;
 
@@ -249,8 +251,12 @@ void Faults::apply_disk(uint32_t host) {
   const Host& owner = run_.hosts()[host];
   for (const Host::Slot& slot : owner.slots) {
     lab::DiskFaults faults{.slowness = owner.disk_slowness};
-    if (owner.disk_full) faults.bytes_max = slot.machine->disk().bytes_used();
-    slot.machine->disk().set_faults(faults);
+    lab::Disk& disk = slot.machine->disk();
+    if (owner.disk_full) faults.bytes_max = disk.bytes_used() + kReserveBytes;
+    disk.set_faults(faults);
+    if (owner.disk_full == disk.files().contains(lab::kFillerFile)) continue;
+    (void)(owner.disk_full ? disk.look()->write_file(lab::kFillerFile, "x")
+                           : disk.look()->remove(lab::kFillerFile));
   }
 }
 

@@ -230,6 +230,12 @@ Result<> DiskStore::write_out() {
   return {};
 }
 
+Result<> DiskStore::check_room_for_data(size_t /*bytes*/) const {
+  if (mount_->dead() || !mount_->exists(kFillerFile)) return {};
+  return fail(Code::OVERLOADED,
+              "{}: the disk is full, except for the store's reserve; delete data, or free disk space", path_);
+}
+
 Result<> DiskStore::flush() {
   ASPEN_CHECK(check_usable());
   ASPEN_CHECK(wal_ ? or_stop(mount_->sync(file_)) : write_out());

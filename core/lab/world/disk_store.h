@@ -23,6 +23,8 @@
 namespace aspen::lab {
 
 inline constexpr const char* kCorruptRemedy = "remove the node's directory and let it join again";
+// While a disk has this file, it is full except for the reserve of its stores.
+inline constexpr const char* kFillerFile = "filler";
 
 class DiskStore final : public store::Store {
  public:
@@ -43,6 +45,7 @@ class DiskStore final : public store::Store {
   std::unique_ptr<store::Reader> snapshot() const override;
   Result<> write(store::Batch batch, store::Sync sync) override;
   Result<> flush() override;
+  Result<> check_room_for_data(size_t bytes) const override;
   // From memory with the next flush(), from the file with its next image.
   void drop(Obsolete obsolete) override { memory_->drop(std::move(obsolete)); }
 

@@ -73,7 +73,7 @@ test('a crash runs no more code, and a pause holds it', (t) => simulate(t, async
     try {
       for (;;) {
         seen.push('tick');
-        await node.lock('never released');
+        await node.lock('kept');
       }
     } finally {
       seen.push('finally');

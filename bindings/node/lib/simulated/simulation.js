@@ -106,7 +106,7 @@ class Simulation {
     if (typeof main !== 'function' && !(main instanceof App)) {
       throw new TypeError('main must be a function, not its result, or an App');
     }
-    name ??= `${(typeof main === 'function' ? main.name || 'program' : 'app').slice(0, 12)}-${this.#programs.length + 1}`;
+    name ??= `${(typeof main === 'function' ? main.name || 'program' : 'app').slice(0, 40)}-${this.#programs.length + 1}`;
     const index = this.#world.addHost(text(name, 'name'));
     this.#check(Math.max(-index, 0));
     const host = new Host(name, index, async (self) => {

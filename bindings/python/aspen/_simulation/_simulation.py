@@ -101,7 +101,7 @@ class Simulation:
             raise TypeError(f"main is {type(main).__name__}; pass the function without calling it, or an App")
         if name is None:
             own = "app" if isinstance(main, App) else getattr(getattr(main, "func", main), "__name__", "program")
-            name = f"{own[:12]}-{len(self._programs) + 1}"
+            name = f"{own[:40]}-{len(self._programs) + 1}"
         host = Host(name, self._world.new_host(name), partial(self._run_program, main, options))
         self._programs.append(host)
         self._follow_hosts()
