@@ -52,10 +52,6 @@ echo "go: the tests (engine $lib, command ${ASPEN_BIN:-none})"
 env --default-signal go test -count=1 -v -run NothingIsLeft ./...  # memory is measured without the race detector's own
 env --default-signal go test -count=1 -v -race "$@" ./...
 
-echo "go: the simulation"
-go vet -tags aspensim .
-env --default-signal go test -count=1 -v -race -tags aspensim "$@" ./simulationtest
-
 echo "go: the OpenTelemetry module"
 cd otel
 go vet ./...

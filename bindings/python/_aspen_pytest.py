@@ -57,7 +57,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         options.update(marker.kwargs)
     if seeds := pyfuncitem.config.getoption("aspen_seeds"):
         options["seeds"] = seeds
-    name = pyfuncitem.config.cwd_relative_nodeid(pyfuncitem.nodeid)
+    name = f"{os.path.relpath(pyfuncitem.path)}::{pyfuncitem.nodeid.partition('::')[2]}"
     hashing = f"PYTHONHASHSEED={shlex.quote(given)} " if (given := os.environ.get("PYTHONHASHSEED")) else ""
     run(test, name=name, command=f"{hashing}pytest {shlex.quote(name)} --aspen-seeds {{seeds}}", **options)
     return True

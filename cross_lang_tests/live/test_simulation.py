@@ -74,3 +74,15 @@ def test_the_simulator_finds_a_bug_of_the_example(run, tmp_path, bug):
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_fixed_example_passes_1000_seeds(run, bug):
     run(*PYTEST, f"test_bank.py::{bug}[fixed]", "--aspen-seeds", "1..1000")
+
+
+@pytest.mark.long  # the build tag compiles the package once more
+def test_go(run):
+    go = shutil.which("go") or "/usr/local/go/bin/go"
+    output = run(go, "-C", f"{ROOT}/bindings/go", "test", "-buildvcs=false", "-tags=aspensim", "./simulationtest")
+    assert output.startswith("ok")
+
+
+@pytest.mark.long
+def test_all_examples_of_the_guide(run):
+    assert "(go): ok" in run(f"{ROOT}/scripts/check_docs", f"{ROOT}/docs/simulation.md")

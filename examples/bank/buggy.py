@@ -25,7 +25,7 @@ async def refund(amount: int) -> None:
     async def credit(transaction: aio.Transaction) -> None:
         transaction.put("refunded", str(number(await transaction.get("refunded")) + amount))
 
-    await app.aio.kv.transact(credit)
+    return await app.aio.kv.transact(credit)
 
 
 async def write_invoices(node: aio.Node) -> None:

@@ -1,6 +1,6 @@
-import type { App, Node, connect } from './index.js';
+import type { App, ClientOptions, Node } from './index.js';
 
-type ConnectOptions = NonNullable<Parameters<typeof connect>[1]> & { ticket?: string };
+type ConnectOptions = ClientOptions & { ticket?: string };
 
 /** What fails as one: a program with its timers and nodes, or a member of the cluster. */
 export interface Host {

@@ -67,7 +67,8 @@ async def mixed(simulation):
     job = await client.jobs.submit("trip", "Rome", attempts_max=100)
     with simulation.faults("all"):
         for number in range(3):
-            calls = client.call("words.count", "a b"), client.actors.get(Tally, "t").add(1), client.queue("mail").put("x")
+            tally = client.actors.get(Tally, "t")
+            calls = client.call("words.count", "a b"), tally.add(1), client.queue("mail").put("x")
             results = await asyncio.gather(*calls, return_exceptions=True)
             simulation.note((number, [type(result).__name__ for result in results], datetime.datetime.now()))
     assert await job.result() == ["flight", "hotel"]
