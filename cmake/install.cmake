@@ -2,7 +2,9 @@
 
 include(CMakePackageConfigHelpers)
 
-install(TARGETS aspen aspen_sim_library EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+install(TARGETS aspen EXPORT aspen LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+install(TARGETS aspen_sim_library LIBRARY DESTINATION lib OPTIONAL)
+install(FILES cmake/aspenConfig-sim.cmake DESTINATION lib/cmake/aspen)
 if(TARGET aspen_dht)
   install(TARGETS aspen_dht LIBRARY DESTINATION lib OPTIONAL)
 endif()

@@ -5,6 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
+import simulation_package
 from bundle import Bundle
 from common import OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
 
@@ -46,5 +47,6 @@ def write(bundle: Bundle, work: Path) -> None:
     bundle.copy_binaries((tree / "lib" / SONAME).resolve(), tree / "bin/aspen", tree / "lib/aspen")
     # Not under share/doc, which container images tell dpkg to skip.
     bundle.copy_licences(tree / "share/aspen/licenses")
+    simulation_package.split_c(tree)
     write_tarball(tree, f"{tree.name}.tar.gz")
     write_deb(tree, work / "deb")

@@ -4,6 +4,7 @@ import json
 import shutil
 from pathlib import Path
 
+import simulation_package
 from bundle import Bundle
 from common import ROOT, SONAME, VERSION, run, write_tarball
 
@@ -36,4 +37,5 @@ def write(bundle: Bundle, work: Path) -> None:
     cpu = run("node", "--print", "process.arch")
     manifest.update(cpu=[cpu], libc=["glibc"])
     (tree / "package.json").write_text(json.dumps(manifest, indent=2) + "\n")
+    simulation_package.split_npm(tree, cpu)
     write_tarball(tree, f"aspen-{VERSION}-linux-{cpu}.tgz")

@@ -1,9 +1,11 @@
 """The manylinux wheels and the sdist."""
 
+import shutil
 import sys
 from importlib import metadata
 from pathlib import Path
 
+import simulation_package
 from bundle import Bundle
 from common import OUT, ROOT, VERSION, run
 
@@ -22,7 +24,9 @@ def write_wheel(python: str, work: Path) -> Bundle:
     bundle.copy_licences(licences)
     pybind11 = next(file for file in metadata.files("pybind11") or [] if file.name == "LICENSE")
     (licences / "pybind11").write_text(pybind11.read_text())
-    run("wheel", "pack", "--dest-dir", OUT, tree)
+    packed = Path(shutil.copytree(tree, work / "packed"))  # the bundle keeps the whole tree
+    simulation_package.split_wheel(packed)
+    run("wheel", "pack", "--dest-dir", OUT, packed)
     return bundle
 
 

@@ -6,8 +6,7 @@ target_link_libraries(aspen_simulation PUBLIC aspen_options aspen_lab_world nloh
 aspen_shared(aspen_sim_library $<$<CONFIG:Release>:-Wl,--strip-all>)
 target_sources(aspen_sim_library PRIVATE $<TARGET_OBJECTS:aspen_simulation>)
 target_link_libraries(aspen_sim_library PRIVATE aspen_lab_world)
-set_target_properties(aspen_sim_library PROPERTIES
-  OUTPUT_NAME aspen_sim EXPORT_NAME sim SOVERSION 0 VERSION ${PROJECT_VERSION})
+set_target_properties(aspen_sim_library PROPERTIES OUTPUT_NAME aspen_sim SOVERSION 0 VERSION ${PROJECT_VERSION})
 add_dependencies(aspen_plugins aspen_sim_library)  # that target has all that packages put beside libaspen.so
 
 if(ASPEN_TESTS)

@@ -26,6 +26,15 @@ def test_wheel(in_root):
     """)
 
 
+def test_simulation_extras(in_root):
+    in_root("runtime", """
+        /venv/bin/pip install --no-index --no-deps /dist/aspen-*.whl /dist/simulation/*.whl
+        ASPEN_SIMULATION=1 /venv/bin/python -c 'import aspen.simulation as s; s.run(s.Simulation.connect, seeds=1)'
+        npm install --offline --no-audit --no-update-notifier /dist/aspen-*.tgz /dist/simulation/*.tgz
+        node -e "require('aspen/simulation').simulate('connect', (simulation) => simulation.connect(), { seeds: 1 })"
+    """)
+
+
 def test_npm_tarball(in_root):
     in_root("runtime", f"""
         {NO_COMPILER}

@@ -3,6 +3,7 @@
 'use strict';
 
 const crypto = require('node:crypto');
+const { existsSync } = require('node:fs');
 const { syncBuiltinESMExports } = require('node:module');
 const path = require('node:path');
 const timers = require('node:timers');
@@ -12,6 +13,7 @@ const { Timer, processes } = require('./scheduler.js');
 
 /** @import { Process } from './scheduler.js' */
 
+const EXTRA = 'aspen-simulation';  // has the library of a prebuilt package
 const DELAY_MS_MAX = 2 ** 31 - 1;
 const UPTIME_NS = 1_000_000_000_000n;  // code takes a monotonic time of zero for "never"
 
@@ -19,9 +21,9 @@ const file = path.join(__dirname, '..', '..', 'build', 'simulation.node');
 /** @type {Record<string, (...parameters: any[]) => any>} */
 let library;
 try {
-  library = require(file);
+  library = require(existsSync(file) ? file : EXTRA);
 } catch (error) {
-  throw new Error(`aspen: cannot load ${file}; reinstall aspen from a build that has libaspen_sim.so`, { cause: error });
+  throw new Error(`aspen: cannot load the simulation library; install the tarball ${EXTRA} beside aspen`, { cause: error });
 }
 
 /**

@@ -62,7 +62,7 @@ class World:
     def __init__(self, members: int, name: str, seeds: str, command: str, busy_ns_max: int) -> None:
         if _library.simulator is None:
             if not os.path.exists(_library.ALIAS):
-                raise RuntimeError("this aspen was built without libaspen_sim.so; run `make command` and reinstall it")
+                raise RuntimeError("the simulation library is missing; install the wheel aspen_simulation beside aspen")
             raise RuntimeError("aspen was imported without its simulation library; set ASPEN_SIMULATION=1 before that")
         self._library = library = _library.simulator
         library.aspen_sim_message.restype = c_char_p
