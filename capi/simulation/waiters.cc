@@ -49,7 +49,10 @@ Census take_census(const std::set<int>& strangers) {
     census.running = !status.contains("State:\tS");
     if (census.running) break;
     census.switches += status.substr(std::min(status.find("voluntary_ctxt_switches"), status.size()));
-    const long call = std::strtol(read_task_file(thread, "syscall").c_str(), nullptr, 10);
+    const std::string doing = read_task_file(thread, "syscall");
+    census.running = doing.starts_with("running");  // its nap has just ended
+    if (census.running) break;
+    const long call = std::strtol(doing.c_str(), nullptr, 10);
     census.napping = census.napping || call == SYS_clock_nanosleep || call == SYS_nanosleep;
   }
   return census;
@@ -125,7 +128,7 @@ void Waiters::await_sleep(std::unique_lock<std::mutex>& lock) {
     lock.lock();
     if (asleep && census.switches == before) return;
     if (const DurationNs passed = now - std::exchange(looked, now); census.napping) napped += passed;
-    before = census.running ? "running" : std::move(census.switches);
+    before = asleep ? std::move(census.switches) : "awake";
     if (napped > kRealSleepMax)
       run_.stop("a thread sleeps in real time, which does not replay; use aspen_sim_sleep");
     if (now - began > kRealWorkMax) {
