@@ -8,7 +8,7 @@ scripts/gen_asyncio writes the asyncio version of this file.
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from typing import Self, Unpack
 from typing import Any
 
@@ -24,7 +24,7 @@ from .._groups._machine import StateMachine
 from ._messaging import Messaging
 from ._placement import Placement
 from .._stores._partitions import Partitioning
-from .._base._run import run
+from .._base._run import run, walk
 from .._daemons._supervision import hand_over
 from .._base._types import Bytes, Role, Status
 
