@@ -1,4 +1,4 @@
-"""The simulation library is as large as the engine, so it moves out of each package into an extra in dist/simulation."""
+"""The simulation library is as large as the engine, so each package has it as an extra, in dist/simulation."""
 
 import json
 import shutil
