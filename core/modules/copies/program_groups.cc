@@ -29,6 +29,8 @@ void judge_departure(const Census& census, const Standing& standing, const std::
   } else if (!standing.can_have_majority(census.going)) {
     found.lost.add(name, fmt::format("would lose its quorum, with {}; open it on all its members",
                                      standing.survivors(census.going)));
+  } else if (!standing.is_sure_of_majority(census.going)) {
+    found.lacking.add(name, "needs another member, which does not answer, for its quorum");
   }
 }
 

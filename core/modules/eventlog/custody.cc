@@ -72,6 +72,8 @@ void judge_departure(const copies::Census& census, const Entry& entry, module::S
     found.lost.add(entry.name, group.voters.size() == 1
                                    ? "has no other replica"
                                    : "would lose its majority, with " + group.survivors(census.going));
+  } else if (durable && !group.is_sure_of_majority(census.going)) {
+    found.lacking.add(entry.name, "needs another member, which does not answer, for its majority");
   }
 }
 
