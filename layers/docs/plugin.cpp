@@ -139,19 +139,21 @@ class Docs {
     return json_reply(record.info(request.name));
   }
 
-  // Reads nothing unless it has an id, so that a damaged document can be deleted.
+  // Reads nothing unless it has an id or heads, so that a damaged document can be deleted.
   aspen::Body remove(aspen::PluginCall& call) {
     const Request request(call);
     const Keys keys(prefix_, request.name);
+    const bool conditional = request.members.contains("heads");
     for (;;) {
       aspen::Batch batch;
-      if (!request.id.empty()) {
+      if (conditional || !request.id.empty()) {
         const auto entry = call.wait(call.node.kv_get(keys.record(), {.timeout = call.timeout}));
         if (!entry) return json_reply({{"existed", false}});
-        check_id(request.name, Record::decode(request.name, entry->value), request.id);
-        batch.compare({.key = keys.record(),
-                       .target = aspen::Comparison::Target::kCreateRevision,
-                       .number = entry->create_revision});
+        const Record record = Record::decode(request.name, entry->value);
+        check_id(request.name, record, request.id);
+        if (conditional && record.heads != field<Heads>(request.members, "heads"))
+          return json_reply({{"existed", true}, {"kept", true}});
+        batch.check(keys.record(), aspen::If::revision(entry->mod_revision));
       }
       batch.erase_range(keys.start(), keys.end());
       const aspen::Outcome outcome = call.wait(call.node.kv_apply(batch, {.timeout = call.timeout}));

@@ -141,10 +141,9 @@ class DocsMirror {
     if (known != pulled_.end() && (version.is_null() || version.at("id") != known->second.at("id"))) {
       // The source's document is gone. A copy with other edits stays, and so does one that equals its
       // successor.
-      const Json local = call_docs(catalog_, "info", {{"name", name}});
-      if (!local.is_null() && local.at("heads") == known->second.at("heads") &&
-          (version.is_null() || local.at("heads") != version.at("heads")))
-        call_docs(catalog_, "delete", {{"name", name}});
+      const Json& heads = known->second.at("heads");
+      if (version.is_null() || version.at("heads") != heads)
+        call_docs(catalog_, "delete", {{"name", name}, {"heads", heads}});
     }
     if (version.is_null()) return forget(name);
     try {

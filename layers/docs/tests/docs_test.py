@@ -107,6 +107,13 @@ class Documents(unittest.TestCase):
             self.fails(1, "deleted and created again", "docs", method, old)
         self.assertEqual(value(self.cluster, "again"), {"m": 2})
 
+    def test_a_deletion_with_heads_keeps_a_document_that_was_edited(self):
+        old, new = (self.cluster.json("doc", "set", "edited", "/n", n)["heads"] for n in (1, 2))
+        self.cluster.ok("docs", "delete", json.dumps({"name": "edited", "heads": old}))
+        self.assertEqual(value(self.cluster, "edited"), {"n": 2})
+        self.cluster.ok("docs", "delete", json.dumps({"name": "edited", "heads": new}))
+        self.fails(3, "there is no document", "doc", "info", "edited")
+
     def test_a_ticket_reaches_only_its_prefix_within_its_quota_until_it_is_revoked(self):
         cluster = self.cluster
         cluster.ok("doc", "set", "other/notes", "/n", "1")
