@@ -187,10 +187,13 @@ void resume_mirror(const Catalog& catalog, const Json& request) {
   status.cause.clear();
   if (layers::field(request, "resync", false)) {
     delete_log(catalog, definition);
-    const string seals = catalog.state_key(name, "seals/");
-    delete_rows(catalog, seals);
+    // A document that the new origin lacks was not deleted there, and may have been written here.
+    for (const char* rows : {"seals/", "docs/"}) {
+      const string prefix = catalog.state_key(name, rows);
+      delete_rows(catalog, prefix);
+      batch.erase_range(prefix, prefix_end(prefix));
+    }
     batch.erase(catalog.state_key(name, "origin")).erase(catalog.state_key(name, "position"));
-    batch.erase_range(seals, prefix_end(seals));
   }
   batch.put(catalog.definition_key(name), Json(definition).dump())
       .put(catalog.status_key(name), layers::json_text(status));

@@ -46,6 +46,20 @@ class Events(unittest.TestCase):
         b.until("m", "stopped", "the origin was recreated")
         self.assertEqual(len(b.keys("k/")), 100)
 
+    def test_documents_that_a_restored_source_lacks_are_kept(self):
+        a, b = self.enterContext(Site()), self.enterContext(Site())
+        a.runner(), b.runner()
+        a.ok("doc", "set", "t/old", "/n", "1")
+        a.ok("backup", a.folder / "backup")
+        b.ok("doc", "set", "t/own", "/n", "2")
+        a.mirror("d", b, "--docs", "t/"), b.mirror("d", a, "--docs", "t/")
+        a.synced("d"), b.synced("d")
+        restored = self.enterContext(Site(restore_from=a.folder / "backup"))
+        restored.runner()
+        b.ok("mirror", "resume", "d", "--from", restored.export("--docs", "t/"), "--resync")
+        b.synced("d")
+        self.assertEqual(b.ok("doc", "get", "t/own", "--json"), '{"n":2}\n')
+
 
 if __name__ == "__main__":
     unittest.main()
