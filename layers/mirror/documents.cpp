@@ -13,6 +13,8 @@ namespace {
 
 using Versions = std::map<string, Json>;
 
+constexpr Duration kRefusalRetryPeriod = 1min;
+
 void load_docs(const Catalog& catalog, const string& where) {
   try {
     catalog.wait(catalog.node.plugin_load("docs", {.settings = {{"prefix", catalog.docs_prefix}}}));
@@ -80,13 +82,19 @@ class DocsFeed {
     Json request{{"name", name}};
     const bool partial = known != sent_.end() && known->second.at("id") == event.at("id");
     if (partial) request["since"] = known->second.at("heads");
-    const Json changes = call_docs(catalog_, "changes", request);
+    Json changes;
+    try {
+      changes = call_docs(catalog_, "changes", request);
+    } catch (const Error& error) {
+      if (error.code != Code::kCorrupt) throw;
+      return send({{"document", name}, {"damaged", layers::display(error.what(), 1000)}}, "");
+    }
     if (changes.is_null() || changes.at("id") != event.at("id")) return;  // a further event follows
     send({{"document", name}, {"version", version_of(changes)}, {"partial", partial}},
          layers::from_base64(text(changes, "data")).value_or(""));
   }
 
-  // A statement without a version is a deletion.
+  // A statement with neither a version nor `damaged` is a deletion.
   void send(Json statement, string data) {
     const string name = text(statement, "document");
     if (statement.contains("version")) {
@@ -120,15 +128,29 @@ class DocsMirror {
     }
     pull_.open(Json::object(), std::move(listing));
     pull_.syncing();
-    for (;;) {
-      const Message message = pull_.receive_data();
+    pull_.term.progress.update([](Status& status) { status.behind = 0; });
+    for (Clock::time_point retry_at;;) {
+      const Message message = pull_.receive();
+      if (refused_.empty()) retry_at = Clock::now() + kRefusalRetryPeriod;
+      if (message.is("beat")) {
+        // A local repair causes no message. This beat says that the source has sent all that it has.
+        if (message.header.contains("age_ms") && Clock::now() > retry_at) throw Reset();
+        continue;
+      }
       const Json statement = pull_.accept(message.expect("document").header.at("seal"));
       const string name = text(statement, "document");
       if (text(statement, "hash") != hex_of(digest_of({message.body})) ||
           !name.starts_with(pull_.definition.into))
         throw Halt("refused: the document " + ticked(name) + " does not match its signature, or the prefix");
       refused_.erase(name);
-      apply(name, statement, message.body);
+      try {
+        apply(name, statement, message.body);
+      } catch (const Error& error) {
+        if (error.code != Code::kBadRequest && error.code != Code::kLimitExceeded &&
+            error.code != Code::kCorrupt)
+          throw;
+        refused_[name] = "cannot merge the document " + ticked(name) + ": " + error.what();
+      }
       pull_.problem = refused_.empty() ? "" : refused_.begin()->second;
       pull_.term.progress.update([&](Status& status) { status.behind = refused_.size(); });
     }
@@ -136,6 +158,8 @@ class DocsMirror {
 
  private:
   void apply(const string& name, const Json& statement, const string& data) {
+    if (statement.contains("damaged"))
+      throw Error(Code::kCorrupt, "at the source, " + layers::display(text(statement, "damaged"), 1000));
     const Json version = statement.value("version", Json());
     const auto known = pulled_.find(name);
     if (known != pulled_.end() && (version.is_null() || version.at("id") != known->second.at("id"))) {
@@ -146,16 +170,10 @@ class DocsMirror {
         call_docs(catalog_, "delete", {{"name", name}, {"heads", heads}});
     }
     if (version.is_null()) return forget(name);
-    try {
-      const Json merged = call_docs(catalog_, "apply", {{"name", name}, {"data", layers::to_base64(data)}});
-      if (!merged.at("missing").empty() && statement.at("partial") == true) {
-        forget(name);
-        throw Reset();
-      }
-    } catch (const Error& error) {
-      if (error.code != Code::kBadRequest && error.code != Code::kLimitExceeded) throw;
-      refused_[name] = "cannot merge the document " + ticked(name) + ": " + error.what();
-      return;
+    const Json merged = call_docs(catalog_, "apply", {{"name", name}, {"data", layers::to_base64(data)}});
+    if (!merged.at("missing").empty() && statement.at("partial") == true) {
+      forget(name);
+      throw Reset();
     }
     pull_.term.commit(pull_.term.batch().put(rows_ + name, version.dump()));
     pulled_[name] = version;

@@ -60,6 +60,16 @@ class Events(unittest.TestCase):
         b.synced("d")
         self.assertEqual(b.ok("doc", "get", "t/own", "--json"), '{"n":2}\n')
 
+    def test_a_damaged_document_in_either_cluster_holds_up_no_other(self):
+        a, b = self.enterContext(Site()), self.enterContext(Site())
+        for site, name in (a, "t/1"), (a, "t/2"), (b, "t/2"), (a, "t/3"):
+            site.ok("doc", "set", name, "/n", "1")
+        a.write({f"docs/t/1#c{0:020}": "junk"}), b.write({f"docs/t/2#c{0:020}": "junk"})
+        a.runner(), b.runner()
+        b.mirror("d", a, "--docs", "t/")
+        self.assertEqual(b.until("d", "following", "`t/1` is damaged")["behind"], 2)
+        b.ok("doc", "info", "t/3")
+
 
 if __name__ == "__main__":
     unittest.main()
