@@ -191,6 +191,11 @@ bool DiscoveryDriver::search(TimeNs now) {
     return node != context_.identity.id() && !connected(node) && (anybody || lists(members, node));
   };
   for (const crypto::TicketPeer& hint : hints_.take_dials(now, wanted)) {
+    // A client heeds only a member's refusal, and a revoked one never gets the connection that proves one.
+    if (!host_.is_member && !lists(members, hint.node) &&
+        std::ranges::count(remembered_, RememberedPeer{hint, true}) > 0) {
+      host_.learn(hint);
+    }
     // The node dials the addresses that it knows by itself, when it needs them.
     if (std::ranges::count(members, hint) == 0 && endpoint_->connect(hint.node, hint.address)) {
       ++counters_["dials_total"];

@@ -70,6 +70,16 @@ class Events(unittest.TestCase):
         self.assertEqual(b.until("d", "following", "`t/1` is damaged")["behind"], 2)
         b.ok("doc", "info", "t/3")
 
+    def test_a_revocation_stops_a_mirror_whose_ticket_names_only_former_members(self):
+        a, b = self.enterContext(Site()), self.enterContext(Site())
+        a.runner(), b.runner()
+        ticket = b.mirror("m", a, "--prefix", "k/")
+        b.synced("m")
+        a.replace_member()
+        until(lambda: a.members[0].listen in b.run("kv", "get", "mirror/secret/mirrors/m/peers").stdout.decode())
+        a.revoke(ticket)
+        b.until("m", "stopped", "the source has revoked the ticket")
+
 
 if __name__ == "__main__":
     unittest.main()
