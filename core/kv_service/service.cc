@@ -130,6 +130,21 @@ Response Service::elsewhere(const Error& stopped) {
   return {fail(Code::NOT_LEADER, "{}", response.body.error().message), LeaderHint{next.node, next.address}};
 }
 
+// A replica that cannot read its own state stops, so that another answers and this one is repaired. Not if
+// the majority needs it: the same read would then stop one replica after the other.
+Response Service::of_read(Result<Bytes> reply) {
+  if (reply || (reply.error().code != Code::CORRUPT && reply.error().code != Code::IO))
+    return {std::move(reply), std::nullopt};
+  const raft::Status status = replica_.driver().core().status();
+  const auto running = std::ranges::count_if(status.progress, [&](const auto& other) {
+    return other.second.active && status.config.is_voter(other.first);
+  });
+  if (2 * running <= std::ranges::count(status.config.members, raft::MemberRole::voter, &raft::Member::role))
+    return {std::move(reply), std::nullopt};
+  replica_.driver().storage_failed(reply.error());
+  return elsewhere(reply.error());
+}
+
 void Service::handle(const Caller& caller, Request request, Respond respond, ShareHold hold) {
   if (replica_.group().id() != kStoreGroup && is_of_groups(request.kind))
     return respond(failure(Error(Code::UNSUPPORTED, Applied::NO, "a named store has no say about groups")));
@@ -430,14 +445,14 @@ void Service::answer_get(const Request& request, Respond respond) {
   auto get = kv::decode_get_request(BytesView(request.body));
   if (!get) return respond(failure(get.error()));
   auto reply = machine.get(*get, keyspace, machine.store().resident());
-  if (!missed_cache(reply)) return respond({encoded(reply), std::nullopt});
+  if (!missed_cache(reply)) return respond(of_read(encoded(reply)));
   ColdReads::Load load = kv::layout::record_key(machine.generation(keyspace), get->key);
   if (get->revision != 0) load = machine.warm_up(*get, keyspace);
   auto resume = [this, keyspace, get = *std::move(get),
                  respond = std::move(respond)](Result<const store::Reader*> rows) mutable {
     if (!rows) return respond({std::unexpected(std::move(rows).error()), std::nullopt});
     if (Result<> readable = check_readable(); !readable) return respond(failure(readable.error()));
-    respond({encoded(replica_.machine().get(get, keyspace, *rows)), std::nullopt});
+    respond(of_read(encoded(replica_.machine().get(get, keyspace, *rows))));
   };
   cold_reads_.add(std::move(load), std::move(resume));
 }
@@ -466,7 +481,7 @@ void Service::go_on() {
                       answer_in_steps(std::move(one));
                     });
   } else if (reply) {
-    one.respond({*std::move(reply), std::nullopt});
+    one.respond(of_read(*std::move(reply)));
   } else {
     unfinished_.push_back(std::move(one));
   }

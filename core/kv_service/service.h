@@ -121,6 +121,7 @@ class Service {
   Bytes indexes(const Caller& caller) const;
   Result<> check_store(RequestKind kind) const;
   Response elsewhere(const Error& stopped);
+  Response of_read(Result<Bytes> reply);
   Response failure(Error error) const;
   static Response failure(const Group& group, Error error);
 

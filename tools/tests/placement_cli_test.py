@@ -8,6 +8,7 @@ import tempfile
 import time
 import unittest
 from collections import Counter
+from pathlib import Path
 
 from cli_case import SECONDS_MAX, Case, Server, aspen
 
@@ -98,6 +99,29 @@ class Placement(Cluster):
         listed = self.json_of(aspen("store", "list", "--logs", "-o", "json", ticket=reader))
         self.assertEqual([row["name"] for row in listed["logs"]], ["s2"])
         self.assert_fails(aspen("store", "move", "s2", "--log", "--unpin", ticket=reader), 1, "PERMISSION_DENIED")
+
+
+class Damage(Cluster):
+    def test_a_leader_that_cannot_read_its_state_lets_another_answer(self):
+        damaged = [self.start("--cache-bytes", "1MiB") for _ in range(3)][1]
+        self.run_json("store", "create", "s")
+        values = {f"k{number}": os.urandom(300_000) for number in range(12)}
+        for key, value in values.items():
+            self.run_aspen("--store", "s", "kv", "put", key, "-", stdin=value).check_returncode()
+        self.run_json("store", "move", "s", "--leader", damaged)
+        self.wait_for("stores", lambda rows: rows[0]["leader"] == damaged)
+        self.run_aspen("--store", "s", "kv", "get", "k11").check_returncode()  # it has applied all
+        self.servers[damaged].end()  # which writes them to a file
+        self.restart(damaged)
+        self.wait_for("stores", lambda rows: rows[0]["leader"] == damaged)
+        table = max(Path(self.dir, "1/stores").glob("*/*.sst"), key=os.path.getsize)
+        with table.open("r+b") as file:
+            for at in range(5000, table.stat().st_size - 100_000, 500_000):
+                file.seek(at)
+                file.write(b"X" * 100)
+        for key, value in values.items():
+            read = self.run_aspen("--store", "s", "kv", "get", key)
+            self.assertTrue(read.stdout.startswith(value), read.stderr)
 
 
 @unittest.skipUnless(os.environ.get("PLACEMENT_LONG"), "a long test")
