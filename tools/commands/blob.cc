@@ -86,9 +86,10 @@ void print_blob_rows(Format format, Json rows) {
     row["size"] = human_bytes(row["size"].get<uint64_t>());
     row["copies"] =
         row["holders"].empty() && row["location"].is_string() ? row["location"] : Json(row["holders"].size());
-    if (row["code"].is_string())
-      row["copies"] =
-          fmt::format("{} shards of {}", row["shard_holders"].size(), row["code"].get<std::string>());
+    if (!row["code"].is_string()) continue;
+    const size_t whole = row["holders"].size();  // while the cluster is too small for the code
+    row["copies"] = fmt::format("{}{} shards of {}", whole > 0 ? fmt::format("{}, and ", whole) : "",
+                                row["shard_holders"].size(), row["code"].get<std::string>());
   }
   print_rows(format, "blobs", rows, {"digest", "size", "copies", "pins"});
 }
