@@ -37,6 +37,13 @@ class InStore(Case):
         self.assertEqual(self.run_line("lock l --store orders -- sh -c", script).returncode, 0)
         self.assertEqual(self.run_line("kv get fenced --store orders").stdout, b"yes")
 
+    def test_doctor_and_belongings_cover_the_store(self):
+        team = self.run_line("ticket create --allow job").stdout.split()[0].decode()
+        for line in "schedule set tick --every 1h", "job submit unserved":
+            aspen("--store", "orders", *line.split(), ticket=team).check_returncode()
+        self.assertIn(b'tick default in store "orders"', self.run_line("ticket belongings", team).stdout)
+        self.assertIn(b'in store "orders", job kind unserved', self.run_line("doctor").stdout)
+
     def test_refusals(self):
         self.assert_fails(self.run_line("--store orders status"), 2, "does not work in a named store")
         self.assert_fails(self.run_line("pub news x --store orders"), 2, "does not work in a named store")

@@ -1,5 +1,6 @@
 #include "core/modules/stores/stores.h"
 
+#include "core/module/belongings.h"
 #include "core/module/exchange.h"
 #include "core/module/series.h"
 #include "core/module/tasks.h"
@@ -20,7 +21,7 @@ std::unexpected<Error> no_such_store(const std::string& name) {
             fmt::format("there is no {}; create it with `aspen store create`", title(name))));
 }
 
-class StoresModule final : public Stores {
+class StoresModule final : public Stores, public module::Belongings {
  public:
   StoresModule(const module::Context& context, module::Host& node) : ground_{context, node} {}
 
@@ -70,8 +71,13 @@ class StoresModule final : public Stores {
   rt::Task<Result<std::vector<StoreInfo>>> list(rt::Cx& cx) override;
   rt::Task<Result<std::shared_ptr<View>>> open(rt::Cx& cx, std::string name) override;
   rt::Task<Result<>> hand_over(rt::Cx& cx) override;
+  rt::Task<std::vector<module::Diagnosis>> find_problems(rt::Cx& cx, DurationNs patience) override;
+  rt::Task<Result<std::vector<module::Belonging>>> made_by(rt::Cx& cx, std::string ticket_id,
+                                                           size_t count_max) override;
 
  private:
+  using Visit = std::move_only_function<rt::Task<Result<>>(rt::Cx&, module::Module&)>;
+
   struct Used {
     std::shared_ptr<View> view;
     std::unique_ptr<Access> access;
@@ -81,6 +87,7 @@ class StoresModule final : public Stores {
   const crypto::Membership& ticket() const { return ground_.context.identity.membership; }
   std::vector<Access*> accesses();
   Result<> direct(net::Stream& stream, BytesView frame);
+  rt::Task<Result<>> visit_modules(rt::Cx& cx, std::string store, Visit visit);
   void on_catalog_changed();
   void end(uint64_t id, bool deleted);
   rt::Task<Result<Bytes>> answer(rt::Cx& cx, module::Caller caller, Bytes bytes);
@@ -308,6 +315,86 @@ rt::Task<Result<>> StoresModule::hand_over(rt::Cx& cx) {
   }
   for (rt::Join<>& task : tasks) (void)co_await task.wait(cx);
   co_return cx.checkpoint();
+}
+
+// As an operation of the store, so that its modules outlive the visit.
+rt::Task<Result<>> StoresModule::visit_modules(rt::Cx& cx, std::string store, Visit visit) {
+  ASPEN_CO_TRY(const std::shared_ptr<View> view, co_await open(cx, store));
+  if (view->ended) co_return std::unexpected(view->why);
+  module::ModuleSet& modules = used_.at(view->id).access->modules();
+  rt::Join<> visiting = view->client.operations->spawn("visit", [&](rt::Cx& task) -> rt::Task<Result<>> {
+    for (const auto& one : modules.all()) ASPEN_CO_CHECK(co_await visit(task, *one));
+    co_return task.checkpoint();
+  });
+  const rt::Outcome<> outcome = co_await visiting.wait(cx);
+  co_return outcome.result();
+}
+
+// All at once, so that a store without a quorum hides no other.
+rt::Task<std::vector<module::Diagnosis>> StoresModule::find_problems(rt::Cx& cx, DurationNs patience) {
+  constexpr size_t kProblemsMax = 20;
+  std::vector<StoreInfo> all;
+  const auto find_all = [&](rt::Cx& task) -> rt::Task<Result<>> {
+    ASPEN_CO_TRY(all, co_await list(task));
+    co_return Result<>();
+  };
+  if (patience > 0) (void)co_await module::within(cx, patience, find_all);
+  if (all.empty()) co_return std::vector<module::Diagnosis>();
+
+  module::Diagnosis found{"stores", fmt::format("{} checked, and none has a problem", all.size())};
+  const auto check = [&](rt::Cx& task, std::string name) -> rt::Task<Result<>> {
+    const auto visit = [&](rt::Cx& inner, module::Module& one) -> rt::Task<Result<>> {
+      const std::vector<module::Diagnosis> diagnoses = co_await one.find_problems(inner, patience);
+      for (const module::Diagnosis& diagnosis : diagnoses) {
+        for (const auto& [failure, detail, remedy] : diagnosis.problems) {
+          found.problems.push_back({failure, fmt::format("in {}, {}", title(name), detail),
+                                    fmt::format("with `--store {}`: {}", name, remedy)});
+        }
+      }
+      co_return inner.checkpoint();
+    };
+    const Result<> checked = co_await module::within(
+        task, patience, [&](rt::Cx& inner) { return visit_modules(inner, name, visit); });
+    if (!checked) {
+      found.problems.push_back({false,
+                                fmt::format("{} was not checked: {}", title(name), checked.error().message),
+                                "see `aspen health`"});
+    }
+    co_return Result<>();
+  };
+  rt::Region region(cx);
+  for (const StoreInfo& store : all)
+    region.spawn("check store", [&check, &store](rt::Cx& task) { return check(task, store.name); });
+  co_await region.close();
+
+  std::ranges::sort(found.problems, {}, [](const auto& one) { return std::pair(!one.failure, one.detail); });
+  if (const size_t count = found.problems.size(); count > kProblemsMax) {
+    found.problems.resize(kProblemsMax);
+    found.problems.push_back(
+        {false, fmt::format("named stores have {} more problems", count - kProblemsMax), "fix these first"});
+  }
+  co_return std::vector{std::move(found)};
+}
+
+rt::Task<Result<std::vector<module::Belonging>>> StoresModule::made_by(rt::Cx& cx, std::string ticket_id,
+                                                                       size_t count_max) {
+  ASPEN_CO_TRY(const std::vector<StoreInfo> stores, co_await list(cx));
+  std::vector<module::Belonging> all;
+  for (const StoreInfo& store : stores) {
+    const auto visit = [&](rt::Cx& task, module::Module& one) -> rt::Task<Result<>> {
+      auto* role = dynamic_cast<module::Belongings*>(&one);
+      if (role == nullptr || all.size() >= count_max) co_return Result<>();
+      ASPEN_CO_TRY(std::vector<module::Belonging> found,
+                   co_await role->made_by(task, ticket_id, count_max - all.size()));
+      for (module::Belonging& belonging : found) {
+        belonging.name += " in " + title(store.name);
+        all.push_back(std::move(belonging));
+      }
+      co_return Result<>();
+    };
+    ASPEN_CO_CHECK(co_await visit_modules(cx, store.name, visit));
+  }
+  co_return all;
 }
 
 }  // namespace
