@@ -74,6 +74,9 @@ Result<> check_open(std::string_view name, const OpenOptions& options) {
 rt::Task<Result<uint64_t>> Buses::open(rt::Cx& cx, std::string name, OpenOptions options) {
   ASPEN_CO_CHECK(check_open(name, options));
   ASPEN_CO_TRY(Url url, parse_url(options.url));
+  if (!simulated_host_.empty() && !url.host.empty())
+    co_return fail(Code::UNSUPPORTED,
+                   "a simulation cannot use a bus on Redis or NATS; use log:// in the test");
   // A closed handle holds its nonce file, and its place among the handles, until it has drained.
   const auto in_the_way = [&](const auto& entry) {
     const Handle& other = *entry.second;
@@ -100,10 +103,16 @@ rt::Task<Result<uint64_t>> Buses::open(rt::Cx& cx, std::string name, OpenOptions
 
 rt::Task<Result<>> Buses::connect(rt::Cx& cx, Handle& handle) {
   const OpenOptions& options = handle.options;
-  if (!options.nonce_file.empty()) {
+  std::string nonce;
+  if (options.nonce_file.empty()) {
+    nonce = random_nonce();
+  } else if (!simulated_host_.empty()) {
+    nonce = simulated_nonce(simulated_host_, options.nonce_file);
+  } else {
     const std::unique_ptr<rt::Lane> lane = context_.disk->open_lane();
     ASPEN_CO_TRY(handle.nonce_file,
                  co_await lane->run(cx, [&] { return NonceFile::open(options.nonce_file); }));
+    nonce = handle.nonce_file->nonce();
   }
   if (handle.url.scheme == Url::Scheme::memory) {
     handle.backend = make_memory_backend(memory_);
@@ -112,8 +121,7 @@ rt::Task<Result<>> Buses::connect(rt::Cx& cx, Handle& handle) {
   } else {
     handle.backend = make_broker_backend(handle.url, context_.disk->open_lane());
   }
-  Settings settings{handle.name, std::max(options.shards, 1u), options.events_max,
-                    handle.nonce_file ? handle.nonce_file->nonce() : random_nonce()};
+  Settings settings{handle.name, std::max(options.shards, 1u), options.events_max, std::move(nonce)};
   ASPEN_CO_TRY(const Layout layout, co_await handle.backend->open(cx, std::move(settings)));
   if (options.shards != 0 && options.shards != layout.shards) {
     co_return fail(Code::INVALID_ARGUMENT,

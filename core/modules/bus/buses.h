@@ -17,7 +17,8 @@ class Buses final : public module::Module {
  public:
   using Events = std::vector<Event>;
 
-  Buses(const module::Context& context, eventlog::EventLogs& logs) : context_(context), logs_(logs) {}
+  Buses(const module::Context& context, eventlog::EventLogs& logs, std::string simulated_host)
+      : context_(context), logs_(logs), simulated_host_(std::move(simulated_host)) {}
 
   rt::Task<Result<>> stop(rt::Cx& cx) override;
   module::Counters status() const override;
@@ -48,6 +49,7 @@ class Buses final : public module::Module {
 
   const module::Context context_;
   eventlog::EventLogs& logs_;
+  const std::string simulated_host_;  // empty on a real node
   MemoryBuses memory_;
   std::map<uint64_t, HandlePtr> handles_;  // until their tasks end
   std::map<uint64_t, std::shared_ptr<Subscription>> subscriptions_;

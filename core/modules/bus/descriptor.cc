@@ -20,7 +20,9 @@ constexpr module::Metric kBusMetrics[] = {
 };
 
 module::Made make_module(const module::Wiring& wiring) {
-  return std::make_unique<Buses>(wiring.context, wiring.get<eventlog::EventLogs>());
+  const bool simulated = wiring.node.platform().loop() == nullptr;
+  return std::make_unique<Buses>(wiring.context, wiring.get<eventlog::EventLogs>(),
+                                 simulated ? wiring.node.options().process.host : "");
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 
 #include "core/base/base32.h"
 #include "core/base/fork.h"
+#include "core/base/hash.h"
 #include "core/rt/env.h"
 
 namespace aspen::bus {
@@ -32,6 +33,11 @@ std::string random_nonce() {
   Bytes bytes(kNonceBytes, '\0');
   rt::system_env().random(bytes.data(), bytes.size());
   return base32_encode(bytes);
+}
+
+std::string simulated_nonce(std::string_view host, std::string_view path) {
+  const Hash digest = hash("aspen/lab/nonce", {host, path});
+  return base32_encode(hash_view(digest).substr(0, kNonceBytes));
 }
 
 Result<std::unique_ptr<NonceFile>> NonceFile::open(const std::string& path) {

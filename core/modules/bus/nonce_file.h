@@ -9,6 +9,8 @@ namespace aspen::bus {
 
 // Thread safety: any thread.
 std::string random_nonce();
+// In place of a file on a simulated host: the same after each restart, and another on each host.
+std::string simulated_nonce(std::string_view host, std::string_view path);
 
 // Locked while it lives: two producers with one nonce would take each other's events for duplicates.
 class NonceFile {

@@ -180,6 +180,24 @@ async def test_partitions_full_disks_and_named_stores(simulation):
     assert DAY <= simulation.now < DAY + 60
 
 
+async def test_a_bus_stays_in_the_simulation(simulation, tmp_path):
+    async def main(node):
+        bus = await node.bus("b", url="log://", nonce_file=str(tmp_path / "nonce"))
+        await bus.emit({}, sequence=1)
+        await bus.flush()
+        await asyncio.Event().wait()
+
+    hosts = [await simulation.start(main), await simulation.start(main)]
+    simulation.crash(hosts[0])
+    await asyncio.sleep(5)
+    client = await simulation.connect()
+    async with await client.bus("b", url="log://") as bus:
+        assert len((await bus.poll()).events) == 2 and not any(tmp_path.iterdir())
+    for scheme in ("redis", "nats"):
+        with pytest.raises(aspen.Unsupported, match="simulation"):
+            await client.bus("b", url=f"{scheme}://127.0.0.1:1")
+
+
 kept = []
 
 
