@@ -91,4 +91,14 @@ TEST(Simulation, ASleepInRealTimeIsReported) {
   EXPECT_NE(report_of(test, "1:none").find("sleeps in real time"), std::string::npos);
 }
 
+TEST(Simulation, ShortSleepsBetweenCallsAreReported) {
+  const auto test = [](aspen::Simulation& simulation) {
+    simulation.start("poller", [sim = simulation.handle()](const aspen::Node&) {
+      while (aspen_sim_sleep(sim, 1'000'000) == ASPEN_OK) std::this_thread::sleep_for(50ms);
+    });
+    simulation.sleep(60s);
+  };
+  EXPECT_NE(report_of(test, "1:none").find("sleeps in real time"), std::string::npos);
+}
+
 }  // namespace

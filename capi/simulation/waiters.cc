@@ -115,7 +115,6 @@ void Waiters::drive(std::unique_lock<std::mutex>& lock, const Waiter& self) {
 void Waiters::await_sleep(std::unique_lock<std::mutex>& lock) {
   const TimeNs began = rt::system_env().now();
   TimeNs looked = began;
-  DurationNs napped = 0;
   std::string before;
   for (int round = 0; !run_.stopped(); ++round) {
     const std::set<int> strangers = strangers_;
@@ -127,9 +126,9 @@ void Waiters::await_sleep(std::unique_lock<std::mutex>& lock) {
     const TimeNs now = rt::system_env().now();
     lock.lock();
     if (asleep && census.switches == before) return;
-    if (const DurationNs passed = now - std::exchange(looked, now); census.napping) napped += passed;
+    if (const DurationNs passed = now - std::exchange(looked, now); census.napping) napped_ += passed;
     before = asleep ? std::move(census.switches) : "awake";
-    if (napped > kRealSleepMax)
+    if (napped_ > kRealSleepMax)
       run_.stop("a thread sleeps in real time, which does not replay; use aspen_sim_sleep");
     if (now - began > kRealWorkMax) {
       run_.stop(

@@ -43,6 +43,7 @@ class Waiters {
   Run& run_;
   std::map<int, Waiter*> waiters_;  // by thread
   std::set<int> strangers_;         // threads that are older than the run, and have not waited in it
+  DurationNs napped_ = 0;           // in the whole run, because short naps between calls add up
   bool driven_ = false;
 };
 
