@@ -14,7 +14,17 @@ struct Counted {
 };
 constexpr Counted kCounted[] = {{"rpc", "requests_pending", "requests_started_total", "calls"},
                                 {"jobs", "handlers_running", "attempts_total", "jobs"},
+                                {"actors", "running", "calls_total", "calls of actors"},
                                 {"queues", "handlers_running", "", "queue items"}};
+
+// Over all its labels.
+uint64_t total(const module::Counters& counters, std::string_view name) {
+  uint64_t sum = 0;
+  for (const auto& [key, value] : counters) {
+    if (!name.empty() && key.starts_with(name)) sum += value;
+  }
+  return sum;
+}
 
 using QueueList = std::vector<coord::queue::Info>;
 
@@ -85,9 +95,10 @@ void Leaks::sample(HostedNode& node) {
       for (const Counted& counted : kCounted) {
         if (std::string_view(module->name()) != counted.module) continue;
         module::Counters counters = module->status();
+        const uint64_t count = counters[counted.count];
         record(fmt::format("{} on {} (node {:.8}){}", counted.what, run_.hosts()[node.host()].name, node.id(),
                            in_store),
-               counters[counted.count], counters[counted.progress]);
+               count, total(counters, counted.progress));
       }
     }
     if (!node.takes_items) return;

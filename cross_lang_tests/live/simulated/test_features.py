@@ -222,6 +222,20 @@ async def leak_job(simulation, client):
     await client.jobs.submit("hang", None)
 
 
+async def leak_actor_call(simulation, client):
+    @aspen.actor("hang")
+    class Hang:
+        async def wait(self):
+            await asyncio.Event().wait()
+
+    async def main(node):
+        await node.actors.register(Hang)
+
+    await simulation.start(main)
+    with pytest.raises(aspen.AspenError):
+        await client.actors.get(Hang, "a").wait()
+
+
 async def use_socket(simulation, client):
     with socket.socket() as server:
         server.bind(("127.0.0.1", 0))
@@ -247,6 +261,7 @@ async def lose_exception(simulation, client):
         (leak_task, "leaked tasks: sleep"),
         (leak_item, 'unanswered items of the queue "q": 1'),
         (leak_job, "unanswered jobs on main-1"),
+        (leak_actor_call, "unanswered calls of actors on main-1"),
         (use_socket, "uses a real socket"),
         (use_state, "does not replay"),
         (raise_in_main, "ZeroDivisionError"),

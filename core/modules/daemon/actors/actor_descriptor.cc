@@ -48,6 +48,7 @@ constexpr module::AreaRule kActorAreas[] = {
 constexpr module::Metric kActorMetrics[] = {
     {"actors_kinds", "Actor kinds that this node hosts."},
     {"actors_loaded", "Actors in this node's memory."},
+    {"actors_running", "Actors on this node that are in a method."},
     {"actors_stuck", "Actors on this node that have been in one method for 5 s."},
     {"actors_calls_total", "Methods run, by kind."},
     {"actors_failures_total", "Methods that raised, or whose result was refused."},

@@ -225,6 +225,7 @@ module::Counters ActorHost::status() const {
   const ActorTotals& totals = services_.totals;
   module::Counters counters{{"kinds", kinds_.size()},
                             {"loaded", loaded_},
+                            {"running", 0},
                             {"stuck", 0},
                             {"failures_total", totals.failures},
                             {"writes_total", totals.writes},
@@ -235,6 +236,7 @@ module::Counters ActorHost::status() const {
   totals.calls.report(counters, "calls_total", "kind");
   for (const auto& [registration, one] : kinds_) {
     for (const auto& [name, actor] : one->actors) {
+      if (actor->busy_since() != kNever) ++counters["running"];
       if (actor->busy_since() <= daemons_.node.executor.now() - kStuckTime) ++counters["stuck"];
     }
   }
