@@ -250,8 +250,37 @@ async def raise_in_main(simulation, client):
     await simulation.start(lambda node: 1 / 0)
 
 
+async def exit_in_main(simulation, client):
+    async def main(node):
+        raise SystemExit(3)
+
+    await simulation.start(main)
+
+
+async def keep_failed_task(simulation, client):
+    async def main(node):
+        task = asyncio.ensure_future(node.kv.put("", None))
+        await asyncio.Event().wait()
+        await task
+
+    await simulation.start(main)
+
+
 async def lose_exception(simulation, client):
     asyncio.ensure_future(client.kv.put("", None))  # noqa: RUF006
+
+
+@dataclasses.dataclass
+class Stamped:
+    seconds: float = dataclasses.field(default_factory=time.time)
+    moment: datetime.datetime = dataclasses.field(default_factory=datetime.datetime.now)
+
+
+@pytest.mark.aspen(seeds="1")
+async def test_captured_clocks_and_new_generators_follow_the_seed(simulation, clock=time.time):
+    assert Stamped() == Stamped(time.time(), datetime.datetime.now()) and clock() == time.time()
+    assert time.strftime("%Y") == str(time.gmtime().tm_year) == "2023"
+    simulation.note(random.Random().random())
 
 
 @pytest.mark.parametrize(
@@ -265,6 +294,8 @@ async def lose_exception(simulation, client):
         (use_socket, "uses a real socket"),
         (use_state, "does not replay"),
         (raise_in_main, "ZeroDivisionError"),
+        (exit_in_main, "SystemExit: 3"),
+        (keep_failed_task, "TypeError"),
         (lose_exception, "TypeError"),
         (lambda *_: asyncio.Event().wait(), "stuck"),
     ],

@@ -20,6 +20,7 @@ class _Task(asyncio.Task[Any]):
     def __init__(self, loop: VirtualLoop, coroutine: Any, **options: Any) -> None:
         self._serial = next(loop.scheduler.serials)
         super().__init__(coroutine, loop=loop, **options)
+        loop.scheduler.tasks[self._serial] = self
 
     def __hash__(self) -> int:
         return self._serial

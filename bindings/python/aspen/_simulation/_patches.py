@@ -13,14 +13,15 @@ import functools
 import gc
 import os
 import queue
+import random
 import select
 import sys
 import threading
 import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from datetime import UTC, datetime, tzinfo
-from types import ModuleType, SimpleNamespace
+from types import BuiltinFunctionType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
 from .. import _native
@@ -136,6 +137,11 @@ def _now(fiber: Fiber, cls: type[datetime], tz: tzinfo | None = None) -> datetim
     return cls.fromtimestamp(_time_ns(fiber) / 1e9, tz)
 
 
+def _at_now(real: Callable[..., Any]) -> Callable[..., Any]:
+    """For a function whose argument is a Unix time, by default the present."""
+    return lambda fiber, seconds=None: real(_time_ns(fiber) / 1e9 if seconds is None else seconds)
+
+
 def _wait(fiber: Fiber, op: _native.Op, timeout_ns: int = -1) -> bool:
     return op.done() or fiber.park(op.done, None if timeout_ns < 0 else timeout_ns / 1e9)
 
@@ -154,7 +160,11 @@ def _audit(event: str, arguments: tuple[Any, ...]) -> None:
 def _replacements() -> dict[int, object]:
     """By the id of what they replace."""
     sys.addaudithook(_audit)
+    strftime, asctime = time.strftime, time.asctime
     functions: dict[Callable[..., Any], Callable[..., Any]] = {
+        **{real: _at_now(real) for real in (time.gmtime, time.localtime, time.ctime)},
+        strftime: lambda fiber, format, when=None: strftime(format, when or time.localtime()),
+        asctime: lambda fiber, when=None: asctime(when or time.localtime()),
         time.time_ns: _time_ns,
         time.time: lambda fiber: _time_ns(fiber) / 1e9,
         **dict.fromkeys((time.monotonic_ns, time.perf_counter_ns), _monotonic_ns),
@@ -185,6 +195,33 @@ def _set_on_datetime(name: str, value: object) -> None:
     ctypes.pythonapi.PyType_Modified(ctypes.py_object(datetime))
 
 
+def _replace_captured(undo: ExitStack, replacements: dict[int, Any]) -> None:
+    """Reaches `def f(clock=time.time)` and a dataclass's `default_factory=datetime.now`."""
+
+    def replaced(value: Any) -> Any:
+        if type(value) is not BuiltinFunctionType:
+            return value
+        if value.__self__ is datetime and value.__name__ in ("now", "utcnow"):
+            return getattr(datetime, value.__name__)
+        return replacements.get(id(value), value)
+
+    def put(target: object, name: str, before: object, after: object) -> None:
+        setattr(target, name, after)
+        undo.callback(setattr, target, name, before)
+
+    for function in gc.get_objects():
+        if type(function) is not FunctionType or function.__code__.co_filename == __file__:
+            continue
+        if (defaults := function.__defaults__) and any(replaced(one) is not one for one in defaults):
+            put(function, "__defaults__", defaults, tuple(map(replaced, defaults)))
+        if (named := function.__kwdefaults__) and any(replaced(one) is not one for one in named.values()):
+            put(function, "__kwdefaults__", named, {name: replaced(one) for name, one in named.items()})
+        for cell in function.__closure__ or ():
+            with suppress(ValueError):  # it is empty
+                if (after := replaced(cell.cell_contents)) is not cell.cell_contents:
+                    put(cell, "cell_contents", cell.cell_contents, after)
+
+
 def install(undo: ExitStack) -> None:
     replacements = _replacements()
     for module_name, module in list(sys.modules.items()):  # also where `from time import time` has put them
@@ -211,3 +248,10 @@ def install(undo: ExitStack) -> None:
         real = vars(datetime)[name]
         undo.callback(_set_on_datetime, name, real)
         _set_on_datetime(name, classmethod(_on_fibers(real, simulated)))
+    seed = random.Random.seed
+
+    def seeded(fiber: Fiber, generator: random.Random, a: Any = None, version: int = 2) -> None:
+        seed(generator, fiber.scheduler.entropy.getrandbits(128) if a is None else a, version)
+
+    _set(undo, random.Random, "seed", _on_fibers(seed, seeded))
+    _replace_captured(undo, replacements)

@@ -114,6 +114,9 @@ async def _main(scheduler: Scheduler, simulation: Simulation, test: Test) -> Non
         while not scheduler.world.settle():
             simulation._follow_hosts()
             await asyncio.sleep(_SETTLE_SECONDS)
+        for task in list(scheduler.tasks.values()):  # asyncio reports only those that nobody refers to
+            if task._log_traceback:
+                task.result()
     except BaseException as error:
         scheduler.fail(error)
     scheduler.stopping = True

@@ -18,6 +18,7 @@ import sys
 import threading
 import time
 import traceback
+import weakref
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NoReturn
@@ -119,6 +120,7 @@ class Scheduler:
         self.entropy = random.Random(world.random())
         self.serials = itertools.count()
         self.parked: list[Fiber] = []
+        self.tasks: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()  # by serial
         self.after_advance: Callable[[], None] = lambda: None
         self.allow_io = False
         self.error: BaseException | None = None

@@ -199,7 +199,7 @@ class Simulation:
                 asyncio.run(self._run_async(main, options, process))
             else:
                 self._run_blocking(main, options, process)
-        except AspenError as error:
+        except (AspenError, SystemExit) as error:
             self._exit(process, error)
 
     async def _run_async(self, main: Any, options: dict[str, Any], process: Process) -> None:
@@ -216,8 +216,10 @@ class Simulation:
             result.close()
             raise TypeError("main is a plain function that returned a coroutine; use `async def` or functools.partial")
 
-    def _exit(self, process: Process, error: Exception) -> None:
+    def _exit(self, process: Process, error: BaseException) -> None:
         """As a service manager would, it restarts a program that a fault has ended."""
+        if isinstance(error, SystemExit) and not error.code:
+            return None
         transient = isinstance(error, DeadlineExceeded | Fenced) or (isinstance(error, AspenError) and error.retryable)
         if not (transient and self._faulted):
             return self._scheduler.fail(error)
