@@ -35,10 +35,12 @@ simulated.stateOf = (app) => {
 };
 
 const outsideWork = createHook({
-  init(_, type) {
+  init(_, type, __, resource) {
     const owner = type === 'PROMISE' ? undefined : processes.getStore();
     const what = owner && FORBIDDEN.find(([pattern]) => pattern.test(type))?.[1];
     if (!what) return;
+    // The test stops here and cannot close it, which would keep the runner from exiting.
+    process.nextTick(() => /** @type {{unref?: () => void}} */ (resource).unref?.());
     const advice = 'replace that part with a fake or a synchronous call';
     owner.scheduler.fail(new Error(`the program ${what} (${type}), which a seed cannot replay; ${advice}`));
   },
@@ -49,8 +51,11 @@ const quoted = (word) => `'${word.replaceAll("'", "'\\''")}'`;
 
 /** @type {(test: unknown, name: string) => string} */
 function replayCommand(test, name) {
-  const pattern = `^${name.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$`;
-  const only = typeof test === 'string' ? '' : `--test --test-name-pattern=${quoted(pattern)} `;
+  // A subtest runs only if the tests around it match too.
+  const names = /** @type {{fullName?: string}} */ (test).fullName?.split(' > ') ?? [];
+  const pattern = (/** @type {string} */ one) => `^${one.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$`;
+  const patterns = [...new Set([name, ...names])].map((one) => `--test-name-pattern=${quoted(pattern(one))} `);
+  const only = typeof test === 'string' ? '' : `--test ${patterns.join('')}`;
   return `ASPEN_SIM_SEEDS={seeds} node ${only}${quoted(path.relative('', process.argv[1] ?? ''))}`;
 }
 

@@ -1,6 +1,7 @@
 // Run by ../test_simulation.py, with the installed package.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { createServer } from 'node:net';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -108,6 +109,7 @@ for (const [text, body] of Object.entries({
   'leaked handles: subscription': (client) => client.subscribe('forgotten'),
   'leaked timers': () => void setInterval(() => {}, 1000),
   'background thread': () => readFile(new URL(import.meta.url)),
+  'real socket': () => void createServer().listen(0, '127.0.0.1'),
   'does not replay': (client, simulation) => simulation.note(++runs),
   'nobody caught it': () => void Promise.reject(new Error('nobody caught it')),
   'stuck': () => new Promise(() => {}),

@@ -96,7 +96,7 @@ function replaceClocks() {
   /** @type {(owner: Process) => bigint} */
   const now = ({ scheduler }) => (scheduler.stopping ? 0n : scheduler.world.now());
   replace(Date, 'now', (owner) => Number((owner.scheduler.epoch + now(owner)) / 1_000_000n));
-  globalThis.Date = new Proxy(Date, {
+  globalThis.Date = Date.prototype.constructor = new Proxy(Date, {
     construct: (real, given, target) => Reflect.construct(real, given.length > 0 ? given : [Date.now()], target),
     apply: () => new Date().toString(),
   });
