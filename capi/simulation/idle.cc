@@ -2,6 +2,7 @@
 
 #include "capi/simulation/run.h"
 #include "core/base/limits.h"
+#include "core/crypto/ticket.h"
 #include "core/module/area.h"
 #include "core/modules/daemon/actors/actor_storage.h"
 #include "core/modules/daemon/limits.h"
@@ -48,6 +49,11 @@ Idle::Horizon Idle::survey() {
     for (const Host::Slot& slot : host.slots) {
       node::Engine* engine = slot.machine->engine();
       if (engine == nullptr || host.paused) continue;
+      // Members end the connections of an expired ticket only while they run.
+      const std::string& text = static_cast<module::Host*>(engine)->options().ticket;
+      const Result<crypto::Ticket> ticket = crypto::parse_ticket(text, run_.epoch() + run_.now() - kLead);
+      if (const WallNs ends = ticket ? ticket->chain.back().not_after : 0; ends != 0)
+        horizon.due = std::min(horizon.due, ends - run_.epoch() - kLead);
       const auto survey_led = [&](node::Group& group) {
         const auto* store = dynamic_cast<const kv::StateMachine*>(&group.machine());
         if (store != nullptr && group.driver().core().role() == raft::Role::leader) survey(*store, horizon);

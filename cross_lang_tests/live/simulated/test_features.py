@@ -180,6 +180,16 @@ async def test_partitions_full_disks_and_named_stores(simulation):
     assert DAY <= simulation.now < DAY + 60
 
 
+@pytest.mark.aspen(seeds="1")
+async def test_a_ticket_expires_in_skipped_time(simulation):
+    admin = await simulation.connect()
+    client = await simulation.connect(await admin.ticket(allow=["kv-write"], valid=DAY))
+    await client.kv.put("k", "v")
+    await asyncio.sleep(2 * DAY)
+    with pytest.raises(aspen.GrantExpired):
+        await client.kv.put("k", "w")
+
+
 async def test_a_bus_stays_in_the_simulation(simulation, tmp_path):
     async def main(node):
         bus = await node.bus("b", url="log://", nonce_file=str(tmp_path / "nonce"))
