@@ -16,7 +16,7 @@ Result<Bytes> read_checked(journal::Directory& directory, const std::string& nam
   ASPEN_TRY(const uint64_t size, file->size());
   Bytes bytes(std::min<uint64_t>(size, kKeptFileBytesMax + sizeof(Hash)), '\0');
   ASPEN_CHECK(file->read(0, bytes));
-  const Bytes content = bytes.substr(std::min(bytes.size(), sizeof(Hash)));
+  Bytes content = bytes.substr(std::min(bytes.size(), sizeof(Hash)));
   if (bytes.starts_with(kept_checksum(content))) return content;
   return fail(Code::CORRUPT, "the file {} does not match its checksum", name);
 }
