@@ -1,3 +1,4 @@
+#include "core/group/platform.h"
 #include "core/module/wiring.h"
 #include "core/modules/bus/buses.h"
 #include "core/modules/eventlog/event_logs.h"

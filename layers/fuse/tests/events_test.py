@@ -36,6 +36,7 @@ class Events(MountCase):
             file.write(b" the outage")
             for member in cluster.members:
                 member.program.process.send_signal(signal.SIGSTOP)
+                os.waitpid(member.program.process.pid, os.WUNTRACED)  # until then, its other threads still answer
             with self.fails(errno.EIO):
                 os.fsync(file.fileno())
             with self.fails(errno.EIO):
