@@ -37,7 +37,9 @@ void judge_departure(const copies::Census& census, const Entry& entry, const cop
     return;
   }
   const size_t present = group.count(State::running) + group.count(State::stopped);
-  if (census.departure->moves && 2 * present > group.voters.size()) {
+  // A silent member may come back. Were it removed in the middle of a move, four voters could spare no other.
+  const bool moves = census.departure->moves || (!entry.places_on(node) && group.has_running_majority());
+  if (moves && 2 * present > group.voters.size()) {
     found.lacking.add(entry.name, !group.leads()          ? "has no leader"
                                   : entry.places_on(node) ? "has found no other member"
                                                           : "is being copied");
