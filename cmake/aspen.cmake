@@ -20,6 +20,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   # Designated initializers name what differs from a struct's defaults.
   target_compile_options(aspen_options INTERFACE $<$<COMPILE_LANGUAGE:CXX>:-Wno-missing-designated-field-initializers>)
 endif()
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(aarch64|arm64)$")
+  # Members must compute the same results as those on x86-64, where char is signed and a * b + c is rounded twice.
+  target_compile_options(aspen_options INTERFACE -fsigned-char -ffp-contract=off)
+endif()
 if(ASPEN_MUTANTS)
   target_compile_definitions(aspen_options INTERFACE ASPEN_MUTANTS)
 endif()

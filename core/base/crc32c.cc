@@ -3,6 +3,11 @@
 #include <array>
 #include <cstring>
 
+#ifdef __aarch64__
+#include <arm_acle.h>
+#include <sys/auxv.h>
+#endif
+
 namespace aspen {
 namespace {
 
@@ -44,6 +49,19 @@ __attribute__((target("sse4.2"))) uint32_t crc32c_by_instruction(BytesView bytes
   for (; left > 0; ++at, --left) narrow = __builtin_ia32_crc32qi(narrow, static_cast<uint8_t>(*at));
   return ~narrow;
 }
+#elif defined(__aarch64__)
+__attribute__((target("+crc"))) uint32_t crc32c_by_instruction(BytesView bytes, uint32_t crc) {
+  crc = ~crc;
+  const uint8_t* at = byte_data(bytes);
+  size_t left = bytes.size();
+  for (; left >= 8; at += 8, left -= 8) {
+    uint64_t word = 0;
+    std::memcpy(&word, at, sizeof word);
+    crc = __crc32cd(crc, word);
+  }
+  for (; left > 0; ++at, --left) crc = __crc32cb(crc, *at);
+  return ~crc;
+}
 #endif
 
 }  // namespace
@@ -65,6 +83,9 @@ uint32_t crc32c_by_table(BytesView bytes, uint32_t crc) {
 uint32_t crc32c(BytesView bytes, uint32_t crc) {
 #ifdef __x86_64__
   static const bool has_instruction = __builtin_cpu_supports("sse4.2") != 0;
+  if (has_instruction) return crc32c_by_instruction(bytes, crc);
+#elif defined(__aarch64__)
+  static const bool has_instruction = (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
   if (has_instruction) return crc32c_by_instruction(bytes, crc);
 #endif
   return crc32c_by_table(bytes, crc);
