@@ -3,7 +3,11 @@ set(cargo_home $ENV{CARGO_HOME})
 if(NOT cargo_home)
   set(cargo_home $ENV{HOME}/.cargo)
 endif()
-find_program(docs_cargo cargo HINTS ${ASPEN_ROOT}/build/rust/bin ${cargo_home}/bin NO_CACHE)
+if(CMAKE_CROSSCOMPILING)
+  set(rust_target ${CMAKE_SYSTEM_PROCESSOR}-unknown-linux-gnu)
+  set(cross_rust ${ASPEN_ROOT}/build/arm64/rust/bin)
+endif()
+find_program(docs_cargo cargo HINTS ${cross_rust} ${ASPEN_ROOT}/build/rust/bin ${cargo_home}/bin NO_CACHE)
 if(docs_cargo)
   execute_process(COMMAND ${docs_cargo} --version OUTPUT_VARIABLE cargo_version ERROR_QUIET)
   string(REGEX MATCH "[0-9]+\\.[0-9]+" cargo_version "${cargo_version}")
@@ -15,6 +19,9 @@ endif()
 cmake_path(GET docs_cargo PARENT_PATH cargo_folder)
 set(cargo ${CMAKE_COMMAND} -E env --modify PATH=path_list_prepend:${cargo_folder} ${docs_cargo})
 set(manifest --quiet --locked --manifest-path ${CMAKE_CURRENT_SOURCE_DIR}/shim/Cargo.toml)
+if(rust_target)
+  list(APPEND manifest --target ${rust_target})
+endif()
 
 # Lists the crates that are linked, and downloads all that the build needs.
 execute_process(COMMAND ${cargo} tree ${manifest} --edges normal,no-proc-macro --prefix none --no-dedupe
@@ -27,13 +34,13 @@ include(licenses.cmake)
 
 # Every preset of a checkout shares the folder that `setup` makes, so the crates are compiled once.
 set(rust_output ${ASPEN_ROOT}/build/automerge)
-if(NOT EXISTS ${rust_output})
+if(rust_target OR NOT EXISTS ${rust_output})
   set(rust_output ${CMAKE_CURRENT_BINARY_DIR}/automerge)
 endif()
 file(GLOB shim CONFIGURE_DEPENDS shim/Cargo.* shim/src/*.rs)
 add_custom_command(OUTPUT libaspen_automerge.a
   COMMAND ${cargo} build ${manifest} --release --target-dir ${rust_output}
-  COMMAND ${CMAKE_COMMAND} -E copy ${rust_output}/release/libaspen_automerge.a libaspen_automerge.a
+  COMMAND ${CMAKE_COMMAND} -E copy ${rust_output}/${rust_target}/release/libaspen_automerge.a libaspen_automerge.a
   DEPENDS ${shim} COMMENT "Compiling the automerge crate" VERBATIM)
 add_custom_target(layer_docs_shim DEPENDS libaspen_automerge.a)
 
