@@ -2,7 +2,13 @@
 .DEFAULT_GOAL := help
 SEEDS ?= 10000..1000000000
 PREFIX ?= /usr/local
-.PHONY: install packages test-packages dogfood
+# Only from the command line: other tools put an ARCH of their own into the environment.
+ARCH =
+CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(patsubst aarch64,arm64,$(patsubst x86_64,amd64,$(ARCH)))))
+ifneq ($(filter-out arm64,$(CROSS)),)
+$(error cannot build for ARCH=$(ARCH) here; use ARCH=arm64, or leave it out to build for this machine)
+endif
+.PHONY: install packages test-packages command-arm64 dogfood
 .PHONY: help setup configure command build test test-long lint demo demo-kv torture soak mutants asan tsan fuzz bench bench-etcd format clean
 
 help: ## list the targets
@@ -25,12 +31,24 @@ install: command ## install the command, the library and the header (PREFIX=/usr
 	@cmake --install build/release --prefix "$(patsubst ~/%,$(HOME)/%,$(PREFIX))"
 	@if [ -z "$(DESTDIR)" ] && [ "$$(id -u)" = 0 ]; then /sbin/ldconfig; fi
 
-packages: command ## write the Python, Node.js, C and Go packages to dist/ (GO_MODULE=host/path, PYTHONS=...)
+command-arm64:
+	@scripts/setup --arm64
+	@echo "build: arm64 into build/arm64/release"
+	@cmake --preset arm64 >build/arm64/cmake.log 2>&1 || { cat build/arm64/cmake.log; exit 1; }
+	@cmake --build --preset arm64 --target aspen_command aspen_plugins
+
+packages: export ASPEN_CROSS = $(CROSS)
+packages: command$(CROSS:%=-%) ## write the Python, Node.js, C and Go packages to dist/ (ARCH=arm64, GO_MODULE=host/path, PYTHONS=...)
 	@scripts/setup --packages
 	@build/venv/bin/python -B packaging/make_packages.py $${GO_MODULE:+--go-module "$$GO_MODULE"} $${PYTHONS:+--python $$PYTHONS}
 
-test-packages: packages ## install and run each package in a minimal Debian root; needs root
-	@build/venv/bin/python -B -m pytest -v -s -p no:cacheprovider packaging/tests
+test-packages: command packages ## install and run each package in a minimal Debian root; needs root (ARCH=arm64: in qemu)
+ifeq ($(CROSS),)
+	@build/venv/bin/python -B -m pytest -v -s -p no:cacheprovider packaging/tests --ignore packaging/tests/test_arm64.py
+else
+	@cmake --build --preset arm64 --target fixtures_test
+	@build/venv/bin/python -B -m pytest -v -p no:cacheprovider packaging/tests/test_arm64.py
+endif
 
 test: setup ## build, lint, and run the tests in every language
 	@scripts/test

@@ -10,7 +10,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from common import RELEASE, ROOT, SONAME, run
+from common import CROSS, RELEASE, ROOT, SONAME, SYSROOT, run
 
 HEADER_ONLY_PACKAGES = {"libcli11-dev", "nlohmann-json3-dev"}
 NOTICE = """\
@@ -33,8 +33,11 @@ class Bundle:
 
     def _debian_packages(self) -> set[str]:
         bundled = {re.sub(r"-[0-9a-f]{8}(?=\.)", "", path.name) for path in self.libraries.iterdir()}
-        needed = run("ldd", RELEASE / "bin/aspen", *RELEASE.glob("lib/aspen-*.so"))
-        loaded = {Path(path).resolve() for path in re.findall(r"=> (.+) \(", needed)}
+        if CROSS:  # ldd cannot read another architecture's files
+            loaded = {"/" / path.relative_to(SYSROOT) for path in SYSROOT.glob("**/lib/*-linux-gnu/*.so*")}
+        else:
+            needed = run("ldd", RELEASE / "bin/aspen", *RELEASE.glob("lib/aspen-*.so"))
+            loaded = {Path(path).resolve() for path in re.findall(r"=> (.+) \(", needed)}
         if unknown := bundled - {path.name for path in loaded}:
             sys.exit(f"packages: cannot find the origin and licence of {', '.join(sorted(unknown))}")
         # dpkg lists some files under /lib and others under /usr/lib.
@@ -54,7 +57,7 @@ class Bundle:
         shutil.copy(ROOT / "LICENSE", folder)
         for package in self.packages:
             name = package.partition(":")[0]
-            shutil.copy(f"/usr/share/doc/{name}/copyright", folder / name)
+            shutil.copy(SYSROOT / f"usr/share/doc/{name}/copyright", folder / name)
         shutil.copytree("/usr/share/common-licenses", folder / "common-licenses", dirs_exist_ok=True)
         # BLAKE3 is compiled from the downloaded crate, else from Debian's. A shared one is among the packages.
         debian = Path("/usr/share/doc").glob("librust-blake3-dev/copyright")

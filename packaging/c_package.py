@@ -6,7 +6,7 @@ import shutil
 from pathlib import Path
 
 from bundle import Bundle
-from common import OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
+from common import CROSS, OUT, PROJECT, RELEASE, ROOT, SONAME, VERSION, run, write_tarball
 
 
 def at_least_installed(package: str, architecture: str) -> str:
@@ -17,7 +17,7 @@ def at_least_installed(package: str, architecture: str) -> str:
 def write_deb(tree: Path, root: Path) -> None:
     shutil.copytree(tree, root / "usr", symlinks=True)
     shutil.copy(ROOT / "LICENSE", root / "usr/share/doc/aspen/copyright")
-    architecture = run("dpkg", "--print-architecture")
+    architecture = CROSS or run("dpkg", "--print-architecture")
     runtime = [at_least_installed(package, architecture) for package in ("libc6", "libstdc++6")]
     fields = {
         "Package": "aspen",
@@ -41,7 +41,7 @@ def write_deb(tree: Path, root: Path) -> None:
 
 
 def write(bundle: Bundle, work: Path) -> None:
-    tree = work / f"aspen-{VERSION}-linux-{platform.machine()}"
+    tree = work / f"aspen-{VERSION}-linux-{'aarch64' if CROSS else platform.machine()}"
     run("env", "--unset=DESTDIR", "cmake", "--install", RELEASE, "--prefix", tree)
     bundle.copy_binaries((tree / "lib" / SONAME).resolve(), tree / "bin/aspen", tree / "lib/aspen")
     # Not under share/doc, which container images tell dpkg to skip.

@@ -9,7 +9,7 @@ import c_package
 import go_package
 import node_package
 import python_package
-from common import OUT, ROOT, WORK
+from common import CROSS, OUT, ROOT, WORK
 
 
 def interpreter(name: str) -> str:
@@ -44,13 +44,13 @@ def main() -> None:
     say(f"Go ({options.go_module})")
     go_package.write(options.go_module, WORK / "go")
 
-    dist = ROOT / "dist"
+    dist = ROOT / "dist" / CROSS
     for outdated in dist.glob("aspen[-_]*"):
         if outdated.is_file():
             outdated.unlink()
     shutil.copytree(OUT, dist, dirs_exist_ok=True)
     for file in sorted([*OUT.glob("aspen*"), *OUT.rglob("*.zip")]):
-        say(f"{file.stat().st_size / 1e6:5.1f} MB  dist/{file.relative_to(OUT)}")
+        say(f"{file.stat().st_size / 1e6:5.1f} MB  {dist.relative_to(ROOT) / file.relative_to(OUT)}")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from bundle import Bundle
-from common import ROOT, SONAME, VERSION, run, write_tarball
+from common import CROSS, ROOT, SONAME, VERSION, run, write_tarball
 
 
 def build_addon(project: Path) -> Path:
@@ -33,7 +33,7 @@ def write(bundle: Bundle, work: Path) -> None:
         shutil.copy(next((modules / name).glob("LICENSE*")), tree / "licenses" / name)
     for key in ("files", "scripts", "dependencies", "devDependencies"):
         del manifest[key]
-    cpu = run("node", "--print", "process.arch")
+    cpu = CROSS or run("node", "--print", "process.arch")
     manifest.update(cpu=[cpu], libc=["glibc"])
     (tree / "package.json").write_text(json.dumps(manifest, indent=2) + "\n")
     write_tarball(tree, f"aspen-{VERSION}-linux-{cpu}.tgz")

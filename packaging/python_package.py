@@ -5,15 +5,33 @@ from importlib import metadata
 from pathlib import Path
 
 from bundle import Bundle
-from common import OUT, ROOT, VERSION, run
+from common import CROSS, OUT, ROOT, SYSROOT, VERSION, run
 
 # Only the DHT plug-in needs these, and takes them from the system.
 NOT_BUNDLED = ("libtorrent-rasterbar.so.*", "libssl.so.*", "libcrypto.so.*")
 
 
+def cross_variables(python: str) -> list[str]:
+    """What makes this machine's `python` build a wheel for the same version on ARM64."""
+    version = run(python, "-c", "import sysconfig; print(sysconfig.get_python_version())")
+    headers = SYSROOT / f"usr/include/python{version}"
+    if not headers.is_dir():
+        sys.exit(f"packages: there are no ARM64 headers for Python {version}; use PYTHONS=/usr/bin/python3")
+    return [
+        "_PYTHON_HOST_PLATFORM=linux-aarch64",
+        f"SETUPTOOLS_EXT_SUFFIX=.cpython-{version.replace('.', '')}-aarch64-linux-gnu.so",
+        f"SKBUILD_CMAKE_DEFINE=CMAKE_TOOLCHAIN_FILE={ROOT}/cmake/arm64.cmake;Python_INCLUDE_DIR={headers}",
+        "SKBUILD_INSTALL_STRIP=false",  # this machine's strip cannot read the files, so the linker does it
+        "LDFLAGS=-s",
+    ]
+
+
 def write_wheel(python: str, work: Path) -> Bundle:
-    run(sys.executable, "-m", "pip", "--python", python, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
+    pip = ["env", *(cross_variables(python) if CROSS else []), sys.executable, "-m", "pip", "--python", python]
+    run(*pip, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
     repair = ["auditwheel", "repair", "--zip-compression-level=0", *(f"--exclude={name}" for name in NOT_BUNDLED)]
+    if CROSS:
+        repair.append(f"--ldpaths={SYSROOT}/usr/lib/aarch64-linux-gnu:{SYSROOT}/lib/aarch64-linux-gnu")
     run(*repair, "-w", work / "repaired", *work.glob("built/*.whl"))
     run("wheel", "unpack", "--dest", work, *work.glob("repaired/*.whl"))
     tree = work / f"aspen-{VERSION}"
