@@ -31,7 +31,8 @@ def write_wheel(python: str, work: Path) -> Bundle:
     run(*pip, "wheel", "--no-deps", "--wheel-dir", work / "built", ROOT)
     repair = ["auditwheel", "repair", "--zip-compression-level=0", *(f"--exclude={name}" for name in NOT_BUNDLED)]
     if CROSS:
-        repair.append(f"--ldpaths={SYSROOT}/usr/lib/aarch64-linux-gnu:{SYSROOT}/lib/aarch64-linux-gnu")
+        folders = f"{SYSROOT}/usr/lib/aarch64-linux-gnu:{SYSROOT}/lib/aarch64-linux-gnu"
+        repair = ["env", f"AUDITWHEEL_LD_LIBRARY_PATH={folders}", *repair]
     run(*repair, "-w", work / "repaired", *work.glob("built/*.whl"))
     run("wheel", "unpack", "--dest", work, *work.glob("repaired/*.whl"))
     tree = work / f"aspen-{VERSION}"
