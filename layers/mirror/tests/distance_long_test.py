@@ -67,7 +67,7 @@ class Distance(unittest.TestCase):
         writer.start()
         try:
             c.synced("keys")
-            for site in sites:
+            for number, site in enumerate(sites):
                 leader = site.leader()
                 leader.kill()
                 runners[site].pop(0).kill()
@@ -76,12 +76,17 @@ class Distance(unittest.TestCase):
                 for far_end in b, c:
                     until(lambda far_end=far_end: far_end.report("keys")["last_contact_ms"] > 3000)
                 until(lambda: b"the last contact" in c.run("mirror", "health").stdout)
+                # Each cluster works on alone, and nothing crosses the link.
+                a.write({f"k/apart/{number}": "x"}), a.append("log", [f"apart {number}"])
+                a.ok("blob", "put", "--pin", f"b/apart/{number}", stdin=b"apart %d" % number)
+                b.write({"own": str(number)}), c.write({"own": str(number)})
+                self.assertEqual((b.keys(f"k/apart/{number}"), c.keys(f"k/apart/{number}")), ({}, {}))
                 if site is not c:
                     site.forget_history()
                 self.partition(False)
                 leader.start()
                 site.wait_until_healthy()
-                until(lambda: c.report("keys")["lag_ms"] < 10_000)
+                until(lambda number=number: c.keys(f"k/apart/{number}"))
         finally:
             done.set()
             writer.join()
@@ -96,6 +101,7 @@ class Distance(unittest.TestCase):
         expected = content(a)
         self.assertTrue(content(b) == content(c) == expected and all(expected))
         print("\nequal:", *map(len, expected), "keys, records and blobs")
+        self.assertGreater(b.report("keys")["comparisons"], 1)
 
         # The middle changes a key, and hides that from its own runner.
         puller = runners[b][0]
@@ -126,6 +132,7 @@ class Distance(unittest.TestCase):
         b.mirror("m", a, "--prefix", "k/")
         b.until("m", "following", seconds=1200)
         runner.end()
+        compared = b.report("m")["comparisons"]
 
         chosen = dice.sample(list(data), 9000)
         changes = {key: dice.randbytes(50).hex() for key in chosen[:8000]} | dict.fromkeys(chosen[8000:])
@@ -134,7 +141,7 @@ class Distance(unittest.TestCase):
         a.forget_history()
         before, began = link_bytes(), time.monotonic()
         b.runner()
-        until(lambda: (now := b.report("m"))["comparisons"] == 2 and now["state"] == "following", 1200)
+        until(lambda: (now := b.report("m"))["comparisons"] > compared and now["state"] == "following", 1200)
         moved, seconds = link_bytes() - before, time.monotonic() - began
         print(f"\n{moved:,} bytes on the link for {size:,} of data: {moved / size:.2%}, in {seconds:.0f} s")
         self.assertLess(moved, size * 0.05)
@@ -146,10 +153,10 @@ class Distance(unittest.TestCase):
         self.assertFalse(data)
 
     def test_a_source_that_moved_is_found_through_a_private_dht(self):
-        # The addresses look public, because libtorrent ignores others. The namespaces have no route out.
-        ip("address add 11.0.0.2/32 dev lo\naddress add 11.0.0.3/32 dev lo\naddress add 11.0.0.4/32 dev lo")
-        ip("route add default dev lo src 11.0.0.3")
-        self.addCleanup(ip, "route delete default")
+        # Nodes use no DHT on loopback, and libtorrent ignores private addresses. The namespace has no route out.
+        ip("link add lan up type veth peer name wire\nlink set wire up")
+        self.addCleanup(ip, "link delete lan")
+        ip("\n".join(f"address add 11.0.0.{host}/24 dev lan" for host in (2, 3, 4)))
         script, dht = ROOT / "cross_lang_tests/live/programs/dht_peer.cjs", "11.0.0.2:6881"
         self.trial.start(["node", str(script), str(ROOT / "build/counterparts")]).read()
         a, b = self.enterContext(Site(host="11.0.0.3")), self.enterContext(Site())
@@ -163,7 +170,8 @@ class Distance(unittest.TestCase):
         b.ok("mirror", "add", "m", "--from", ticket, "--prefix", "k/")
         b.until("m", "retrying", "cannot reach the source")
         b.ok("mirror", "resume", "m", "--source-dht", dht)
-        until(lambda: b.keys("k/") == {"1": "moved"}, 240)
+        b.until("m", "following")
+        self.assertEqual(b.keys("k/"), {"1": "moved"})
 
 
 if __name__ == "__main__":
