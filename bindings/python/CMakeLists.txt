@@ -60,6 +60,9 @@ endif()
 file(GLOB sources CONFIGURE_DEPENDS src/*.cc)
 pybind11_add_module(_native NO_EXTRAS ${sources})
 set_target_properties(_native PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
+if(CMAKE_CROSSCOMPILING)  # pybind11 has asked this machine's Python
+  set_target_properties(_native PROPERTIES SUFFIX .${SKBUILD_SOABI}.so)
+endif()
 target_compile_features(_native PRIVATE cxx_std_20)
 target_compile_options(_native PRIVATE -Wall -Wextra -Werror)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")  # the light level of cmake/compile_time.cmake: this only converts values

@@ -197,6 +197,9 @@ def test_wheel(shell):
         tour arm "$SYSROOT/usr/bin/python3" programs/tour.py
         cp -r "$ROOT/bindings/python/tests" .
         PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 arm "$SYSROOT/usr/bin/python3" -m pytest -q tests/test_tuple.py
+        {sys.executable} -m zipfile --extract "$DIST"/simulation/*_aarch64.whl site
+        simulate='import aspen.simulation as s; s.run(s.Simulation.connect, seeds=1)'
+        ASPEN_SIMULATION=1 arm "$SYSROOT/usr/bin/python3" -c "$simulate"
     """)
 
 
