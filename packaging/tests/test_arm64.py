@@ -220,7 +220,8 @@ def test_deb_with_c(shell):
         test "$(dpkg-deb --field "$DIST"/aspen_*_arm64.deb Architecture)" = arm64
         dpkg-deb --extract "$DIST"/aspen_*_arm64.deb .
         licensed usr/share/aspen/licenses
-        PKG_CONFIG_PATH=$PWD/usr/lib/pkgconfig pkg-config --cflags --libs aspen | xargs $CROSS_CC "$ROOT/examples/c/call.c"
+        export PKG_CONFIG_PATH=$PWD/usr/lib/pkgconfig
+        pkg-config --cflags --libs aspen | xargs $CROSS_CC "$ROOT/examples/c/call.c"
         test "$(arm a.out data)" = 'hello, world'
     """)
 
