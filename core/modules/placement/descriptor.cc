@@ -131,6 +131,10 @@ class PlacementModule final : public Placement, public module::Placer {
   }
 
   rt::Task<Result<Reply>> answer(rt::Cx& cx, module::Caller caller, Request request) {
+    const bool steers = std::holds_alternative<List>(request) || std::holds_alternative<Pin>(request);
+    // The store stops answering it at any moment, and the caller should ask another member.
+    if (steers && cluster_.standing(context_.identity.id()) >= Standing::leaving)
+      co_return fail(Code::UNAVAILABLE, "this member is being removed");
     if (auto* wanted = std::get_if<List>(&request))
       co_return co_await list_groups(cx, cluster_, caller, *wanted);
     if (auto* pin = std::get_if<Pin>(&request)) co_return co_await change_pins(cx, cluster_, caller, *pin);

@@ -14,11 +14,11 @@ Result<module::PlacedGroups*> find_kind(const Cluster& cluster, const std::strin
   return fail(Code::UNSUPPORTED, "this member has no groups of the kind '{}'; upgrade it", name);
 }
 
-// Without nodes that are no longer members.
+// Without the nodes whose pins the balancer ignores. A follower may see a removed member as still leaving.
 Pins pins_of(const Cluster& cluster, const kv::Record* row, uint64_t group) {
   Pins pins = row != nullptr ? codec::decode<Pins>(row->value, "pins").value_or(Pins()) : Pins();
   if (pins.group != group) return {group};
-  const auto is_gone = [&](const NodeId& node) { return cluster.standing(node) == Standing::removed; };
+  const auto is_gone = [&](const NodeId& node) { return cluster.standing(node) >= Standing::leaving; };
   std::erase_if(pins.nodes, is_gone);
   if (pins.leader && is_gone(*pins.leader)) pins.leader.reset();
   return pins;
