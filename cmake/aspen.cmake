@@ -54,7 +54,7 @@ function(aspen_test_options target)
   list(GET ARGN 0 pch)
   aspen_unity(${target})
   aspen_use_pch(${target} ${pch})
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
+  target_compile_options(${target} PRIVATE -O0)
   target_link_libraries(${target} PRIVATE aspen_default_signals)
 endfunction()
 

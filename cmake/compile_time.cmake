@@ -2,6 +2,7 @@
 
 # In a release build, a target is optimised fully unless it is test code or listed here. The light level inlines only
 # the smallest functions, which saves a third of the optimiser's time. -O1 or -O2 alone saves almost nothing.
+# With a sanitizer, the light level is the highest.
 set(ASPEN_LIGHT admin backup bus collections copies discovery fleet monitor projection revocation wasm
   command lab sim simulation tools)
 set(ASPEN_UNOPTIMISED lab_operations lab_workloads)
@@ -30,7 +31,7 @@ function(aspen_pch name)
     <unordered_map> <variant> <vector> ${ARGN} <cmake/instantiations.h>)
   target_compile_options(${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")  # lets ccache reuse it
   if(name MATCHES "test|lab")
-    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O0>)
+    target_compile_options(${name} PRIVATE -O0)
     target_link_libraries(${name} PRIVATE $<TARGET_NAME_IF_EXISTS:GTest::gmock>)
   endif()
 endfunction()
@@ -62,16 +63,22 @@ function(aspen_use_pch target pch)
   endif()
 endfunction()
 
+function(aspen_light_level target)
+  string(TOUPPER "${CMAKE_BUILD_TYPE}" type)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_FLAGS_${type} MATCHES "-O[1-3]")
+    target_compile_options(${target} PRIVATE "SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25")
+  endif()
+endfunction()
+
 # aspen_engine_options(TARGET [PCH]): batches, a precompiled header and the target's level of optimisation.
 function(aspen_engine_options target)
   list(APPEND ARGN aspen_engine_pch)
   list(GET ARGN 0 pch)
   if(target IN_LIST ASPEN_UNOPTIMISED)
     set(pch aspen_lab_pch)
-    target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O0>)
-  elseif(target IN_LIST ASPEN_LIGHT AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-O[23]")
-    target_compile_options(${target} PRIVATE
-      "$<$<CONFIG:Release>:SHELL:-O1 -mllvm -inline-threshold=25 -mllvm -inlinehint-threshold=25>")
+    target_compile_options(${target} PRIVATE -O0)
+  elseif(target IN_LIST ASPEN_LIGHT OR ASPEN_SANITIZE)
+    aspen_light_level(${target})
   endif()
   aspen_unity(${target})
   aspen_use_pch(${target} ${pch})
