@@ -315,14 +315,14 @@ TEST_F(Served, DISABLED_AKeyHistoryOutgrowsTheLargestValue) {
   call("serve", {{"key", key}});
   const Json name{{"name", "k"}}, encrypt{{"name", "k"}, {"plaintext", "dGVh"}};
   Json oldest = call("encrypt", encrypt);
-  for (int i = 0; i < 22000; ++i) call("key_rotate", name);
+  for (int i = 0; i < 23000; ++i) call("key_rotate", name);
   size_t bytes = 0;
   for (const aspen::Entry& entry : member->kv_scan({.prefix = "secrets/" + vault + "/rows/"}))
     bytes += entry.value.size();
   EXPECT_GT(bytes, size_t{4} << 20U);
   oldest.update(name);
   EXPECT_EQ(call("decrypt", oldest)["plaintext"], "dGVh");
-  EXPECT_TRUE(call("rewrap", oldest)["ciphertext"].get<string>().starts_with("aspen:v22001:"));
+  EXPECT_TRUE(call("rewrap", oldest)["ciphertext"].get<string>().starts_with("aspen:v23001:"));
   call("key_remove", name);
   EXPECT_EQ(rows(""), 0U);
 }
