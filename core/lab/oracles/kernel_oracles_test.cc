@@ -517,7 +517,8 @@ TEST_F(FuturelockTest, ATimerOrADeadlineOrALeaseIsNone) {
   start_holder(ObligationKind::permit, world.env.time + 3600 * kSecond, for_event());
   start_holder(ObligationKind::lease, kNever, for_event());
   start_holder(ObligationKind::permit, kNever, [](Cx& cx) -> Task<Result<>> {
-    co_return co_await rt::scope(cx, {}, [](Cx& cx, Region&) { return sleeps(3600 * kSecond)(cx); });
+    co_return co_await rt::scope(
+        cx, {}, [](Cx& cx, Region&) -> Task<Result<>> { co_return co_await cx.sleep(3600 * kSecond); });
   });
   run_for(2 * kFuturelockAfter);
   end();
