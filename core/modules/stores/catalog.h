@@ -7,6 +7,7 @@
 #pragma once
 
 #include "core/module/mirror.h"
+#include "core/module/module.h"
 #include "core/modules/stores/protocol.h"
 
 namespace aspen::stores {
