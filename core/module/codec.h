@@ -142,6 +142,7 @@ struct Decoder {
     } else if constexpr (kIs<T, Added>) {
       if (in.ok() && !in.at_end()) (*this)(name, value.emplace(), bounds);
     } else if constexpr (kIs<T, std::optional>) {
+      value.reset();  // a field may be present by default
       if (in.boolean()) (*this)(name, value.emplace(), bounds);
     } else if constexpr (List<T>) {
       list(name, value, bounds);
