@@ -136,9 +136,9 @@ void Replica::take_steps() {
 
 // What was compacted gives its room back when that is saved. With little room it does not wait for others.
 rt::Task<Result<>> Replica::save_compaction(rt::Cx& cx) {
+  if (driver().replacing()) co_return Result<>();  // another thread writes the machine meanwhile
   const uint64_t compacted = machine_->compacted();
-  const bool due = compacted != saved_compaction_ && machine_->little_room(0);
-  if (!due || driver().replacing()) co_return Result<>();
+  if (compacted == saved_compaction_ || !machine_->little_room(0)) co_return Result<>();
   auto saved = co_await background().run(cx, [machine = machine_] { return machine->flush(); });
   if (saved) saved_compaction_ = compacted;
   co_return cx.checkpoint();
