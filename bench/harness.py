@@ -189,21 +189,26 @@ class Goal:
 
     def judge(self, row: str, results: Mapping[str, Result]) -> dict[str, Any]:
         ratio = getattr(results[self.system], self.figure) / max(getattr(results[self.peer], self.figure), 1e-9)
-        met = (self.at_least is None or ratio >= self.at_least) and (self.at_most is None or ratio <= self.at_most)
-        return {"row": row, **asdict(self), "ratio": ratio, "met": met}
+        return {"row": row, **asdict(self), "ratio": ratio, "met": within(self, ratio)}
 
 
 @dataclass(frozen=True)
 class Limit:
-    """A bound on one of the `figures` or `maxima`, for each system of a row that has it."""
+    """Bounds on one of the `figures` or `maxima`, for `system` or else for each system of a row that has it."""
 
     figure: str
-    at_most: float
+    at_most: float | None = None
+    at_least: float | None = None
+    system: str | None = None
 
     def judge(self, row: str, results: Mapping[str, Result]) -> list[dict[str, Any]]:
         values = {system: {**one.figures, **one.maxima}.get(self.figure) for system, one in results.items()}
-        return [{"row": row, "system": system, **asdict(self), "value": value, "met": value <= self.at_most}
-                for system, value in values.items() if value is not None]  # fmt: skip
+        return [{"row": row, **asdict(self), "system": system, "value": value, "met": within(self, value)}
+                for system, value in values.items() if value is not None and self.system in (None, system)]  # fmt: skip
+
+
+def within(bounds: Goal | Limit, value: float) -> bool:
+    return (bounds.at_least is None or value >= bounds.at_least) and (bounds.at_most is None or value <= bounds.at_most)
 
 
 @dataclass(frozen=True)
@@ -257,16 +262,17 @@ def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def print_tables(document: Mapping[str, Any], show: Callable[[list[list[str]]], None]) -> None:
+def print_tables(document: Mapping[str, Any], show: Callable[[list[list[str]]], None], columns: Sequence[str]) -> None:
     def verdict(goal: Mapping[str, Any]) -> list[str]:
         keys = [key for key in ("at_least", "at_most") if goal.get(key) is not None]
         bounds = [f"{key.replace('_', ' ')} {goal[key]:g}" for key in keys]
         return [", ".join(bounds), ("met" if goal["met"] else "missed") if bounds else ""]
 
-    results = [["", "system", *HEADINGS.values()]]
+    results = [["", "system", *HEADINGS.values(), *columns]]
     for row, systems in document["rows"].items():
         for place, (system, result) in enumerate(systems.items()):
             cells = [number(result[figure]) if result[figure] else "" for figure in HEADINGS]
+            cells += [number(result["figures"][name]) if name in result["figures"] else "" for name in columns]
             if any(cells):
                 results.append(["" if place else row, system, *cells])
     if results[1:]:
@@ -288,8 +294,11 @@ def selected(arguments: argparse.Namespace, row: Row) -> dict[str, System]:
             if named(name, arguments.only or [""]) and not named(name, arguments.skip)}  # fmt: skip
 
 
-def run(arguments: argparse.Namespace, rows: Sequence[Row]) -> int:
-    """Measures and prints the selected rows. Returns the exit status: 1 if a goal is missed, 2 for a bad option."""
+def run(arguments: argparse.Namespace, rows: Sequence[Row], columns: Sequence[str] = ()) -> int:
+    """Measures and prints the selected rows. Returns the exit status: 1 if a goal is missed, 2 for a bad option.
+
+    `columns` names the `figures` that the table also shows.
+    """
     seconds = (QUICK_SECONDS if arguments.quick else SECONDS) if arguments.seconds is None else arguments.seconds
     rounds = (1 if arguments.quick else ROUNDS) if arguments.rounds is None else arguments.rounds
     if not 0 < seconds <= 3600 or rounds < 1:
@@ -319,5 +328,5 @@ def run(arguments: argparse.Namespace, rows: Sequence[Row]) -> int:
     if arguments.output == "json":
         print(json.dumps(document))
     else:
-        print_tables(document, print_markdown if arguments.output == "markdown" else print_columns)
+        print_tables(document, print_markdown if arguments.output == "markdown" else print_columns, columns)
     return 0 if all(goal["met"] for goal in document["goals"] + document["limits"]) else 1

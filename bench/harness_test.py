@@ -70,6 +70,11 @@ class HarnessTest(unittest.TestCase):
         self.assertEqual((status, document["rows"]["r"]["a"]["per_s"]), (1, 2))
         self.assertEqual([(one["value"], one["met"]) for one in document["limits"]], [(2, True)] * 2 + [(9, False)] * 2)
 
+    def test_a_lower_limit_for_one_system(self):
+        systems = {"a": lambda _: Result(figures={"share": 0}), "b": lambda _: Result(figures={"share": 80})}
+        for name, status in ("a", 1), ("b", 0), (None, 1):
+            self.assertEqual(run_row(Row("r", systems, limits=[Limit("share", at_least=80, system=name)]))[0], status)
+
     def test_the_network_is_a_loopback_with_1500_byte_packets(self):
         with socket.socket(type=socket.SOCK_DGRAM) as probe:
             probe.connect(("127.0.0.1", 9))
