@@ -141,6 +141,17 @@ class BenchTest(unittest.TestCase):
         document = run("frozen", [0, 1], "--only", "follower", "--only", "and the store")
         self.assertEqual([limit["value"] > 0 for limit in document["limits"]], [True] * 4)
 
+    def test_overload(self):
+        document = run("overload", [0, 1], "--only", "10x")
+        self.assertEqual((len(document["rows"]), len(document["limits"])), (6, 18))
+        for name, row in document["rows"].items():
+            self.assertGreater(row["10x"]["figures"]["offered/s"], row["10x"]["per_s"], name)
+        self.assertGreater(document["rows"]["call, queue of 32"]["10x"]["figures"]["refused/s"], 0)
+
+    def test_overload_baseline(self):
+        document = run("overload", [0, 1], "--baseline", BUILD)
+        self.assertEqual([goal["ratio"] > 0 for goal in document["goals"]], [True] * 6)
+
     def test_scale(self):
         for row in run("scale", [0], "--only", ": 3 peers")["rows"].values():
             self.assertGreater(row["3 peers"]["per_s"], 0)
