@@ -1,9 +1,28 @@
-"""How many tests a runner says have passed and failed."""
+"""How many tests a runner says have passed and failed, and which have failed."""
 
 import json
 import os
 import re
 import xml.etree.ElementTree
+
+FAILURES = [
+    r"(?:FAILED|ERROR) (\S+\.py\b(?:[^\s\[]*\[.*?\]|\S*))(?: - .*)?",  # pytest
+    r"(?:FAIL|ERROR): (\w+ \(.*)",  # unittest
+    r"\[  FAILED  \] ([\w/]+\.[\w/]+).*",  # GoogleTest
+    r" *\d+/\d+ Test +#\d+: (\S+) \.*[\w ]*\*\*\*(?!Skipped).*",  # ctest
+    r" *--- FAIL: (\S+).*",  # go test
+    r" *✖ (.*) \([\d.]+ms\)",  # node --test
+    r"FAILED: (?:\[code=\d+\] )?(\S+).*",  # ninja
+    r"lint: (\S+ FAILED: .*) \(\d+ s\)",
+    r"(?: *[\d.]+ s +)?(.+?): FAILED: .*",  # scripts/check_docs
+]
+
+
+def failures(text: str) -> list[str]:
+    """The names of the failed tests in a runner's output, each once."""
+    lines = re.sub(r"\x1b\[[0-9;]*m", "", text).splitlines()
+    names = (found[1] for line in lines for pattern in FAILURES if (found := re.fullmatch(pattern, line)))
+    return list(dict.fromkeys(names))
 
 
 def from_output(text, status):

@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
 """Shows that no failure of a test runner is counted as a pass."""
 
+import contextlib
+import io
 import json
 import os
+import runpy
 import tempfile
 import unittest
+from unittest import mock
 
-from test_counts import from_ctest, from_output
+from test_counts import failures, from_ctest, from_output
 
 GO = """=== RUN   TestPut
 --- PASS: TestPut (0.01s)
@@ -42,6 +46,38 @@ class FromOutput(unittest.TestCase):
     def test_a_script_that_runs_nothing_is_a_failure(self):
         self.assertEqual(from_output("all is well\n", 0), (0, 1))
         self.assertEqual(from_output("0 passed, 0 failed\n", 0), (0, 1))
+
+
+class Failures(unittest.TestCase):
+    def test_names(self):
+        cases = {
+            "FAILED a/test_b.py::test_c[x - y] - assert [1] == [2]": ["a/test_b.py::test_c[x - y]"],
+            "FAILED b.py::test_c - assert [1]\nERROR d.py": ["b.py::test_c", "d.py"],
+            "FAIL: test_a (__main__.B.test_a)\nFAILED (failures=1)": ["test_a (__main__.B.test_a)"],
+            "[  FAILED  ] A/B.C/0 (1 ms)\n[  FAILED  ] 1 test, listed below:\n[  FAILED  ] A/B.C/0": ["A/B.C/0"],
+            " 1/20 Test  #7: rt ....***Timeout 9 sec\n 2/20 Test  #8: kv ....   Passed 1 sec": ["rt"],
+            "1/2 Test #1: a ...Subprocess aborted***Exception: 1 sec\n2/2 Test #2: b ...***Skipped 0 sec": ["a"],
+            GO: ["TestErrors", "TestErrors/retryable"],
+            "\x1b[31m✖ a put (1.5ms)\x1b[0m\n✖ failing tests:": ["a put"],
+            "FAILED: core/a.o ": ["core/a.o"],
+            "lint: ruff FAILED: a.py (1 s)\nlint: mypy ok: a.py (1 s)": ["ruff FAILED: a.py"],
+            "   1.5 s  kv.md:7 (go): FAILED: it printed nothing": ["kv.md:7 (go)"],
+        }
+        for text, expected in cases.items():
+            self.assertEqual(failures(text), expected, text)
+
+    def test_the_last_lines_name_every_failure(self):
+        script = runpy.run_path(os.path.join(os.path.dirname(__file__), "test"))
+
+        def step(*command):
+            return "a step", lambda: (from_output(*script["run"](command)), True)
+
+        script["STEPS"].clear()
+        script["STEPS"].update(a=step("echo", GO), b=step("echo", "1 passed, 0 failed"), c=step("false"))
+        with mock.patch("sys.argv", ["test"]), contextlib.redirect_stdout(io.StringIO()) as output:
+            self.assertEqual(script["main"](), 1)
+        names = ["FAILED a: TestErrors", "FAILED a: TestErrors/retryable", "FAILED c: false (exit status 1)"]
+        self.assertEqual(output.getvalue().splitlines()[-4:], [*names, "3 passed, 3 failed"])
 
 
 class FromCtest(unittest.TestCase):
