@@ -3,8 +3,8 @@
 # In a release build, a target is optimised fully unless it is test code or listed here. The light level inlines only
 # the smallest functions, which saves a third of the optimiser's time. -O1 or -O2 alone saves almost nothing.
 # With a sanitizer, the light level is the highest.
-set(ASPEN_LIGHT admin backup bus collections copies discovery fleet monitor projection revocation wasm
-  command lab sim simulation tools)
+set(ASPEN_LIGHT admin backup bus collections copies discovery fleet group_reads monitor named_groups placement plugin
+  projection revocation scope stores wasm command lab sim simulation tools)
 set(ASPEN_UNOPTIMISED lab_operations lab_workloads)
 list(TRANSFORM ASPEN_LIGHT PREPEND aspen_)
 list(TRANSFORM ASPEN_UNOPTIMISED PREPEND aspen_)

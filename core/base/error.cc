@@ -36,6 +36,18 @@ Error::Error(Code code, std::string message) : code(code), message(std::move(mes
   applied = info != nullptr ? info->applied : Applied::MAYBE;
 }
 
+Error::Error(Code code, Applied applied, std::string message)
+    : code(code), applied(applied), message(std::move(message)) {}
+Error::Error(const Error& other) = default;
+Error::Error(Error&& other) noexcept = default;
+Error& Error::operator=(const Error& other) = default;
+Error& Error::operator=(Error&& other) noexcept = default;
+Error::~Error() = default;
+
+std::unexpected<Error> vfail(Code code, fmt::string_view format, fmt::format_args args) {
+  return std::unexpected(Error(code, fmt::vformat(format, args)));
+}
+
 bool Error::retryable() const {
   const ErrorInfo* info = error_info(static_cast<int32_t>(code));
   return info != nullptr && info->retryable;

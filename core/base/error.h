@@ -69,8 +69,13 @@ struct Error {
   uint64_t revision = 0;  // of COMPACTED: the oldest that is kept
 
   Error(Code code, std::string message);
-  Error(Code code, Applied applied, std::string message)
-      : code(code), applied(applied), message(std::move(message)) {}
+  Error(Code code, Applied applied, std::string message);
+  // Out of line: nearly every statement that handles a Result would otherwise compile its own copy.
+  Error(const Error& other);
+  Error(Error&& other) noexcept;
+  Error& operator=(const Error& other);
+  Error& operator=(Error&& other) noexcept;
+  ~Error();
 
   bool retryable() const;
   const char* name() const;
@@ -81,9 +86,11 @@ struct Error {
 template <typename T = void>
 using Result = std::expected<T, Error>;
 
+[[gnu::cold]] std::unexpected<Error> vfail(Code code, fmt::string_view format, fmt::format_args args);
+
 template <typename... Args>
 std::unexpected<Error> fail(Code code, fmt::format_string<Args...> format, Args&&... args) {
-  return std::unexpected(Error(code, fmt::format(format, std::forward<Args>(args)...)));
+  return vfail(code, format, fmt::make_format_args(args...));
 }
 
 // Takes the error out of a failed result, to return it as another Result type.
