@@ -53,8 +53,10 @@ inline constexpr size_t kHandshakesMax = 256;  // connections without an accepte
 inline constexpr DurationNs kHandshakeTimeout = 5 * kSecond;
 inline constexpr size_t kHelloBytesMax = 16u << 10;
 inline constexpr size_t kSubprotocolsMax = 64;
-inline constexpr size_t kStreamsPerPeerMax = 1024;  // a named store in use takes up to four
+inline constexpr size_t kStreamsPerPeerMax = 2048;  // a named store in use takes up to seven
 inline constexpr size_t kStreamSendBufferBytesMax = 32u << 20;
+inline constexpr size_t kStreamUnsentBytes = 256u << 10;  // from here on, a stream is not writable()
+inline constexpr size_t kSmallMessageBytes = 4u << 10;    // larger ones do not hold these up
 inline constexpr size_t kDatagramsQueuedMax = 1024;
 inline constexpr DurationNs kIdleTimeout = 10 * kSecond;
 inline constexpr DurationNs kKeepAlive = 3 * kSecond;
@@ -63,7 +65,7 @@ inline constexpr size_t kConnectionsBytesMax = 1u << 30;    // buffers, streams 
 inline constexpr size_t kConnectionFreeBytes = 256u << 10;  // of each connection, not counted
 inline constexpr size_t kRequestsBytesMax = 512u << 20;     // unanswered requests and watches
 inline constexpr size_t kRequestOverheadBytes = 1024;
-inline constexpr size_t kWriteOverheadBytes = 256;     // writes share kProposalsQueuedBytesMax instead
+inline constexpr size_t kWriteOverheadBytes = 256;     // writes have a second kRequestsBytesMax
 inline constexpr size_t kSmallFrameBytes = 64u << 10;  // sent even if the ticket is short of buffers
 
 // The kernel.
@@ -118,7 +120,7 @@ inline constexpr size_t kSessionsMax = 10'000;      // per group; the least rece
 inline constexpr size_t kSessionsPerNodeMax = 256;  // of them; then this node's least recently used goes
 inline constexpr size_t kSessionResultsMax = kOpsInFlightMax;
 inline constexpr size_t kRequestsPerPeerMax = 2 * kOpsInFlightMax;
-inline constexpr size_t kRequestStreamsPerPeerMax = 8;  // a node needs one
+inline constexpr size_t kRequestStreamsPerPeerMax = 8;  // a node needs five
 // What the replies kept for sessions may take, with an overhead for each. Over the first a session's writes
 // are refused; over the second a node's least recently used sessions go, over the third anybody's.
 inline constexpr size_t kSessionReplyBytesMax = 4u << 20;

@@ -17,7 +17,14 @@ class Loopback::End final : public net::Stream {
   bool incoming() const override { return incoming_; }
   size_t buffered() const override { return bytes_; }
 
-  Result<> send(Bytes frame) override {
+  uint64_t progress() const override { return progress_; }
+  bool writable() override {
+    if (bytes_ < limits::kStreamUnsentBytes) return true;
+    refused_ = true;
+    return false;
+  }
+
+  Result<> offer(Bytes& frame) override {
     if (ended_ || finished_) return fail(Code::CONNECTION_LOST, "the stream has ended");
     if (frame.size() > limits::kFrameBytesMax) {
       return fail(Code::LIMIT_EXCEEDED, "frame is {} bytes; at most {}", frame.size(),
@@ -58,6 +65,8 @@ class Loopback::End final : public net::Stream {
       Bytes frame = std::move(frames_.front());
       frames_.pop_front();
       bytes_ -= frame.size();
+      progress_ += frame.size();
+      reader.progress_ += frame.size();
       call(reader.on_frame_, std::move(frame));
     }
     const bool drained = bytes_ <= limits::kStreamSendBufferBytesMax / 2;
@@ -85,6 +94,7 @@ class Loopback::End final : public net::Stream {
   bool incoming_;
   std::deque<Bytes> frames_;  // sent and not delivered
   size_t bytes_ = 0;
+  uint64_t progress_ = 0;
   bool refused_ = false;
   bool finished_ = false;
   bool end_delivered_ = false;

@@ -240,7 +240,7 @@ void Link::open_pending_streams() {
   may_open_ = false;
 }
 
-Result<> Link::send(StreamState& stream, Bytes frame) {
+Result<> Link::send(StreamState& stream, Bytes& frame) {
   if (frame.size() > limits::kFrameBytesMax) {
     return aspen::fail(Code::LIMIT_EXCEEDED, "frame is {} bytes; at most {}", frame.size(),
                        limits::kFrameBytesMax);

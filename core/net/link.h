@@ -170,7 +170,7 @@ class Link : public rt::ListNode<LinkReadyTag>, public rt::ListNode<LinkDirtyTag
   static size_t datagram_bytes_max(uint64_t subprotocol);
 
   // For streams.
-  Result<> send(StreamState& stream, Bytes frame);
+  Result<> send(StreamState& stream, Bytes& frame);
   void finish(StreamState& stream);
   void reset_stream(StreamState& stream, const Error& why);
   void credit(StreamState& stream, size_t bytes);

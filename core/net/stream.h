@@ -41,7 +41,14 @@ class Stream {
   // Errors: LIMIT_EXCEEDED (frame too long), OVERLOADED (buffer or share full), CONNECTION_LOST (the stream
   // has ended or finish() was called). The frame leaves at the end of the loop's turn, with whatever else
   // waits.
-  virtual Result<> send(Bytes frame) = 0;
+  Result<> send(Bytes frame) { return offer(frame); }
+  // The same, but a refused frame stays with the caller.
+  virtual Result<> offer(Bytes& frame) = 0;
+  // Whether a frame would leave soon: less than limits::kStreamUnsentBytes wait for their first transmission.
+  // If not, on_drain follows. Frames that wait outside the stream can still be reordered or withdrawn.
+  virtual bool writable() = 0;
+  // Bytes received, and bytes that the peer has acknowledged. It tells a slow transfer from a silent peer.
+  virtual uint64_t progress() const = 0;
   // Bytes accepted by send and not yet acknowledged by the peer.
   virtual size_t buffered() const = 0;
   // Counts the owner's own queue of unsent frames against the peer's ticket, until the stream closes.
@@ -58,7 +65,7 @@ class Stream {
   virtual void on_frame(std::function<void(Bytes frame)> callback) = 0;
   // The peer has finished and every frame was delivered. Without a callback this side finishes too.
   virtual void on_end(std::function<void()> callback) = 0;
-  // After a send was refused OVERLOADED: half of the buffer is free again.
+  // After a send was refused OVERLOADED: half of the buffer is free again. See also writable().
   virtual void on_drain(std::function<void()> callback) = 0;
   // Code::OK when both sides finished; otherwise why: the code of a reset, or the end of the connection.
   virtual void on_close(std::function<void(const Error& why)> callback) = 0;

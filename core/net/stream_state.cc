@@ -27,8 +27,18 @@ Connection& StreamState::connection() {
   return *link.connection;
 }
 
-Result<> StreamState::send(Bytes frame) {
-  return link.send(*this, std::move(frame));
+Result<> StreamState::offer(Bytes& frame) {
+  return link.send(*this, frame);
+}
+
+bool StreamState::writable() {
+  if (out.untaken() < limits::kStreamUnsentBytes) return true;
+  awaits_writable = true;
+  return false;
+}
+
+bool StreamState::became_writable() const {
+  return awaits_writable && out.untaken() < limits::kStreamUnsentBytes;
 }
 
 void StreamState::set_queued(size_t bytes) {
@@ -66,6 +76,7 @@ void StreamState::cut_frames(BytesView& input, size_t& credit) {
 }
 
 size_t StreamState::receive(BytesView input, bool fin) {
+  received_bytes += input.size();
   size_t credit = 0;
   if (!identified) {
     size_t before = input.size();
@@ -158,8 +169,8 @@ void StreamState::deliver() {
     }
     if (link.stopped()) return;
   }
-  if (send_refused && !ended() && out.buffered() <= kDrainBytes) {
-    send_refused = false;
+  if (!ended() && (send_refused ? out.buffered() <= kDrainBytes : became_writable())) {
+    send_refused = awaits_writable = false;
     invoke(drain_callback);
     if (link.stopped()) return;
   }

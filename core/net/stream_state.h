@@ -36,7 +36,9 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   uint64_t subprotocol() const override { return subprotocol_id; }
   uint32_t version() const override { return subprotocol_version; }
   bool incoming() const override { return from_peer; }
-  Result<> send(Bytes frame) override;
+  Result<> offer(Bytes& frame) override;
+  bool writable() override;
+  uint64_t progress() const override { return received_bytes + out.acknowledged(); }
   size_t buffered() const override { return out.buffered(); }
   void set_queued(size_t bytes) override;
   void finish() override;
@@ -70,6 +72,7 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   // on_close has run: may be destroyed.
   bool done = false;
 
+  bool became_writable() const;
   bool wants_to_send() const {
     return !ended() && id >= 0 && !flow_blocked && (out.untaken() > 0 || (finish_wanted && !finish_sent));
   }
@@ -93,6 +96,8 @@ struct StreamState final : Stream, rt::ListNode<StreamReadyTag>, rt::ListNode<St
   bool finish_sent = false;
   bool flow_blocked = false;  // by the peer's window
   bool send_refused = false;  // on_drain is due when there is room
+  bool awaits_writable = false;
+  uint64_t received_bytes = 0;
 
   struct Incoming {
     Bytes frame;

@@ -39,7 +39,14 @@ void SimulatedStream::open(uint64_t subprotocol, uint32_t version) {
   link_.want_to_send(*this);
 }
 
-Result<> SimulatedStream::send(Bytes frame) {
+bool SimulatedStream::writable() {
+  const size_t limit = ASPEN_BUGGIFY("lab-net-stream-shrinks") ? 1 : limits::kStreamUnsentBytes;
+  if (unsent_ < limit) return true;
+  writable_below_ = limit;
+  return false;
+}
+
+Result<> SimulatedStream::offer(Bytes& frame) {
   if (frame.size() > limits::kFrameBytesMax) {
     return fail(Code::LIMIT_EXCEEDED, "frame is {} bytes; at most {}", frame.size(), limits::kFrameBytesMax);
   }
@@ -54,6 +61,7 @@ Result<> SimulatedStream::send(Bytes frame) {
                 limits::kStreamSendBufferBytesMax);
   }
   buffered_ += prefix_bytes(frame.size()) + frame.size();
+  unsent_ += frame.size();
   out_.push_back(std::move(frame));
   link_.want_to_send(*this);
   return {};
@@ -79,6 +87,7 @@ bool SimulatedStream::wants_to_send() const {
 
 void SimulatedStream::take(std::vector<Item>& items, size_t& budget) {
   auto add = [&](Item::Kind kind, size_t cost, uint64_t value, Bytes data) {
+    unsent_ -= data.size();
     items.push_back({kind, id_, next_index_++, static_cast<uint32_t>(cost), value, std::move(data)});
     window_ -= std::min<uint64_t>(window_, cost);
     budget -= std::min(budget, cost);
@@ -110,10 +119,12 @@ void SimulatedStream::take(std::vector<Item>& items, size_t& budget) {
     finish_sent_ = true;
     add(Item::Kind::fin, 0, 0, {});
   }
+  if (unsent_ < writable_below_) link_.stream_ready(*this);
 }
 
 void SimulatedStream::acknowledged(size_t cost, bool fin) {
   buffered_ -= std::min(buffered_, cost);
+  progress_ += cost;
   if (fin) finish_acknowledged_ = true;
   if (fin || send_refused_) link_.stream_ready(*this);
 }
@@ -136,6 +147,7 @@ void SimulatedStream::receive(Item item) {
 
 void SimulatedStream::accept(Item item) {
   ++expected_index_;
+  progress_ += item.cost;
   switch (item.kind) {
     case Item::Kind::open:
       subprotocol_ = item.value;
@@ -215,7 +227,8 @@ void SimulatedStream::deliver() {
     }
     if (link_.stopped()) return;
   }
-  if (send_refused_ && !ended() && buffered_ <= kDrainBytes) {
+  if (!ended() && (send_refused_ ? buffered_ <= kDrainBytes : unsent_ < writable_below_)) {
+    writable_below_ = 0;
     send_refused_ = false;
     invoke(on_drain_);
     if (link_.stopped()) return;

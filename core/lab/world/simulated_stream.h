@@ -37,7 +37,9 @@ class SimulatedStream final : public net::Stream,
   uint64_t subprotocol() const override { return subprotocol_; }
   uint32_t version() const override { return version_; }
   bool incoming() const override { return from_peer_; }
-  Result<> send(Bytes frame) override;
+  Result<> offer(Bytes& frame) override;
+  bool writable() override;
+  uint64_t progress() const override { return progress_; }
   size_t buffered() const override { return buffered_; }
   void finish() override;
   void reset(Code code, std::string_view reason) override;
@@ -98,6 +100,9 @@ class SimulatedStream final : public net::Stream,
   bool finish_sent_ = false;
   bool finish_acknowledged_ = false;
   bool send_refused_ = false;
+  size_t unsent_ = 0;
+  size_t writable_below_ = 0;  // on_drain is due when `unsent_` is less
+  uint64_t progress_ = 0;
 
   uint32_t expected_index_ = 0;
   std::map<uint32_t, Item> early_;  // came before what stands before them

@@ -23,7 +23,9 @@ class Streams::Inner final : public net::Stream {
   uint64_t subprotocol() const override { return subprotocol_; }
   uint32_t version() const override { return version_; }
   bool incoming() const override { return outer_.incoming(); }
-  Result<> send(Bytes frame) override { return outer_.send(std::move(frame)); }
+  Result<> offer(Bytes& frame) override { return outer_.offer(frame); }
+  bool writable() override { return outer_.writable(); }
+  uint64_t progress() const override { return outer_.progress(); }
   size_t buffered() const override { return outer_.buffered(); }
   void set_queued(size_t bytes) override { outer_.set_queued(bytes); }
   void finish() override { outer_.finish(); }
