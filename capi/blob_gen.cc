@@ -168,7 +168,8 @@ int32_t aspen_blob_writer_write(aspen_blob_writer_t* blob_writer, const void* da
 
 int32_t aspen_blob_writer_finish(aspen_blob_writer_t* blob_writer, const aspen_blob_options_t* options,
                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "blob_writer_finish", .blocks = true}, blob_writer, queue, tag, op);
+  capi::ModuleCall in({.name = "blob_writer_finish", .blocks = true, .essential = true}, blob_writer, queue,
+                      tag, op);
   in.options(options);
   return in.submit(&aspen::blob::Blobs::finish, std::tuple{in.handle_id()}, &export_blob_info);
 }

@@ -132,7 +132,7 @@ int32_t aspen_bus_emit(aspen_bus_t* bus, const aspen_bytes_t* events, size_t eve
 
 int32_t aspen_bus_flush(aspen_bus_t* bus, const aspen_bus_options_t* options, aspen_cq_t* queue, uint64_t tag,
                         aspen_op_t** op) {
-  capi::ModuleCall in({.name = "bus_flush"}, bus, queue, tag, op);
+  capi::ModuleCall in({.name = "bus_flush", .essential = true}, bus, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::bus::Buses::flush, std::tuple{in.handle_id()}, capi::Plain{});
 }

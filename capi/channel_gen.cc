@@ -229,7 +229,7 @@ int32_t aspen_channel_publish_many(aspen_node_t* node, const char* channel, cons
 
 int32_t aspen_channel_flush(aspen_node_t* node, const aspen_flush_options_t* options, aspen_cq_t* queue,
                             uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "channel_flush"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "channel_flush", .essential = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::channel::Channels::flush_with, std::tuple{given.handled != 0}, capi::Plain{});
 }
@@ -270,14 +270,14 @@ int32_t aspen_subscription_next(aspen_subscription_t* subscription, const aspen_
 
 int32_t aspen_subscription_ack(aspen_subscription_t* subscription, const aspen_channel_options_t* options,
                                aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "subscription_ack"}, subscription, queue, tag, op);
+  capi::ModuleCall in({.name = "subscription_ack", .essential = true}, subscription, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::channel::Channels::acknowledge, std::tuple{in.handle_id()}, capi::Plain{});
 }
 
 int32_t aspen_subscription_drain(aspen_subscription_t* subscription, const aspen_channel_options_t* options,
                                  aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "subscription_drain"}, subscription, queue, tag, op);
+  capi::ModuleCall in({.name = "subscription_drain", .essential = true}, subscription, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::channel::Channels::drain, std::tuple{in.handle_id()}, capi::Plain{});
 }

@@ -261,7 +261,8 @@ int32_t aspen_daemon_host_emit(aspen_daemon_host_t* daemon_host, uint64_t work, 
 int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work, const void* part,
                                 size_t part_size, const aspen_daemon_options_t* options, aspen_cq_t* queue,
                                 uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_host_write", .blocks = true}, daemon_host, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_host_write", .blocks = true, .essential = true}, daemon_host, queue,
+                      tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::write_state,
                    std::tuple{in.handle_id(), work, in.bytes("part", part, part_size)}, capi::Plain{});
@@ -270,7 +271,8 @@ int32_t aspen_daemon_host_write(aspen_daemon_host_t* daemon_host, uint64_t work,
 int32_t aspen_daemon_host_read(aspen_daemon_host_t* daemon_host, uint64_t work,
                                const aspen_daemon_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_host_read", .blocks = true}, daemon_host, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_host_read", .blocks = true, .essential = true}, daemon_host, queue,
+                      tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::read_state, std::tuple{in.handle_id(), work}, capi::Plain{});
 }
@@ -355,7 +357,7 @@ int32_t aspen_daemon_migrate(aspen_node_t* node, const char* name, const aspen_m
 
 int32_t aspen_daemon_stop(aspen_node_t* node, const char* name, const aspen_daemon_options_t* options,
                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_stop"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_stop", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Daemons::stop_daemon, std::tuple{in.text("name", name)}, capi::Plain{});
 }

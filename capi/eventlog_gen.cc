@@ -228,7 +228,7 @@ int32_t aspen_event_log_producer(aspen_node_t* node, const char* name, const cha
 int32_t aspen_event_log_cursor_save(aspen_node_t* node, const char* name, const char* cursor, uint64_t offset,
                                     const aspen_event_log_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                     aspen_op_t** op) {
-  capi::ModuleCall in({.name = "event_log_cursor_save"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "event_log_cursor_save", .essential = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::eventlog::EventLogs::save_cursor,
                    std::tuple{in.text("name", name), in.text("cursor", cursor), offset, given.log_id},

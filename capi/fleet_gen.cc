@@ -271,7 +271,7 @@ int32_t aspen_daemon_group_resume(aspen_node_t* node, const char* name, const as
 
 int32_t aspen_daemon_group_stop(aspen_node_t* node, const char* name, const aspen_fleet_options_t* options,
                                 aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_group_stop"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_group_stop", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Fleet::stop_group, std::tuple{in.text("name", name)}, capi::Plain{});
 }
@@ -316,7 +316,7 @@ int32_t aspen_daemon_demonitor(aspen_node_t* node, const char* name, const char*
 int32_t aspen_daemon_kill(aspen_node_t* node, const char* name, const char* message,
                           const aspen_fleet_options_t* options, aspen_cq_t* queue, uint64_t tag,
                           aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_kill"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_kill", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Fleet::kill,
                    std::tuple{in.text("name", name), in.error_text("message", message)}, capi::Plain{});
@@ -346,7 +346,7 @@ int32_t aspen_daemon_exits_next(aspen_daemon_exits_t* daemon_exits, const aspen_
 
 int32_t aspen_daemon_hand_over(aspen_node_t* node, const aspen_fleet_options_t* options, aspen_cq_t* queue,
                                uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "daemon_hand_over", .blocks = true}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "daemon_hand_over", .blocks = true, .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::daemon::Fleet::hand_over, std::tuple{}, capi::Plain{});
 }

@@ -312,7 +312,7 @@ int32_t aspen_jobs_result(aspen_node_t* node, const char* id, const aspen_jobs_o
 
 int32_t aspen_jobs_cancel(aspen_node_t* node, const char* id, const aspen_jobs_options_t* options,
                           aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "jobs_cancel"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "jobs_cancel", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::jobs::Jobs::cancel, std::tuple{in.text("id", id)}, &export_jobs_cancelled);
 }

@@ -171,7 +171,7 @@ int32_t aspen_election_campaign(aspen_node_t* node, const char* name, const void
 
 int32_t aspen_held_info(aspen_held_t* held, const aspen_coord_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "held_info", .read_only = true}, held, queue, tag, op);
+  capi::ModuleCall in({.name = "held_info", .read_only = true, .essential = true}, held, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Locks::info, std::tuple{in.handle_id()}, &export_held_state);
 }
@@ -186,7 +186,7 @@ int32_t aspen_held_wait_lost(aspen_held_t* held, const aspen_coord_options_t* op
 
 int32_t aspen_held_release(aspen_held_t* held, const aspen_coord_options_t* options, aspen_cq_t* queue,
                            uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "held_release"}, held, queue, tag, op);
+  capi::ModuleCall in({.name = "held_release", .essential = true}, held, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Locks::release, std::tuple{in.handle_id()}, capi::Plain{});
 }

@@ -110,6 +110,7 @@ std::optional<ModuleCompletion> ModuleCall::admit() {
 }
 
 void ModuleCall::enqueue(OpState& state, std::unique_ptr<node::Operation> operation) {
+  operation->essential = traits_.essential;
   const node::Node::OperationId id = node_->node->enqueue(
       traits_.name, timeout_ns_, traits_.waits || traits_.uncounted, std::move(operation));
   // Unlike cancel_with(), this leaves the engine thread no reference to drop, whose counter all calls share.

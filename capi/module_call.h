@@ -170,6 +170,7 @@ class ModuleCall : public ModuleTarget {
     bool read_only = false;  // its errors say "not applied"
     bool blocks = false;     // until a condition holds: no default timeout
     bool uncounted = false;  // against the limit of operations in flight
+    bool essential = false;  // as node::Operation's
     int64_t default_timeout = kCallTimeoutDefault;
   };
 

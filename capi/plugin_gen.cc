@@ -81,7 +81,7 @@ int32_t aspen_plugin_load(aspen_node_t* node, const char* name, const aspen_plug
 
 int32_t aspen_plugin_unload(aspen_node_t* node, const char* name, const aspen_plugin_options_t* options,
                             aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "plugin_unload"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "plugin_unload", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::plugin::Plugins::unload, std::tuple{in.text("name", name)}, capi::Plain{});
 }

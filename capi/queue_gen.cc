@@ -164,7 +164,7 @@ int32_t aspen_queue_try_take(aspen_node_t* node, const char* name, const aspen_q
 int32_t aspen_queue_ack(aspen_node_t* node, const char* name, const char* const* receipts,
                         size_t receipts_count, const aspen_queue_options_t* options, aspen_cq_t* queue,
                         uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "queue_ack"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "queue_ack", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::coord::Queues::ack,
                    std::tuple{in.text("name", name), in.text_list("receipts", receipts, receipts_count)},
@@ -175,7 +175,7 @@ int32_t aspen_queue_nack(aspen_node_t* node, const char* name, const char* const
                          size_t receipts_count, int32_t action, const char* reason,
                          const aspen_queue_nack_options_t* options, aspen_cq_t* queue, uint64_t tag,
                          aspen_op_t** op) {
-  capi::ModuleCall in({.name = "queue_nack"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "queue_nack", .essential = true}, node, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::coord::Queues::nack,
                    std::tuple{in.text("name", name), in.text_list("receipts", receipts, receipts_count),
@@ -267,7 +267,7 @@ int32_t aspen_worker_next(aspen_worker_t* worker, const aspen_queue_options_t* o
 
 int32_t aspen_worker_drain(aspen_worker_t* worker, const aspen_worker_drain_options_t* options,
                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "worker_drain", .blocks = true}, worker, queue, tag, op);
+  capi::ModuleCall in({.name = "worker_drain", .blocks = true, .essential = true}, worker, queue, tag, op);
   const auto given = in.options(options);
   return in.submit(&aspen::coord::Queues::drain_worker,
                    std::tuple{in.handle_id(), in.duration("grace_ns", given.grace_ns)}, &export_queue_change);

@@ -70,7 +70,7 @@ int32_t aspen_registry_register(aspen_node_t* node, const char* service, const c
 int32_t aspen_registry_deregister(aspen_node_t* node, const char* service, const char* address,
                                   const aspen_registry_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                   aspen_op_t** op) {
-  capi::ModuleCall in({.name = "registry_deregister"}, node, queue, tag, op);
+  capi::ModuleCall in({.name = "registry_deregister", .essential = true}, node, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::collections::Registry::remove,
                    std::tuple{in.text("service", service), in.text("address", address)}, capi::Plain{});

@@ -323,7 +323,8 @@ int32_t aspen_service_receive(aspen_service_t* service, uint64_t call, const asp
 int32_t aspen_service_caller_prefixes(aspen_service_t* service, uint64_t call, const char* permission,
                                       const aspen_rpc_options_t* options, aspen_cq_t* queue, uint64_t tag,
                                       aspen_op_t** op) {
-  capi::ModuleCall in({.name = "service_caller_prefixes", .read_only = true}, service, queue, tag, op);
+  capi::ModuleCall in({.name = "service_caller_prefixes", .read_only = true, .essential = true}, service,
+                      queue, tag, op);
   in.options(options);
   return in.submit(&aspen::rpc::Rpc::caller_prefixes,
                    std::tuple{in.handle_id(), call, in.text("permission", permission)},

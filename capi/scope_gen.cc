@@ -93,7 +93,7 @@ int32_t aspen_scope_spawn(aspen_scope_t* scope, const char* kind, const char* na
 
 int32_t aspen_scope_finish(aspen_scope_t* scope, const aspen_scope_finish_options_t* options,
                            aspen_cq_t* queue, uint64_t tag, aspen_op_t** op) {
-  capi::ModuleCall in({.name = "scope_finish", .blocks = true}, scope, queue, tag, op);
+  capi::ModuleCall in({.name = "scope_finish", .blocks = true, .essential = true}, scope, queue, tag, op);
   in.options(options);
   return in.submit(&aspen::scope::Scopes::finish, std::tuple{in.handle_id()}, capi::Plain{});
 }

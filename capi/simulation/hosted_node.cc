@@ -76,11 +76,12 @@ class HostedNode::Thread final : public node::EngineThread {
   node::Node::OperationId enqueue(node::StoreDoor& door, const char* name, DurationNs timeout, bool waits,
                                   std::unique_ptr<node::Operation> operation) override {
     const uint64_t id = node_->next_operation_++;
+    const bool refusable = !waits && !operation->essential;
     std::unique_ptr<Call> call(new Call(*node_, std::move(operation)));
     call->submission = {name, id, timeout, waits ? 0U : 1U};
     post(
-        [&node = *node_, &door, call = std::move(call)]() mutable {
-          if (call->submission.counts > 0 && node.in_flight_ >= limits::kOpsInFlightMax) {
+        [&node = *node_, &door, refusable, call = std::move(call)]() mutable {
+          if (refusable && node.in_flight_ >= limits::kOpsInFlightMax) {
             return call->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}",
                                      node.in_flight_.load(), limits::kOpsInFlightMax));
           }

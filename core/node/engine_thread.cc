@@ -163,7 +163,7 @@ Node::OperationId SystemThread::enqueue(StoreDoor& door, const char* name, Durat
   }
   const size_t counts = waits ? 0 : 1;
   size_t in_flight = in_flight_.fetch_add(counts, std::memory_order_relaxed);
-  if (in_flight >= limits::kOpsInFlightMax && counts > 0) {
+  if (in_flight >= limits::kOpsInFlightMax && counts > 0 && !operation->essential) {
     loop_.post([this, in_flight, operation = std::move(operation)] {
       in_flight_.fetch_sub(1, std::memory_order_relaxed);
       operation->finish(fail(Code::OVERLOADED, "{} operations are in flight; at most {}", in_flight,

@@ -74,9 +74,10 @@ void Node::post_to_store(StoreDoor::Work work) {
 }
 
 template <typename T, typename F>
-Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body) {
-  return enqueue(name, timeout, kMayWaitForEver<F>,
-                 std::unique_ptr<Operation>(new TypedOperation<T, F>(std::move(body), std::move(done))));
+Node::OperationId Node::submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential) {
+  std::unique_ptr<Operation> operation(new TypedOperation<T, F>(std::move(body), std::move(done)));
+  operation->essential = essential;
+  return enqueue(name, timeout, kMayWaitForEver<F>, std::move(operation));
 }
 
 Node::OperationId Node::open_group(GroupSpec spec, DurationNs timeout, Done<void> done) {
@@ -96,11 +97,13 @@ Node::OperationId Node::open_group(ProgramGroup program, DurationNs timeout, Don
 }
 
 Node::OperationId Node::close_group(raft::GroupId id, DurationNs timeout, Done<void> done) {
-  return submit<void>("close group", timeout, std::move(done),
-                      [id](const Target& to, rt::Cx& cx) -> rt::Task<Result<>> {
-                        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
-                        co_return co_await groups->close(cx, id);
-                      });
+  return submit<void>(
+      "close group", timeout, std::move(done),
+      [id](const Target& to, rt::Cx& cx) -> rt::Task<Result<>> {
+        ASPEN_CO_TRY(Groups * groups, to.engine.groups_of(id));
+        co_return co_await groups->close(cx, id);
+      },
+      /*essential=*/true);
 }
 
 Node::OperationId Node::leave_group(raft::GroupId id, DurationNs timeout, Done<void> done) {
@@ -168,10 +171,13 @@ Node::OperationId Node::write(kv::Command command, DurationNs timeout, Done<kv::
 }
 
 Node::OperationId Node::run(kv::Command command, DurationNs timeout, Done<kv::DoneReply> done) {
-  return submit<kv::DoneReply>("command", timeout, std::move(done),
-                               [command = std::move(command)](const Target& to, rt::Cx& cx) mutable {
-                                 return to.store.router->run(cx, std::move(command));
-                               });
+  const bool revokes = command.kind == kv::Command::Kind::lease_revoke;
+  return submit<kv::DoneReply>(
+      "command", timeout, std::move(done),
+      [command = std::move(command)](const Target& to, rt::Cx& cx) mutable {
+        return to.store.router->run(cx, std::move(command));
+      },
+      revokes);
 }
 
 Node::OperationId Node::get(kv::GetRequest get, Freshness freshness, DurationNs timeout,
@@ -298,12 +304,14 @@ Node::OperationId Node::remove_directory(DirectoryPath path, DurationNs timeout,
 }
 
 Node::OperationId Node::keep_alive(kv::LeaseId id, DurationNs timeout, Done<DurationNs> done) {
-  return submit<DurationNs>("keep-alive", timeout, std::move(done),
-                            [id](const Target& to, rt::Cx& cx) -> rt::Task<Result<DurationNs>> {
-                              ASPEN_CO_TRY(LeasesKept kept, co_await to.store.router->keep_alive(cx, {id}));
-                              if (kept.ttls.at(0) > 0) co_return kept.ttls.at(0);
-                              co_return fail(Code::NOT_FOUND, "lease {} does not exist", id);
-                            });
+  return submit<DurationNs>(
+      "keep-alive", timeout, std::move(done),
+      [id](const Target& to, rt::Cx& cx) -> rt::Task<Result<DurationNs>> {
+        ASPEN_CO_TRY(LeasesKept kept, co_await to.store.router->keep_alive(cx, {id}));
+        if (kept.ttls.at(0) > 0) co_return kept.ttls.at(0);
+        co_return fail(Code::NOT_FOUND, "lease {} does not exist", id);
+      },
+      /*essential=*/true);
 }
 
 Node::OperationId Node::lease(LeaseRequest request, DurationNs timeout, Done<LeaseInfo> done) {

@@ -182,7 +182,7 @@ class Node {
   void post_to_store(StoreDoor::Work work);
   // `body(target, cx)` is the operation's task; `body.prepare(target, id)`, if it has that, comes before.
   template <typename T, typename F>
-  OperationId submit(const char* name, DurationNs timeout, Done<T> done, F body);
+  OperationId submit(const char* name, DurationNs timeout, Done<T> done, F body, bool essential = false);
 
   const std::unique_ptr<EngineThread> own_thread_;  // null for a named store
   EngineThread& thread_;

@@ -36,6 +36,7 @@ class Operation : public rt::HandedOver {
     DurationNs timeout;
     size_t counts;  // against the limit of operations in flight: 0 or 1
   } submission{};
+  bool essential = false;  // it ends or keeps other work, so that limit never refuses it
 };
 
 template <typename T>

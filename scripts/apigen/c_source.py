@@ -41,6 +41,7 @@ def operation(module: Module, op: Operation) -> Iterator[str]:
     inputs += copy_options(op.options) if op.option_fields else []
     traits = [f'.name = "{op.name}"'] + [".waits = true"] * op.waits + [".read_only = true"] * op.read_only
     traits += [".blocks = true"] * op.blocks + [".uncounted = true"] * op.uncounted
+    traits += [".essential = true"] * op.essential
     traits += [f".default_timeout = {op.default_timeout}"] * bool(op.default_timeout)
     result = "capi::Plain{}"
     if isinstance(op.result, Handle):

@@ -135,6 +135,7 @@ def parse_operation(
         read_only=table.get("read_only", bool, shape in ("paged", "stream", "inbound")),
         blocks=table.get("blocks", bool, False),
         uncounted=table.get("uncounted", bool, False),
+        essential=table.get("essential", bool, False),
         submit=table.get("submit", str, "submit"),
         shortcut=table.get("shortcut", str, ""),
         default_timeout=table.get("default_timeout", str, ""),
@@ -180,7 +181,7 @@ def parse_module(path: Path, errors: list[str], shared: list[model.Options]) -> 
         fields = parse_fields(module, table, "fields", model.INPUT_TYPES)
         only = tuple(table.get("only", list, []))
         module.options.append(model.Options(name, fields, table.get("engine", str, ""), only))
-    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted"
+    operation_keys = "doc shape engine on args options result errors read_only blocks uncounted essential"
     operation_keys += " submit shortcut default_timeout"
     for name, table in top.sections("operations", operation_keys):
         module.operations.append(parse_operation(module, name, table, errors, shared))
