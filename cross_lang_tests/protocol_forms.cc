@@ -388,6 +388,15 @@ Json spell(const kv::GetReply& reply) {
           {"revision", number(reply.revision)}};
 }
 
+Result<Read> read_timed_request(BytesView bytes) {
+  ASPEN_TRY(node::IdentifiedRequest read, node::decode_request(bytes, node::kDeadlinesVersion));
+  if (read.withdraws) return Read{{{"withdraws", number(read.id)}}, node::encode_withdrawal(read.id)};
+  return Read{{{"id", number(read.id)},
+               {"body", hex(read.request.body)},
+               {"timeout", number(uint64_t{read.timeout_ms})}},
+              node::encode_request(read.id, read.request, read.timeout_ms)};
+}
+
 Result<Read> read_request(BytesView bytes) {
   ASPEN_TRY(node::IdentifiedRequest read, node::decode_request(bytes));
   return Read{{{"kind", number(kv::encoded_kind(read.request.kind, read.request.keyspace))},
@@ -633,6 +642,7 @@ const Form& form(const Json& name) {
       {"index_scan_reply", plain_form<kv::IndexScanReply>(kv::decode_index_scan_reply)},
       {"index_list", plain_form<kv::IndexList>(kv::decode_index_list)},
       {"request", read_request},
+      {"timed_request", read_timed_request},
       {"response", read_response},
       {"snapshot_answer", plain_form<node::SnapshotAnswer>(node::decode_snapshot_answer)},
       {"join_request", plain_form<node::JoinRequest>(node::decode_join)},

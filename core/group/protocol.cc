@@ -8,6 +8,7 @@ namespace {
 
 enum ResponseKind : uint64_t { kReply = 1, kError = 2 };
 constexpr uint64_t kLastKind = static_cast<uint64_t>(RequestKind::transfer_leadership);
+constexpr uint64_t kWithdrawalKind = 17;
 enum SnapshotAnswerKind : uint64_t { kAccepted = 1, kRefused = 2, kBegin = 3 };
 
 bool is_request_kind(uint64_t encoded) {
@@ -53,34 +54,51 @@ std::optional<LeaderHint> decode_optional_hint(wire::Reader& reader) {
   return decode_hint(reader);
 }
 
-// A message of `fields` and then `body`. Writer::end would move a large body once more.
-Bytes message_with_body(uint64_t kind, wire::Writer fields, BytesView body) {
+// A message of `fields`, `body` and `tail`. Writer::end would move a large body once more.
+Bytes message_with_body(uint64_t kind, wire::Writer fields, BytesView body, BytesView tail = {}) {
   fields.u64(body.size());
   wire::Writer head;
   head.u64(kind);
-  head.u64(fields.size() + body.size());
+  head.u64(fields.size() + body.size() + tail.size());
   Bytes message;
-  message.reserve(head.size() + fields.size() + body.size());
-  message.append(head.view()).append(fields.view()).append(body);
+  message.reserve(head.size() + fields.size() + body.size() + tail.size());
+  message.append(head.view()).append(fields.view()).append(body).append(tail);
   return message;
 }
 
 }  // namespace
 
-Bytes encode_request(uint64_t id, const Request& request) {
+Bytes encode_request(uint64_t id, const Request& request, uint32_t timeout_ms) {
+  wire::Writer tail;
+  if (timeout_ms != 0) tail.u64(timeout_ms);
   wire::Writer writer;
   writer.u64(id);
   Freshness freshness = has_freshness(request.kind) ? request.freshness : Freshness{};
   writer.u64(static_cast<uint64_t>(freshness.kind));
   writer.u64(freshness.stale() ? static_cast<uint64_t>(freshness.age_max) : 0);
   return message_with_body(kv::encoded_kind(request.kind, request.keyspace), std::move(writer),
-                           has_body(request.kind) ? BytesView(request.body) : BytesView());
+                           has_body(request.kind) ? BytesView(request.body) : BytesView(), tail.view());
 }
 
-Result<IdentifiedRequest> decode_request(BytesView frame) {
+Bytes encode_withdrawal(uint64_t id) {
+  wire::Writer writer;
+  writer.begin(kWithdrawalKind);
+  writer.u64(id);
+  writer.end();
+  return writer.take();
+}
+
+Result<IdentifiedRequest> decode_request(BytesView frame, uint32_t version) {
   wire::Reader reader(frame);
   IdentifiedRequest out{};
   uint64_t kind = reader.begin();
+  if (kind == kWithdrawalKind && version >= kDeadlinesVersion) {
+    out.id = reader.u64();
+    out.withdraws = true;
+    reader.end();
+    ASPEN_CHECK(reader.finish("withdrawal"));
+    return out;
+  }
   if (!is_request_kind(kind)) {
     reader.refuse(fmt::format("unknown request kind {}", kind));
   }
@@ -99,6 +117,10 @@ Result<IdentifiedRequest> decode_request(BytesView frame) {
   if (!out.request.body.empty() && !by_kind &&
       (!has_body(out.request.kind) || out.request.kind == RequestKind::quotas))
     reader.refuse("a body in a request without one");
+  if (version >= kDeadlinesVersion && !reader.at_end()) {
+    out.timeout_ms = static_cast<uint32_t>(reader.u64_max(UINT32_MAX, "timeout"));
+    if (out.timeout_ms == 0) reader.refuse("a timeout of 0");
+  }
   reader.end();
   ASPEN_CHECK(reader.finish("request"));
   return out;

@@ -1,7 +1,7 @@
 // What nodes say to each other above a connection: the subprotocols, and the requests one of them makes of
 // a member. docs/wire.md specifies the bytes.
 //
-// A requester keeps one stream of subprotocol kStore to a member and sends any number of requests on it;
+// A requester keeps streams of subprotocol kStore to a member and sends any number of requests on each;
 // each is answered once, in any order, by the id it carries.
 #pragma once
 
@@ -92,6 +92,7 @@ struct JoinRequest {
   bool data = false;   // as a data member of the default store; the reply is a Roster
 };
 
+inline constexpr uint32_t kDeadlinesVersion = 5;    // of the subprotocol kStore: timeouts and withdrawals
 inline constexpr uint32_t kDataMembersVersion = 4;  // of the cluster, and of the subprotocol kStore
 
 // The default store's committed members, as its leader tells a data member.
@@ -145,12 +146,16 @@ struct MemberList {
 };
 
 // Encoders write only what means something: no freshness, body or leader where there is none.
-Bytes encode_request(uint64_t id, const Request& request);
+Bytes encode_request(uint64_t id, const Request& request, uint32_t timeout_ms = 0);
 struct IdentifiedRequest {
   uint64_t id;
   Request request;
+  uint32_t timeout_ms = 0;  // for which the caller waits; 0: unknown or unlimited
+  bool withdraws = false;   // the caller has given up the earlier request `id`; the other fields are unused
 };
-Result<IdentifiedRequest> decode_request(BytesView frame);
+// `version` is the stream's.
+Result<IdentifiedRequest> decode_request(BytesView frame, uint32_t version = 1);
+Bytes encode_withdrawal(uint64_t id);
 
 Bytes encode_response(uint64_t id, const Response& response);
 struct IdentifiedResponse {

@@ -31,33 +31,4 @@ void DataService::handle(const Caller& caller, const Request& request, GroupResp
   serve_group_request(groups_, caller.node, request, std::move(respond));
 }
 
-void DataService::accept(net::Stream& stream) {
-  const NodeId peer = stream.connection().peer();
-  if (streams_[peer] >= limits::kRequestStreamsPerPeerMax) {
-    return stream.reset(Code::OVERLOADED, fmt::format("at most {} streams of a node carry requests",
-                                                      limits::kRequestStreamsPerPeerMax));
-  }
-  ++streams_[peer];
-  const auto open = std::make_shared<net::Stream*>(&stream);  // null once it has closed
-  stream.on_close([this, open, peer](const Error&) {
-    *open = nullptr;
-    if (--streams_[peer] == 0) streams_.erase(peer);
-  });
-  const auto send = [open](uint64_t id, const Response& response) {
-    if (*open == nullptr) return;
-    if (const Result<> sent = (*open)->send(encode_response(id, response)); !sent)
-      (*open)->reset(sent.error().code, "the caller does not take its replies");
-  };
-  const Caller caller = Caller::peer(peer, stream.connection().membership());
-  stream.on_frame([this, &stream, send, caller](Bytes frame) {
-    const Result<IdentifiedRequest> asked = decode_request(frame);
-    if (!asked) return stream.reset(Code::PROTOCOL, asked.error().message);
-    Result<ShareHold> hold =
-        stream.connection().requests.take(frame.size() + limits::kRequestOverheadBytes, "request bytes");
-    if (!hold) return send(asked->id, {std::unexpected(hold.error()), std::nullopt});
-    handle(caller, asked->request,
-           [send, id = asked->id, held = *std::move(hold)](const Response& response) { send(id, response); });
-  });
-}
-
 }  // namespace aspen::node

@@ -50,29 +50,6 @@ bool only_the_leader_answers(RequestKind kind) {
 
 }  // namespace
 
-// A sequence number in use. While it lives the cluster keeps the reply for it.
-class Router::Outstanding {
- public:
-  explicit Outstanding(Session& session)
-      : session_(session), id_(session.id), sequence_(session.next_sequence++) {
-    session_.outstanding.insert(sequence_);
-  }
-  ~Outstanding() {
-    if (session_.id == id_) session_.outstanding.erase(sequence_);
-  }
-  Outstanding(const Outstanding&) = delete;
-  Outstanding& operator=(const Outstanding&) = delete;
-  kv::SessionId session() const { return id_; }
-  uint64_t sequence() const { return sequence_; }
-  // 0 when the session is another one by now.
-  uint64_t acknowledged_below() const { return session_.id == id_ ? *session_.outstanding.begin() : 0; }
-
- private:
-  Session& session_;
-  kv::SessionId id_;
-  uint64_t sequence_;
-};
-
 Router::~Router() = default;
 
 void Router::attach(net::Endpoint* endpoint, Service* local) {
@@ -86,6 +63,8 @@ void Router::attach(net::Endpoint* endpoint, module::PeerTable& in_store) {
 }
 
 void Router::set_members(const MemberList& list) {
+  listed_.clear();
+  for (const LeaderHint& member : list.members) listed_.insert(member.node);
   learn_members(list);
   forget_others(list);
 }
@@ -101,8 +80,8 @@ void Router::learn(const NodeId& node, const std::string& address) {
   if (known == peers_.end()) {
     if (std::ranges::count(data_members_, node, &crypto::TicketPeer::node) > 0) return;
     size_t peers_max = ASPEN_BUGGIFY("node-router-one-peer") ? 1 : kPeersMax;
-    if (peers_.size() >= peers_max && !forget_idle()) return;
-    known = peers_.try_emplace(node).first;
+    if (peers_.size() >= peers_max && !forget_idle() && !listed_.contains(node)) return;
+    known = peers_.try_emplace(node, executor_).first;
     order_.push_back(node);
   }
   known->second.address = address;
@@ -121,7 +100,7 @@ std::vector<crypto::TicketPeer> Router::members() const {
 
 bool Router::is_idle(const NodeId& node) const {
   const Peer& peer = peers_.at(node);
-  return peer.stream == nullptr && peer.pending.empty() && peer.connecting.empty() && leader_ != node;
+  return peer.streams.idle() && peer.connecting.empty() && leader_ != node && !listed_.contains(node);
 }
 
 // Makes room: of the members that nothing waits for, the one learnt first goes.
@@ -157,36 +136,17 @@ void Router::set_leader(const NodeId& leader) {
   std::optional<NodeId> former = std::exchange(leader_, leader);
   if (!former) return;
   if (auto it = peers_.find(*former); it != peers_.end()) {
-    answer_pending(it->second, Error(Code::CONNECTION_LOST, "the leader changed before it answered"));
+    it->second.streams.fail_requests(Error(Code::CONNECTION_LOST, "the leader changed before it answered"));
   }
-}
-
-void Router::answer_pending(Peer& peer, const Error& error) {
-  peer.waits.clear();
-  for (auto& [id, reply] : std::exchange(peer.pending, {}))
-    reply->set({std::unexpected(error), std::nullopt});
 }
 
 // --- connections ---
 
 // A peer with a stream is not forgotten.
-Result<> Router::open_stream(Peer& peer, net::Connection& connection) {
-  if (peer.stream != nullptr) return {};
+Result<> Router::open_stream(Peer& peer, net::Connection& connection, Traffic traffic) {
+  if (peer.streams.stream(traffic) != nullptr) return {};
   ASPEN_TRY(net::Stream * stream, open_stream(connection, kStore));
-  stream->on_frame([this, &peer, stream](Bytes frame) {
-    auto response = decode_response(frame);
-    if (!response) return stream->reset(Code::PROTOCOL, response.error().message);
-    peer.heard = executor_.now();
-    peer.waits.erase(response->id);
-    if (auto pending = peer.pending.extract(response->id))
-      pending.mapped()->set(std::move(response->response));
-  });
-  stream->on_close([this, &peer](const Error& why) {
-    peer.stream = nullptr;
-    answer_pending(peer, Error(Code::CONNECTION_LOST, why.message));
-  });
-  peer.stream = stream;
-  peer.heard = executor_.now();
+  peer.streams.adopt(traffic, *stream);
   return {};
 }
 
@@ -281,7 +241,7 @@ std::string Router::describe(const NodeId& node) const {
 // --- one question to one member ---
 
 rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& request, DurationNs patience,
-                               bool& reached) {
+                               bool& reached, Traffic traffic) {
   Reply reply;
   if (node == self_) {
     reached = true;
@@ -290,22 +250,25 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
       Reply* reply;
     };
     auto link = std::make_shared<Link>(&reply);
-    local_->handle(Caller::member(self_), request, [link](Response response) {
+    auto respond = [link](Response response) {
       if (link->reply != nullptr) link->reply->set(std::move(response));
-    });
+    };
+    local_->handle(Caller::member(self_), request, std::move(respond),
+                   {.deadline = cx.deadline() > cx.now() ? cx.deadline() : kNever});
     auto answer = co_await reply.recv(cx);
     link->reply = nullptr;
     if (!answer) co_return refused(answer.error());
+    if (answer->body && traffic != Traffic::control && !request.freshness.stale()) served_here_at_ = cx.now();
     co_return std::move(*answer);
   }
   if (auto connected = co_await connect(cx, node); !connected) co_return unsent(connected.error());
   auto known = peers_.find(node);
-  if (known == peers_.end() || known->second.stream == nullptr) {
+  if (known == peers_.end() || known->second.streams.stream() == nullptr) {
     co_return unsent(Error(Code::CONNECTION_LOST, "the connection ended"));
   }
   Peer& peer = known->second;
   if (const uint32_t needed = std::max(request.version, kv::version_needed(request.keyspace));
-      peer.stream->version() < needed) {
+      peer.streams.stream()->version() < needed) {
     reached = leader_ == node;  // final only for the leader: another node may no longer be a member
     co_return unsent(Error(
         reached ? Code::UNSUPPORTED : Code::UNAVAILABLE,
@@ -313,24 +276,21 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
             "this operation needs cluster version {}: member {} at {} runs an older release; upgrade it",
             needed, node.to_string(), peer.address)));
   }
+  if (auto opened = open_stream(peer, peer.streams.stream()->connection(), traffic); !opened)
+    co_return unsent(opened.error());
   reached = true;
   uint64_t id = next_id_++;
-  if (auto queued = peer.stream->send(encode_request(id, request)); !queued) co_return unsent(queued.error());
-  if (peer.pending.size() == peer.waits.size()) peer.heard = executor_.now();
-  if (request.kind == RequestKind::wait) peer.waits.insert(id);
-  peer.pending.emplace(id, &reply);
+  if (auto queued = peer.streams.send(traffic, id, request, cx.deadline(), reply); !queued)
+    co_return unsent(queued.error());
   rt::Timer timer(executor_, [&] {
     if (reply.has_value()) return;
-    peer.pending.erase(id);
-    peer.waits.erase(id);
+    peer.streams.give_up(id);
     reply.set(refused(Error(Code::CONNECTION_LOST, "no answer in time")));
   });
   if (patience != kNoPatience) timer.arm(cx.now() + patience);
   auto answer = co_await reply.recv(cx);
-  if (!reply.has_value()) {  // once answered, the peer may have been forgotten
-    peer.pending.erase(id);
-    peer.waits.erase(id);
-  }
+  // Once answered, the peer may have been forgotten.
+  if (!reply.has_value() && peer.streams.give_up(id)) co_return unsent(answer.error());
   if (!answer) co_return refused(answer.error());
   if (ASPEN_BUGGIFY("node-router-drops-connection")) {
     net::Connection* connection = endpoint_ != nullptr ? endpoint_->find(node) : nullptr;
@@ -344,7 +304,7 @@ rt::Task<Response> Router::ask(rt::Cx& cx, const NodeId& node, const Request& re
 
 rt::Task<Response> Router::ask(rt::Cx& cx, NodeId node, Request request, bool* reached) {
   bool left = false;
-  Response response = co_await ask(cx, node, request, kNoPatience, left);
+  Response response = co_await ask(cx, node, request, kNoPatience, left, traffic_of(request));
   if (reached != nullptr) *reached = left;
   co_return response;
 }
@@ -384,7 +344,34 @@ bool Router::gives_up_on_full_disk(const rt::Cx& cx, const Request& request, Dur
          (kv::adds_data(*command) || std::ranges::any_of(kv::steps_of(command->transaction), adds));
 }
 
-rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_applied) {
+std::string Router::load() const {
+  const auto leader = leader_ ? peers_.find(*leader_) : peers_.end();
+  if (leader == peers_.end() || !obstacle_.empty()) return {};
+  for (const Traffic traffic : {Traffic::large_writes, Traffic::small_writes}) {
+    if (std::string load = leader->second.streams.describe_load(traffic, 0); !load.empty()) return load;
+  }
+  return {};
+}
+
+std::string Router::why_unanswered(const NodeId& node, const Request& request, Traffic traffic,
+                                   TimeNs asked_at) const {
+  const std::string silent = "which is connected but did not reply";
+  if (request.kind == RequestKind::wait) return silent;
+  const TimeNs now = executor_.now();
+  if (const auto peer = peers_.find(node); peer != peers_.end()) {
+    const std::string load = peer->second.streams.describe_load(traffic, asked_at);
+    if (!load.empty()) return "which is busy: " + load;
+  } else if (node == self_ && served_here_at_ > std::max(asked_at, now - kSuspectAfter)) {
+    return "which is busy with its queue of requests; do less at once, or allow more time";
+  }
+  // A leader that has just lost its followers is silent until it steps down.
+  const bool suspect = order_.size() + (local_ != nullptr ? 1 : 0) > 1 && now - asked_at >= kSuspectAfter;
+  return suspect ? silent + " (possibly no quorum)" : silent;
+}
+
+rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_applied,
+                                      WriteSessions::Write* write) {
+  const Traffic traffic = write != nullptr && write->is_large() ? Traffic::large_writes : traffic_of(request);
   rt::Backoff backoff(kBackoffMin, kBackoffMax);
   std::optional<Error> last;
   std::string refusal;  // of a member that was reached; others that are silent, or do not lead, say less
@@ -411,7 +398,7 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     std::vector<NodeId> connected;
     if (anybody && !here && attempt % 2 == 1) {
       std::ranges::copy_if(order_, std::back_inserter(connected), [&](const NodeId& node) {
-        return node != before && peers_.at(node).stream != nullptr;
+        return node != before && peers_.at(node).streams.stream() != nullptr;
       });
     }
     if (connected.empty()) {
@@ -428,7 +415,7 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     if (winner) target = *winner;
     const TimeNs asked_at = cx.now();
     Response response =
-        winner ? co_await ask(cx, target, request, patience, reached) : unsent(winner.error());
+        winner ? co_await ask(cx, target, request, patience, reached, traffic) : unsent(winner.error());
     if (response.body) {
       bool leads = only_the_leader_answers(request.kind) && !(reads_here_ && reads_keys(request.kind));
       if (!request.freshness.stale() && leads && !leader_) leader_ = target;
@@ -438,11 +425,8 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     const Error& error = response.body.error();
     if (error.applied == Applied::MAYBE && !ASPEN_MUTANT("node-maybe-becomes-no")) maybe_applied = true;
     if (auto cancelled = cx.checkpoint(); !cancelled) {
-      // A leader that has just lost its followers is silent until it steps down.
-      const bool suspect = order_.size() + (local_ != nullptr ? 1 : 0) > 1 &&
-                           request.kind != RequestKind::wait && cx.now() - asked_at >= kSuspectAfter;
-      const char* silence = reached ? "which is connected but did not reply" : "which is unreachable";
-      if (reached && suspect) silence = "which is connected but did not reply (possibly no quorum)";
+      const std::string silence =
+          reached ? why_unanswered(target, request, traffic, asked_at) : "which is unreachable";
       co_return fail(cancelled.error().code, "{}, waiting for member {}, {}{}{}", cancelled.error().message,
                      describe(target), silence, leaderless ? kNoQuorum : "", why());
     }
@@ -469,7 +453,16 @@ rt::Task<Result<Bytes>> Router::route(rt::Cx& cx, Request request, bool& maybe_a
     hops = 0;
     if (module::is_disk_full(error) && gives_up_on_full_disk(cx, request, backoff.peek()))
       co_return fail(error.code, "member {}: {}", target.short_string(), error.message);
-    auto slept = co_await cx.sleep(backoff.next());
+    Result<> slept;
+    if (traffic == Traffic::control) {
+      slept = co_await cx.sleep(backoff.next());
+    } else if (module::is_disk_full(error)) {
+      if (write != nullptr) write->step_aside();  // for writes that free space
+      const TimeNs last_try = cx.deadline() == kNever ? kNever : cx.deadline() - (2 * kReportTime);
+      slept = co_await full_disk_retries_.wait(cx, backoff.next(), request.body.size(), last_try);
+    } else {
+      slept = co_await retries_.wait(cx, backoff.next(), request.body.size());
+    }
     if (!slept)
       co_return fail(slept.error().code, "{}{}{}", slept.error().message, leaderless ? kNoQuorum : "", why());
     ASPEN_CO_CHECK(may_retry());
@@ -492,23 +485,10 @@ rt::Task<Result<Bytes>> Router::change(rt::Cx& cx, Request request) {
 
 // --- writes ---
 
-rt::Task<Result<>> Router::ensure_session(rt::Cx& cx) {
-  while (session_.id == 0) {
-    if (session_.opening) {
-      session_ready_.reset();
-      ASPEN_CO_CHECK(co_await session_ready_.wait(cx));
-      continue;
-    }
-    session_.opening = true;
-    auto reply = co_await call(
-        cx, {.kind = RequestKind::write, .body = kv::encode({.kind = kv::Command::Kind::open_session})});
-    session_.opening = false;
-    session_ready_.set();
-    if (!reply) co_return std::unexpected(reply.error());
-    ASPEN_CO_TRY(kv::SessionId id, kv::decode_session_reply(*reply));
-    session_ = {.id = id};
-  }
-  co_return Result<>();
+rt::Task<Result<kv::SessionId>> Router::open_session(rt::Cx& cx) {
+  Request request{.kind = RequestKind::write, .body = kv::encode({.kind = kv::Command::Kind::open_session})};
+  ASPEN_CO_TRY(const Bytes reply, co_await call(cx, std::move(request)));
+  co_return kv::decode_session_reply(reply);
 }
 
 rt::Task<Result<kv::GetReply>> Router::get(rt::Cx& cx, kv::GetRequest get, Freshness freshness,
@@ -575,65 +555,45 @@ rt::Task<Result<LeaseList>> Router::leases(rt::Cx& cx, LeaseListRequest request)
 template <typename Reply>
 rt::Task<Result<Reply>> Router::in_session(rt::Cx& cx, kv::Command command,
                                            Result<Reply> (*decode)(BytesView)) {
-  for (;;) {
-    if (session_.id != 0 && ASPEN_BUGGIFY("node-session-forgotten")) session_ = {};
-    if (auto ready = co_await ensure_session(cx); !ready) {
-      co_return std::unexpected(Error(ready.error().code, Applied::NO, ready.error().message));
-    }
-    // The cluster remembers this many replies: a write that takes long holds back those far behind it.
-    size_t window = ASPEN_BUGGIFY("node-session-window-one") ? 1 : limits::kSessionResultsMax;
-    while (session_.id != 0 && !session_.outstanding.empty() &&
-           session_.next_sequence - *session_.outstanding.begin() >= window) {
-      if (auto slept = co_await cx.sleep(kMillisecond); !slept) {
-        co_return std::unexpected(Error(slept.error().code, Applied::NO, slept.error().message));
-      }
-    }
-    if (session_.id == 0) continue;
-    Outstanding number(session_);
-    command.session = number.session();
-    command.sequence = number.sequence();
-    if (ASPEN_MUTANT("node-retry-without-session")) command.session = command.sequence = 0;
-    bool maybe_applied = false;
-    Result<Reply> decoded = co_await send_numbered(cx, command, number, decode, maybe_applied);
-    if (decoded || decoded.error().code != Code::SESSION_EXPIRED) co_return decoded;
-    // It says nothing about an earlier attempt, which may have been applied before the session went.
-    if (session_.id == number.session()) session_ = {};
-    if (maybe_applied) {
-      co_return std::unexpected(Error(Code::SESSION_EXPIRED, Applied::MAYBE, decoded.error().message));
-    }
-  }
-}
-
-// A session with too many replies that are not acknowledged takes no write but the oldest. One that was
-// refused is sent again when it is that.
-template <typename Reply>
-rt::Task<Result<Reply>> Router::send_numbered(rt::Cx& cx, kv::Command& command, const Outstanding& number,
-                                              Result<Reply> (*decode)(BytesView), bool& maybe_applied) {
   // The leader refuses a step that cannot be decoded.
   const uint32_t version = coord::version_with_steps(schema_, command).value_or(kv::kClusterVersionSteps);
-  for (;;) {
-    command.acknowledged_below = number.acknowledged_below();
-    if (ASPEN_MUTANT("node-acknowledges-all")) command.acknowledged_below = session_.next_sequence;
-    auto reply = co_await route(cx,
-                                {.kind = RequestKind::write,
-                                 .body = kv::encode(command),
-                                 .keyspace = command.keyspace,
-                                 .version = version},
-                                maybe_applied);
-    Applied unless_told = maybe_applied ? Applied::MAYBE : Applied::NO;
-    if (!reply) co_return std::unexpected(Error(reply.error().code, unless_told, reply.error().message));
-    auto decoded = decode(*reply);
-    // An answer that is none says nothing about what became of the write.
-    if (!decoded && decoded.error().code == Code::PROTOCOL) decoded.error().applied = Applied::MAYBE;
-    const bool later = !decoded && decoded.error().code == Code::OVERLOADED && command.session != 0;
-    if (!later || ASPEN_MUTANT("node-session-full-refuses")) co_return decoded;
-    do {
-      if (auto slept = co_await cx.sleep(kMillisecond); !slept) {
-        co_return std::unexpected(
-            Error(slept.error().code, unless_told,
-                  fmt::format("{}; last: {}", slept.error().message, decoded.error().to_string())));
+  bool maybe_applied = false;
+  const auto failure = [&maybe_applied](const Error& why) {
+    return std::unexpected(Error(why.code, maybe_applied ? Applied::MAYBE : Applied::NO, why.message));
+  };
+  for (std::optional<WriteSessions::Write> write;;) {
+    // A write keeps its number once it may have been applied.
+    if (!maybe_applied) {
+      write.emplace(sessions_, command);
+      if (auto begun = co_await write->begin(cx); !begun) {
+        if (!begun.error().message.contains(obstacle_)) begun.error().message += obstacle_;
+        co_return failure(begun.error());
       }
-    } while (session_.id == number.session() && number.acknowledged_below() < number.sequence());
+    }
+    write->stamp(command);
+    Request request{.kind = RequestKind::write,
+                    .body = kv::encode(command),
+                    .keyspace = command.keyspace,
+                    .version = version};
+    const Result<Bytes> reply = co_await route(cx, std::move(request), maybe_applied, &*write);
+    Result<Reply> decoded = reply ? decode(*reply) : Result<Reply>(failure(reply.error()));
+    if (decoded) {
+      write->note_reply(reply->size());
+      co_return decoded;
+    }
+    Error& error = decoded.error();
+    if (error.code == Code::SESSION_EXPIRED) {
+      // It says nothing about an earlier attempt, which may have been applied before the session went.
+      write->expire();
+      if (maybe_applied) co_return failure(error);
+      continue;
+    }
+    // An answer that is none says nothing about what became of the write.
+    if (reply && error.code == Code::PROTOCOL) error.applied = Applied::MAYBE;
+    const bool later = reply && error.code == Code::OVERLOADED && command.session != 0;
+    if (!later || ASPEN_MUTANT("node-session-full-refuses")) co_return decoded;
+    // A session with too many replies that are not acknowledged takes no write but the oldest.
+    if (auto waited = co_await write->await_earlier(cx); !waited) co_return failure(waited.error());
   }
 }
 
@@ -661,9 +621,10 @@ rt::Task<Result<>> Router::watch_leader(rt::Cx& cx) {
     ASPEN_CO_CHECK(co_await cx.sleep_until(next_multiple(cx.now(), kSuspectPeriod)));
     if (!leader_ || *leader_ == self_) continue;
     auto it = peers_.find(*leader_);
-    if (it == peers_.end() || it->second.pending.size() == it->second.waits.size()) continue;
+    if (it == peers_.end()) continue;
+    it->second.streams.measure();
     DurationNs suspect_after = ASPEN_BUGGIFY("node-router-suspects-early") ? 0 : kSuspectAfter;
-    if (cx.now() - it->second.heard < suspect_after) continue;
+    if (it->second.streams.silent_since() > cx.now() - suspect_after) continue;
     ASPEN_CO_CHECK(co_await look_for_leader(cx, *leader_));
   }
 }

@@ -29,12 +29,15 @@
 #include "core/kv/index_read.h"
 #include "core/kv/read.h"
 #include "core/kv_service/member_releases.h"
+#include "core/kv_service/member_streams.h"
 #include "core/kv_service/service.h"
+#include "core/kv_service/write_sessions.h"
 #include "core/module/peer_table.h"
 #include "core/module/schema.h"
 #include "core/net/endpoint.h"
 #include "core/rt/event.h"
 #include "core/rt/oneshot.h"
+#include "core/rt/retry_gate.h"
 
 namespace aspen::node {
 
@@ -49,7 +52,8 @@ class Router final : public MemberAccess {
   // Instead, for a named store, whose replica on this node is reached like any other. Requires: `self` is
   // none.
   void attach(net::Endpoint* endpoint, module::PeerTable& in_store);
-  // Learns these members and forgets the idle others.
+  // Learns these members and forgets the idle others. They stay known until the next call, also in a full
+  // table.
   void set_members(const MemberList& list);
   // A stream of the store's subprotocols.
   Result<net::Stream*> open_stream(net::Connection& connection, uint64_t subprotocol) const;
@@ -73,6 +77,8 @@ class Router final : public MemberAccess {
   const MemberReleases& releases() const { return releases_; }
   // Why requests are being retried, after "; ". Empty once the leader has answered one.
   const std::string& obstacle() const { return obstacle_; }
+  // What is full, if the leader is working off this node's requests. Otherwise empty.
+  std::string load() const;
 
   // A read, or a request that may be repeated. Errors: any of the table but NOT_LEADER.
   rt::Task<Result<Bytes>> call(rt::Cx& cx, Request request);
@@ -116,38 +122,29 @@ class Router final : public MemberAccess {
  private:
   using Reply = rt::Oneshot<Response>;
   struct Peer {
+    explicit Peer(rt::Executor& executor) : streams(executor) {}
     std::string address;
-    net::Stream* stream = nullptr;
-    std::unordered_map<uint64_t, Reply*> pending;
-    std::set<uint64_t> waits;  // pending requests whose silence is no sign of a fault
-    TimeNs heard = 0;
+    MemberStreams streams;
     TimeNs avoid_until = 0;                          // it could not be reached a moment ago
     std::vector<rt::Oneshot<Result<>>*> connecting;  // calls that wait for the stream
   };
-  struct Session {
-    kv::SessionId id = 0;
-    uint64_t next_sequence = 1;
-    std::set<uint64_t> outstanding;
-    bool opening = false;
-  };
-  class Outstanding;
 
   template <typename Reply>
   rt::Task<Result<Reply>> in_session(rt::Cx& cx, kv::Command command, Result<Reply> (*decode)(BytesView));
-  template <typename Reply>
-  rt::Task<Result<Reply>> send_numbered(rt::Cx& cx, kv::Command& command, const Outstanding& number,
-                                        Result<Reply> (*decode)(BytesView), bool& maybe_applied);
-  rt::Task<Result<Bytes>> route(rt::Cx& cx, Request request, bool& maybe_applied);
+  rt::Task<Result<Bytes>> route(rt::Cx& cx, Request request, bool& maybe_applied,
+                                WriteSessions::Write* write = nullptr);
   rt::Task<Response> ask(rt::Cx& cx, const NodeId& node, const Request& request, DurationNs patience,
-                         bool& reached);
+                         bool& reached, Traffic traffic = Traffic::control);
+  // Why a member that was reached has not answered since `asked_at`.
+  std::string why_unanswered(const NodeId& node, const Request& request, Traffic traffic,
+                             TimeNs asked_at) const;
   // With `or_any`, also succeeds as soon as another member connects.
   rt::Task<Result<>> connect(rt::Cx& cx, const NodeId& node, bool or_any = false);
   net::Connection* find(const NodeId& node) const;
   bool is_connected(const NodeId& node) const { return find(node) != nullptr; }
-  rt::Task<Result<>> ensure_session(rt::Cx& cx);
+  rt::Task<Result<kv::SessionId>> open_session(rt::Cx& cx);
   rt::Task<Result<>> look_for_leader(rt::Cx& cx, NodeId silent);
-  Result<> open_stream(Peer& peer, net::Connection& connection);
-  void answer_pending(Peer& peer, const Error& error);
+  Result<> open_stream(Peer& peer, net::Connection& connection, Traffic traffic = Traffic::control);
   void forget_others(const MemberList& list);
   NodeId pick(const std::optional<NodeId>& before) const;
   bool forget_idle();
@@ -167,13 +164,16 @@ class Router final : public MemberAccess {
   bool reads_here_ = false;
   std::unordered_map<NodeId, Peer> peers_;
   std::vector<NodeId> order_;  // for rotation, in the order they were learnt
+  std::set<NodeId> listed_;    // by set_members(), which is not repeated
   std::vector<crypto::TicketPeer> data_members_;
   // Calls that wait for any member to connect.
   std::vector<rt::Oneshot<Result<>>*> racing_;
   std::optional<NodeId> leader_;
   uint64_t next_id_ = 1;
-  Session session_;
-  rt::Event session_ready_;
+  WriteSessions sessions_{executor_, std::bind_front(&Router::open_session, this)};
+  rt::RetryGate retries_{executor_};
+  rt::RetryGate full_disk_retries_{executor_};
+  TimeNs served_here_at_ = -1;  // when the local replica last completed a read or a write
   MemberReleases releases_;
   std::string obstacle_;
   TimeNs full_since_ = 0;  // the first and the last of the latest run of refusals by a full disk

@@ -53,33 +53,6 @@ Result<Bytes> encoded(const Result<kv::GetReply>& reply) {
   return kv::encode(*reply);
 }
 
-void send_response(net::Stream* stream, uint64_t id, const Response& response) {
-  if (stream == nullptr) return;
-  if (auto sent = stream->send(encode_response(id, response)); !sent) {
-    stream->reset(sent.error().code, "the caller does not take its replies");
-  }
-}
-
-struct RequestStream {
-  net::Stream* stream;  // null once it has closed
-  ShareHold writes;
-  bool read_refused = false;  // since the ticket is short of buffers
-};
-
-Response too_many_replies() {
-  return {fail(Code::OVERLOADED, "the ticket has its full share of unread replies; read less at once"),
-          std::nullopt};
-}
-
-// The caller repeats a refused read, which costs it less than a closed connection.
-void send_read(RequestStream& to, uint64_t id, const Response& response) {
-  const bool large = response.body && response.body->size() > limits::kSmallFrameBytes;
-  if (to.stream == nullptr || !large || !to.stream->connection().short_of_buffers())
-    return send_response(to.stream, id, response);
-  to.read_refused = true;
-  send_response(to.stream, id, too_many_replies());
-}
-
 bool is_of_groups(RequestKind kind) {
   return kind == RequestKind::join || kind == RequestKind::remove_member ||
          kind == RequestKind::transfer_leadership || kind == RequestKind::group_command;
@@ -106,6 +79,7 @@ Response Service::failure(const Group& group, Error error) {
 }
 
 Service::~Service() {
+  own_reads_->close();
   for (Unfinished& one : std::exchange(unfinished_, {})) {
     one.respond({fail(Code::SHUTDOWN, "the node is closing"), std::nullopt});
   }
@@ -145,7 +119,7 @@ Response Service::of_read(Result<Bytes> reply) {
   return elsewhere(reply.error());
 }
 
-void Service::handle(const Caller& caller, Request request, Respond respond, ShareHold hold) {
+void Service::handle(const Caller& caller, Request request, Respond respond, const RequestSource& source) {
   if (replica_.group().id() != kStoreGroup && is_of_groups(request.kind))
     return respond(failure(Error(Code::UNSUPPORTED, Applied::NO, "a named store has no say about groups")));
   if (Result<> serves = check_store(request.kind); !serves) return respond(elsewhere(serves.error()));
@@ -158,20 +132,22 @@ void Service::handle(const Caller& caller, Request request, Respond respond, Sha
       };
     }
   }
-  size_t& in_flight = in_flight_[caller.node];
+  InFlight& of_caller = in_flight_[caller.node];
+  uint32_t& in_flight = of_caller.by_kind.at(std::to_underlying(request.kind));
   if (in_flight >= limits::kRequestsPerPeerMax || ASPEN_BUGGIFY("node-service-overloaded")) {
     return respond(
         failure(Error(Code::OVERLOADED, fmt::format("{} requests of this node wait already; at most {}",
                                                     in_flight, limits::kRequestsPerPeerMax))));
   }
   ++in_flight;
+  ++of_caller.all;
   ++requests_;
-  Respond counted = [this, alive = std::weak_ptr<bool>(alive_), node = caller.node, hold = std::move(hold),
+  Respond counted = [this, alive = std::weak_ptr<bool>(alive_), node = caller.node, &in_flight, &of_caller,
                      respond = std::move(respond)](Response response) mutable {
     if (!alive.expired()) {
-      if (auto it = in_flight_.find(node); --it->second == 0) in_flight_.erase(it);
+      --in_flight;
+      if (--of_caller.all == 0) in_flight_.erase(node);
     }
-    hold.set(0);
     respond(std::move(response));
   };
   switch (request.kind) {
@@ -182,7 +158,7 @@ void Service::handle(const Caller& caller, Request request, Respond respond, Sha
     case RequestKind::quotas:
     case RequestKind::index_scan:
     case RequestKind::indexes:
-      return read(caller, std::move(request), std::move(counted));
+      return read(caller, std::move(request), std::move(counted), source);
     case RequestKind::status:
       return counted({status_(), std::nullopt});
     case RequestKind::members:
@@ -367,7 +343,7 @@ bool Service::has_revision(const Request& request) const {
   return wanted <= replica_.machine().applied() || ASPEN_MUTANT("node-stale-revision-refused");
 }
 
-void Service::read(const Caller& caller, Request request, Respond respond) {
+void Service::read(const Caller& caller, Request request, Respond respond, const RequestSource& source) {
   bool stale = request.freshness.stale();
   if (stale && (replica_.driver().replacing() || ASPEN_BUGGIFY("node-service-replacing"))) {
     return respond(failure(Error(Code::UNAVAILABLE, "the state is being replaced by a snapshot")));
@@ -375,17 +351,38 @@ void Service::read(const Caller& caller, Request request, Respond respond) {
   const bool scans = request.kind == RequestKind::index_scan;
   const bool unconfirmed = scans && ASPEN_MUTANT("node-index-scan-not-confirmed");
   const bool here = unconfirmed || (fresh_enough(request.freshness) && has_revision(request));
-  if (here) return answer(caller, request, std::move(respond));
+  if (here) return answer_in_turn(caller, std::move(request), std::move(respond), source);
   bool lease = request.freshness.kind == Freshness::Kind::lease;
   TimeNs began = executor_.env().now();
   replica_.read({.lease = lease, .here = stale},
-                [this, began, alive = std::weak_ptr<bool>(alive_), caller, request = std::move(request),
-                 respond = std::move(respond)](Result<> ready) mutable {
+                [this, began, source, alive = std::weak_ptr<bool>(alive_), caller,
+                 request = std::move(request), respond = std::move(respond)](Result<> ready) mutable {
                   if (alive.expired()) return respond({fail(Code::SHUTDOWN, "the node is closing"), {}});
                   if (!ready) return respond(failure(std::move(ready).error()));
                   fresh_as_of_ = std::max(fresh_as_of_, began);
-                  answer(caller, request, std::move(respond));
+                  answer_in_turn(caller, std::move(request), std::move(respond), source);
                 });
+}
+
+void Service::answer_in_turn(const Caller& caller, Request&& request, Respond respond,
+                             const RequestSource& source) {
+  ReadQueue& reads = source.reads != nullptr ? *source.reads : *own_reads_;
+  const bool gets = request.kind == RequestKind::get;
+  const bool looked = gets && reads.is_open();
+  if (std::optional<Response> response = looked ? get_cached(request) : std::nullopt) {
+    reads.count(*response);
+    return respond(*std::move(response));
+  }
+  auto run = [this, alive = std::weak_ptr<bool>(alive_), caller, request = std::move(request),
+              looked](Respond done) {
+    if (alive.expired()) return done({fail(Code::SHUTDOWN, "the node is closing"), {}});
+    if (Result<> readable = check_readable(); !readable) return done(failure(readable.error()));
+    looked ? get_cold(request, std::move(done)) : answer(caller, request, std::move(done));
+  };
+  // Gets share batches of disk reads. A scan keeps its unfinished page in memory.
+  const size_t reserved = ReadQueue::kBytesMax / (gets ? 256 : 8);
+  reads.add(std::make_shared<ReadQueue::Read>(source.id, source.deadline, reserved, std::move(run),
+                                              std::move(respond)));
 }
 
 void Service::answer(const Caller& caller, const Request& request, Respond respond) {
@@ -423,7 +420,8 @@ void Service::answer(const Caller& caller, const Request& request, Respond respo
     };
     answer_in_steps({std::move(step), std::move(warm_up), std::move(respond)});
   } else if (request.kind == RequestKind::get) {
-    answer_get(request, std::move(respond));
+    std::optional<Response> response = get_cached(request);
+    response ? respond(*std::move(response)) : get_cold(request, std::move(respond));
   } else {
     respond({request.kind == RequestKind::quotas ? quotas(caller, !request.body.empty()) : indexes(caller),
              std::nullopt});
@@ -439,13 +437,20 @@ Result<> Service::check_readable() const {
   return {};
 }
 
-void Service::answer_get(const Request& request, Respond respond) {
+std::optional<Response> Service::get_cached(const Request& request) {
+  const kv::StateMachine& machine = replica_.machine();
+  auto get = kv::decode_get_request(BytesView(request.body));
+  if (!get) return failure(get.error());
+  auto reply = machine.get(*get, request.keyspace, machine.store().resident());
+  if (missed_cache(reply)) return std::nullopt;
+  return of_read(encoded(reply));
+}
+
+void Service::get_cold(const Request& request, Respond respond) {
   const kv::StateMachine& machine = replica_.machine();
   const kv::Keyspace keyspace = request.keyspace;
   auto get = kv::decode_get_request(BytesView(request.body));
   if (!get) return respond(failure(get.error()));
-  auto reply = machine.get(*get, keyspace, machine.store().resident());
-  if (!missed_cache(reply)) return respond(of_read(encoded(reply)));
   ColdReads::Load load = kv::layout::record_key(machine.generation(keyspace), get->key);
   if (get->revision != 0) load = machine.warm_up(*get, keyspace);
   auto resume = [this, keyspace, get = *std::move(get),
@@ -650,49 +655,6 @@ Response Service::members(uint32_t caller_version) const {
   if (caller_version < kDataMembersVersion)
     std::ranges::move(std::exchange(list.data_members, {}), std::back_inserter(list.members));
   return {encode(list), std::nullopt};
-}
-
-void Service::accept(net::Stream& stream) {
-  const net::Connection& connection = stream.connection();
-  size_t& streams = streams_[connection.peer()];
-  // Each may hold replies that the caller does not take.
-  if (streams >= limits::kRequestStreamsPerPeerMax && !ASPEN_MUTANT("node-service-streams-unbounded")) {
-    return stream.reset(Code::OVERLOADED, fmt::format("{} streams of this node carry requests; at most {}",
-                                                      streams, limits::kRequestStreamsPerPeerMax));
-  }
-  ++streams;
-  // Replies find the stream gone when the peer left meanwhile.
-  auto open = std::make_shared<RequestStream>(&stream, writes_.open(connection.membership().share));
-  stream.on_close([this, open, alive = std::weak_ptr<bool>(alive_), peer = connection.peer()](const Error&) {
-    open->stream = nullptr;
-    if (alive.expired()) return;
-    if (auto it = streams_.find(peer); --it->second == 0) streams_.erase(it);
-  });
-  Caller caller = Caller::peer(connection.peer(), connection.membership());
-  stream.on_frame([this, open, caller = std::move(caller)](Bytes frame) {
-    auto request = decode_request(frame);
-    if (!request) return open->stream->reset(Code::PROTOCOL, request.error().message);
-    const RequestKind kind = request->request.kind;
-    if (kind == RequestKind::members) request->request.version = open->stream->version();
-    Result<ShareHold> hold =
-        kind == RequestKind::write
-            ? open->writes.take(frame.size() + limits::kWriteOverheadBytes, "bytes of writes")
-            : open->stream->connection().requests.take(frame.size() + limits::kRequestOverheadBytes,
-                                                       "request bytes");
-    if (!hold) return send_response(open->stream, request->id, failure(std::move(hold).error()));
-    const bool reads =
-        kind == RequestKind::get || kind == RequestKind::range || kind == RequestKind::index_scan;
-    const uint64_t id = request->id;
-    if (reads && open->read_refused) {  // probably a repetition, whose value would be read in vain
-      open->read_refused = open->stream->connection().short_of_buffers();
-      if (open->read_refused) return send_response(open->stream, id, too_many_replies());
-    }
-    // Two lambdas, because one that also captured `reads` would need an allocation.
-    Respond respond =
-        reads ? Respond([open, id](const Response& response) { send_read(*open, id, response); })
-              : Respond([open, id](const Response& response) { send_response(open->stream, id, response); });
-    handle(caller, std::move(request->request), std::move(respond), *std::move(hold));
-  });
 }
 
 }  // namespace aspen::node

@@ -10,22 +10,21 @@
 // lease_service.h. A session is its caller's who opened it: a command in somebody else's is refused
 // before it is proposed, which is enough, because only members propose.
 //
-// Limits: limits::kRequestsPerPeerMax requests of one caller at a time, more are answered OVERLOADED.
-// So are those beyond its ticket's share of the bytes of writes, or of other requests.
-// Thread safety: none; the engine thread.
+// Limits: limits::kRequestsPerPeerMax requests of one kind and caller at a time, more are answered
+// OVERLOADED. See also request_streams.h. Thread safety: none; the engine thread.
 #pragma once
 
 #include <deque>
 #include <functional>
 #include <unordered_map>
 
-#include "core/base/share_budget.h"
 #include "core/group/groups.h"
 #include "core/group/protocol.h"
 #include "core/kv_service/authorization.h"
 #include "core/kv_service/cold_reads.h"
 #include "core/kv_service/lease_service.h"
 #include "core/kv_service/replica.h"
+#include "core/kv_service/request_streams.h"
 #include "core/kv_service/step_service.h"
 #include "core/net/endpoint.h"
 
@@ -63,13 +62,12 @@ class Service {
 
   ~Service();
 
-  // `hold` is kept until the request is answered.
-  void handle(const Caller& caller, Request request, Respond respond, ShareHold hold = {});
+  void handle(const Caller& caller, Request request, Respond respond, const RequestSource& source = {});
   bool is_voter() const { return replica_.group().is_voter(); }
   bool has_stopped() const { return replica_.driver().failure().has_value(); }
   StepService& steps() { return steps_; }
   // A kStore stream a peer opened.
-  void accept(net::Stream& stream);
+  void accept(net::Stream& stream) { streams_.accept(stream); }
   // This member has just joined. As the leader it removes nobody until clients can have heard of it, because
   // they would know no member if it were the only one left.
   void note_joined() { known_to_clients_at_ = executor_.now() + kIntroductionTime; }
@@ -87,12 +85,15 @@ class Service {
   void propose_if_own(const Caller& caller, const kv::Command& decoded, Bytes command, Respond respond);
   Result<> check_session(const NodeId& caller, kv::SessionId session) const;
   void propose(const kv::Command& decoded, Bytes command, Respond respond);
-  void read(const Caller& caller, Request request, Respond respond);
+  void read(const Caller& caller, Request request, Respond respond, const RequestSource& source);
   bool fresh_enough(const Freshness& wanted) const;
   bool has_revision(const Request& request) const;
   // Answers once the state may be read.
+  void answer_in_turn(const Caller& caller, Request&& request, Respond respond, const RequestSource& source);
   void answer(const Caller& caller, const Request& request, Respond respond);
-  void answer_get(const Request& request, Respond respond);
+  // Nothing if it needs the disk.
+  std::optional<Response> get_cached(const Request& request);
+  void get_cold(const Request& request, Respond respond);
   // A read that may have to pass over much, a step of it in each turn.
   struct Unfinished {
     // Nothing: there is more to pass over.
@@ -132,9 +133,14 @@ class Service {
   StepService steps_{executor_, replica_};
   std::function<std::string()> status_;
   std::unique_ptr<Auditor> auditor_;
-  std::unordered_map<NodeId, size_t> in_flight_;
-  std::unordered_map<NodeId, size_t> streams_;
-  ShareBudget writes_{limits::kProposalsQueuedBytesMax};
+  struct InFlight {
+    size_t all = 0;
+    std::array<uint32_t, std::to_underlying(RequestKind::wait) + 1> by_kind = {};
+  };
+  std::unordered_map<NodeId, InFlight> in_flight_;
+  RequestStreams streams_{executor_, std::bind_front(&Service::handle, this),
+                          [this] { return !has_stopped() && replica_.group().leads(); }};
+  std::shared_ptr<ReadQueue> own_reads_ = std::make_shared<ReadQueue>(executor_, [] { return size_t{0}; });
   uint64_t requests_ = 0;
   size_t sent_on_ = 0;       // callers, since this member has stopped
   TimeNs fresh_as_of_ = -1;  // what was acknowledged before is in the state; -1: nothing is known

@@ -79,7 +79,10 @@ class SystemClient final : public module::SystemStore {
     co_return kv::decode_get_reply(BytesView(reply));
   }
 
-  std::string why_silent() const override { return SystemStore::why_silent() + router_.obstacle(); }
+  std::string why_silent() const override {
+    const std::string load = router_.load();
+    return load.empty() ? SystemStore::why_silent() + router_.obstacle() : "the store is busy: " + load;
+  }
 
  private:
   static constexpr kv::Keyspace kKeyspace = kv::Keyspace::system;

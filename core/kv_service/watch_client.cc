@@ -67,7 +67,15 @@ rt::Task<Result<>> Watch::attach(rt::Cx& cx) {
     if (!begun) why_lost_ = begun.error();
     if (!begun && !ASPEN_MUTANT("node-watch-waits-without-a-grant")) ASPEN_CO_CHECK(client_->may_ask_());
     bool late = false;
+    const auto progress = [this]() -> uint64_t {
+      if (client_ == nullptr || !client_->links_.contains(member_)) return 0;
+      return client_->links_.at(member_).stream->progress();
+    };
+    uint64_t seen = progress();
     rt::Timer patience(cx.executor(), [&] {
+      // The answer may be behind the events of other watches.
+      if (std::exchange(seen, progress()) + limits::kSmallFrameBytes < progress())
+        return patience.arm(cx.now() + kOpenPatience);
       late = true;
       news_.notify_one();
     });

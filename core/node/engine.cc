@@ -238,7 +238,7 @@ Result<> Engine::open_endpoint() {
   options.keep_alive = is_member() ? kPeerKeepAlive : kMemberKeepAlive;
   net::Subprotocol raft{.id = kRaft, .version_max = kv::kClusterVersionMax};
   net::Subprotocol snapshot{.id = kSnapshot};
-  net::Subprotocol store{.id = kStore, .version_max = kv::kClusterVersionMax};
+  net::Subprotocol store{.id = kStore, .version_max = std::max(kDeadlinesVersion, kv::kClusterVersionMax)};
   net::Subprotocol watch{.id = kWatch};
   net::Subprotocol system_watch{.id = kSystemWatch};
   net::Subprotocol backup{.id = kBackup, .version_max = kv::kClusterVersionMax};

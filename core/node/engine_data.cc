@@ -27,8 +27,8 @@ Result<> Engine::open_data_member() {
   const auto on_roster = [this](const raft::Config& members) { learn_members(members); };
   ASPEN_TRY(data_member_,
             DataMember::open({platform_, *home_, *logs_, *router_, *endpoint_}, address_, on_roster));
-  data_service_ = std::make_unique<DataService>(module::schema(), *data_member_, *groups_,
-                                                [this] { return member_status(); });
+  data_service_ = std::make_unique<DataService>(platform_.executor(), module::schema(), *data_member_,
+                                                *groups_, [this] { return member_status(); });
   return {};
 }
 

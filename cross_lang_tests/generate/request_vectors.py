@@ -75,6 +75,9 @@ def member_list(row):
 
 
 ENCODERS = {
+    "timed_request": lambda row: message(17, varint(row["withdraws"]))
+    if "withdraws" in row
+    else message(2, request_fields(ask(2, id=row["id"], body=row["body"])) + varint(row["timeout"]) * (row["timeout"] > 0)),
     "request": lambda row: message(row["kind"], request_fields(row)),
     "response": lambda row: message(row["kind"], response_fields(row)),
     "snapshot_answer": snapshot_answer,
@@ -112,6 +115,8 @@ def refusal(leader=None, id=7, **fields):
 
 VALID = [
     ("request", "write", ask(1, body=command(write([PUT], [ABSENT], 300, 7, 5)))),
+    *[("timed_request", f"timeout {ms}", {"id": 7, "body": GET_KEY, "timeout": ms}) for ms in (0, 1, 2**32 - 1)],
+    ("timed_request", "withdrawal", {"withdraws": 7}),
     ("request", "get", ask(2, body=GET_KEY)),
     ("request", "stale get", ask(2, freshness=1, body=GET_KEY)),
     ("request", "system write", ask(65, body=command(write([PUT]) | {"kind": 66}))),
@@ -164,6 +169,10 @@ VALID = [
 
 LONG_BODY = varint(2**24 + 1) + bytes(8)
 INVALID = [
+    ("timed_request", "a timeout of 0", message(2, request_fields(ask(2)) + varint(0)), "value"),
+    ("timed_request", "a timeout over the limit", message(2, request_fields(ask(2)) + varint(2**32)), "limit"),
+    ("timed_request", "a withdrawal with a field too many", message(17, b"\7\0"), "left_over"),
+    ("request", "a withdrawal before version 5", message(17, b"\7"), "kind"),
     ("request", "kind 0", message(0, request_fields(ask(1))), "kind"),
     ("request", "system status", ask(68), "kind"),
     ("request", "kind 16", message(16, request_fields(ask(1))), "kind"),

@@ -8,6 +8,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace aspen;
   const BytesView bytes = as_bytes(data, size);
   if (!codec::refused_or_canonical<named_groups::Frame>(bytes)) std::abort();
+  (void)node::decode_request(bytes, node::kDeadlinesVersion);
   if (const auto asked = node::decode_request(bytes)) (void)node::group_of(asked->request);
   const auto canonical = [bytes](const auto& decoded) { return !decoded || node::encode(*decoded) == bytes; };
   if (!canonical(node::decode_roster(bytes)) || !canonical(node::decode_member_list(bytes)) ||

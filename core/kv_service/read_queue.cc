@@ -1,0 +1,117 @@
+#include "core/kv_service/read_queue.h"
+
+#include "core/base/buggify.h"
+#include "core/base/limits.h"
+
+namespace aspen::node {
+namespace {
+
+constexpr DurationNs kTrialTimePerByte = 2;  // so trials discard at most 500 MB/s
+// Nothing announces that the ticket's other connections have freed memory.
+constexpr DurationNs kShareRecheckPeriod = 20 * kMillisecond;
+
+size_t large_reply_bytes(const Response& response) {
+  return response.body && response.body->size() > limits::kSmallMessageBytes ? response.body->size() : 0;
+}
+
+void refuse_read(const ReadQueue::ReadPtr& read) {
+  read->respond(
+      {fail(Code::OVERLOADED, "the read waited behind this node's other replies; read less at once"),
+       std::nullopt});
+}
+
+}  // namespace
+
+bool ReadQueue::has_space() const {
+  if (!backlog_) return false;
+  if (ASPEN_MUTANT("node-full-stream-is-reset")) return true;
+  const size_t bytes = std::max(backlog_(), iteration_bytes_) + running_bytes_;
+  return bytes < kBytesMax && !ASPEN_BUGGIFY("node-read-buffer-shrinks");
+}
+
+void ReadQueue::count(const Response& response) {
+  iteration_bytes_ += large_reply_bytes(response);
+  if (iteration_bytes_ > 0 || !waiting_.empty()) executor_.schedule(next_iteration_);
+}
+
+void ReadQueue::add(ReadPtr read) {
+  is_open() ? start(read, Run::first) : wait(std::move(read), false);
+}
+
+// Reads of a known size have the flows of their size classes.
+void ReadQueue::wait(ReadPtr read, bool tried) {
+  if (!backlog_) return refuse_read(read);
+  const uint64_t number = ++last_number_;
+  rt::QueueTerms terms{.key = number, .deadline = read->deadline};
+  if (!tried) {
+    terms.flow = rt::kSizeClasses;
+    untried_.insert(number);
+  }
+  order_.push(number, tried ? read->bytes : limits::kValueBytesMax / 4, terms, executor_.now());
+  if (read->id != 0) numbers_[read->id] = number;
+  waiting_.emplace(number, std::move(read));
+  executor_.schedule(next_iteration_);
+}
+
+ReadQueue::ReadPtr ReadQueue::take(uint64_t number) {
+  ReadPtr read = std::move(waiting_.extract(number).mapped());
+  order_.remove(number);
+  untried_.erase(number);
+  numbers_.erase(read->id);
+  return read;
+}
+
+void ReadQueue::withdraw(uint64_t id) {
+  if (const auto found = numbers_.find(id); found != numbers_.end()) refuse_read(take(found->second));
+}
+
+void ReadQueue::close() {
+  backlog_ = nullptr;
+  timer_.disarm();
+  while (!waiting_.empty()) refuse_read(take(waiting_.begin()->first));
+}
+
+void ReadQueue::resume() {
+  while (!waiting_.empty() && has_space()) {
+    const uint64_t number = order_.pop(executor_.now());
+    const Run run = untried_.contains(number) ? Run::first : Run::last;
+    start(take(number), run);
+  }
+  try_newest();
+  if (waiting_.empty()) return;
+  timer_.arm(untried_.empty() || trying_ ? executor_.now() + kShareRecheckPeriod : next_trial_);
+}
+
+void ReadQueue::try_newest() {
+  next_trial_ = std::max(next_trial_, executor_.now() - kMillisecond);
+  while (!untried_.empty() && !trying_ && next_trial_ <= executor_.now())
+    start(take(*untried_.rbegin()), Run::trial);
+}
+
+void ReadQueue::start(const ReadPtr& read, Run run) {
+  if (read->deadline <= executor_.now()) return refuse_read(read);
+  running_bytes_ += read->bytes;
+  if (run == Run::trial) trying_ = true;
+  read->run([self = shared_from_this(), read, run](Response response) {
+    self->finish(read, run, std::move(response));
+  });
+}
+
+void ReadQueue::finish(ReadPtr read, Run run, Response response) {
+  running_bytes_ -= read->bytes;
+  const size_t bytes = large_reply_bytes(response);
+  if (run == Run::trial) {
+    trying_ = false;
+    next_trial_ += static_cast<DurationNs>(bytes) * kTrialTimePerByte;
+  }
+  // A read that waited for the disk may find the space gone.
+  const bool crowded = run == Run::first && backlog_ && backlog_() >= kBytesMax;
+  if (bytes > 0 && (run == Run::trial || crowded)) {
+    read->bytes = bytes;
+    return wait(std::move(read), true);
+  }
+  count(response);
+  read->respond(std::move(response));
+}
+
+}  // namespace aspen::node
