@@ -21,6 +21,7 @@ Error no_provider(Target target, const Error& why) {
 
 void Caller::start(OutgoingCall& call) {
   ++started_;
+  call.late_at_ = rt::Triage::late_at(io_.now(), call.deadline);
   route(call);
 }
 
@@ -93,6 +94,7 @@ DurationNs Caller::stretched(const Link& link, DurationNs duration) {
 
 void Caller::ping(Link& link) {
   io_.send(link.node, frame::Ping{});
+  link.pinged_progress = io_.progress(link.node);
   enter(link, Phase::probing, stretched(link, kPingTime));
 }
 
@@ -101,9 +103,25 @@ void Caller::verify(const NodeId& node) {
   if (link != links_.end() && link->second.phase == Phase::ready) ping(link->second);
 }
 
+OutgoingCall& Caller::next_held(Link& link) {
+  while (!link.held.empty() && link.held.front()->late_at_ <= io_.now()) {
+    link.late.push_front(*link.held.pop_front());
+    link.triage.pass_over();
+  }
+  if (link.held.empty()) return *link.late.front();
+  return *(link.triage.prefers_newest() ? link.held.back() : link.held.front());
+}
+
+Caller::Link::Throttle* Caller::throttle_for(Link& link, const OutgoingCall& call) {
+  if (link.throttles.empty()) return nullptr;
+  std::erase_if(link.throttles, [now = io_.now()](const auto& entry) { return entry.second.until <= now; });
+  const auto found = link.throttles.find(call.target.service);
+  return found != link.throttles.end() ? &found->second : nullptr;
+}
+
 void Caller::flush(Link& link) {
-  while (link.phase == Phase::ready && !link.held.empty()) {
-    OutgoingCall& call = *link.held.front();
+  while (link.phase == Phase::ready && !(link.held.empty() && link.late.empty())) {
+    OutgoingCall& call = next_held(link);
     const Result<> allowed =
         module::authorize(io_.membership(link.node), module::Action::serve, call.target.service);
     if (!allowed) {
@@ -112,6 +130,14 @@ void Caller::flush(Link& link) {
     }
     if (call.deadline <= io_.now()) {
       abandon(call, Error(Code::DEADLINE_EXCEEDED, ""));
+      continue;
+    }
+    Link::Throttle* throttle = throttle_for(link, call);
+    if (throttle != nullptr && !throttle->budget.allows(io_.now())) {
+      call.refused_by_.push_back(link.node);
+      call.obstacle_ = throttle->refusal;
+      call.backoff_ = rt::Backoff::eager(kRetryDelayMin, kRetryDelayMax);
+      route(call);
       continue;
     }
     if (link.due == kNever) enter(link, Phase::ready, stretched(link, kQuietTime));
@@ -124,6 +150,8 @@ void Caller::flush(Link& link) {
                             .headers = call.options->headers,
                             .idempotency_key = call.options->idempotency_key};
     if (!io_.try_send(link.node, frame)) return;
+    link.triage.take_newest();
+    if (throttle != nullptr) throttle->budget.spend(call.request.data.size());
     call.unlink();
     call.id_ = ++last_id_;
     link.sent.emplace_hint(link.sent.end(), call.id_, &call);
@@ -207,6 +235,12 @@ void Caller::refused(OutgoingCall& call, const Error& why) {
   call.refused_by_.push_back(call.link_->node);
   call.obstacle_ =
       fmt::format("provider {} refused it ({})", call.link_->node.short_string(), why.to_string());
+  if (why.code == Code::OVERLOADED && !call.shed_) {
+    Link::Throttle& throttle = call.link_->throttles[std::string(call.target.service)];
+    throttle.budget.note_refusal();
+    throttle.until = io_.now() + kThrottleTime;
+    throttle.refusal = call.obstacle_;
+  }
   route(call);
 }
 
@@ -223,6 +257,7 @@ void Caller::lost(const NodeId& node, const Error& why) {
     end(call, fail(Code::CONNECTION_LOST, "the call to {}.{} may have run: {}", call.target.service,
                    call.target.method, link.fault));
   }
+  link.held.append(link.late);
   reroute(link.held);
 }
 
@@ -237,10 +272,14 @@ void Caller::tick() {
       io_.wake_at(link.due);
     } else if (link.phase == Phase::ready) {
       ping(link);
+    } else if (io_.progress(node) > link.pinged_progress + limits::kSmallMessageBytes) {
+      link.pinged_progress = io_.progress(node);  // the ping or the pong is behind a large frame
+      enter(link, Phase::probing, stretched(link, kPingTime));
     } else {
       enter(link, Phase::silent, kNever);
       link.fault = fmt::format("provider {} does not respond", node.short_string());
       moving.append(link.held);
+      moving.append(link.late);
     }
   }
   for (OutgoingCall* next = parked_.front(); next != nullptr;) {
@@ -267,7 +306,8 @@ void Caller::abandon(OutgoingCall& call, const Error& why) {
     end(call, std::unexpected(no_provider(call.target, why)));
   } else {
     if (call.link_ != nullptr && call.obstacle_.empty())
-      call.obstacle_ = fmt::format("it was waiting to be sent to {}", provider_of(call));
+      call.obstacle_ = fmt::format("it was waiting to be sent to {}{}", provider_of(call),
+                                   call.link_->sent.empty() ? "" : ", behind this node's other calls");
     const std::string detail =
         fmt::format("no provider of service {} took it{}{}", shown(call.target.service),
                     call.obstacle_.empty() ? "" : "; ", call.obstacle_);

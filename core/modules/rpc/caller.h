@@ -15,6 +15,7 @@
 #include "core/modules/rpc/part_queue.h"
 #include "core/rt/cached_allocator.h"
 #include "core/rt/list.h"
+#include "core/rt/retry_gate.h"
 
 namespace aspen::rpc {
 
@@ -52,6 +53,7 @@ struct OutgoingCall : rt::ListNode<OutgoingCall> {
   bool queued_ = false;     // at its provider, as frame::Queued said
   uint16_t busy_ = 0;       // of that frame
   std::vector<NodeId> refused_by_;
+  TimeNs late_at_ = kNever;   // see rt::Triage
   TimeNs retry_at_ = kNever;  // when refusals are forgotten
   rt::Backoff backoff_{kRetryDelayMin, kRetryDelayMax};
   std::string obstacle_;  // the last reason why it could not start
@@ -73,9 +75,19 @@ struct ProviderLink {
   TimeNs heard = 0;
   std::string fault;  // why it is silent or down
   Calls held;
+  Calls late;  // held too; the newest first
+  rt::Triage triage;
   rt::CachedMap<uint64_t, OutgoingCall*> sent;
   size_t calls = 0;  // held and sent
   Calls blocked;     // sent calls whose parts wait for the send buffer
+  uint64_t pinged_progress = 0;
+
+  struct Throttle {
+    rt::RetryBudget budget;
+    TimeNs until = 0;
+    std::string refusal;
+  };
+  std::map<std::string, Throttle, std::less<>> throttles;  // for its services that were full lately
 };
 
 class Caller {
@@ -92,6 +104,8 @@ class Caller {
     virtual void changed(OutgoingCall& call) = 0;
     // kNever without an open stream.
     virtual DurationNs round_trip(const NodeId& node) = 0;
+    // As net::Stream; 0 without an open stream.
+    virtual uint64_t progress(const NodeId& /*node*/) { return 0; }
     // For error messages.
     virtual std::string describe(const NodeId& node) { return node.short_string(); }
 
@@ -107,11 +121,10 @@ class Caller {
 
   Caller(Io& io, Directory& directory) : io_(io), directory_(directory) {}
 
-  // From then on the two choose providers as one. Requires: this one has started no call.
+  // From then on they all choose providers as one. Requires: this one has started no call.
   void share_choices_with(Caller& other) {
     choices_ = other.choices_;
-    sibling_ = &other;
-    other.sibling_ = this;
+    sibling_ = std::exchange(other.sibling_, this);
   }
 
   void start(OutgoingCall& call);
@@ -164,6 +177,9 @@ class Caller {
   DurationNs stretched(const Link& link, DurationNs duration);
   void ping(Link& link);
   void flush(Link& link);
+  OutgoingCall& next_held(Link& link);
+  // Null unless the provider's service was full lately.
+  Link::Throttle* throttle_for(Link& link, const OutgoingCall& call);
   // False when the send buffer is full.
   bool flush_parts(OutgoingCall& call);
   Result<> answer(OutgoingCall& call, const Frame& frame);
@@ -179,7 +195,7 @@ class Caller {
   Directory& directory_;
   std::map<NodeId, Link> links_;
   std::shared_ptr<Choices> choices_ = std::make_shared<Choices>();
-  const Caller* sibling_ = nullptr;
+  const Caller* sibling_ = this;  // a ring
   Calls parked_;
   uint64_t last_id_ = 0;
   uint64_t started_ = 0;

@@ -61,7 +61,10 @@ uint64_t Caller::score(const CallOptions& options, const NodeId& node) {
     return static_cast<uint64_t>(io_.round_trip(node));
   }
   if (options.routing != Routing::least_loaded) return 0;
-  return open_calls(node) + (sibling_ != nullptr ? sibling_->open_calls(node) : 0);
+  size_t calls = open_calls(node);
+  for (const Caller* other = sibling_; other != this; other = other->sibling_)
+    calls += other->open_calls(node);
+  return calls;
 }
 
 size_t Caller::open_calls(const NodeId& node) const {

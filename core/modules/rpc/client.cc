@@ -9,8 +9,15 @@ Client::Client(const module::Context& context, mesh::Mesh& mesh)
       mesh_(mesh),
       directory_(static_cast<uint32_t>(context.identity.session)),
       unary_(context, mesh, directory_),
+      large_(context, mesh, directory_),
       streaming_(context, mesh, directory_) {
+  large_.caller().share_choices_with(unary_.caller());
   streaming_.caller().share_choices_with(unary_.caller());
+}
+
+Caller& Client::caller_for(const OutgoingCall& call) {
+  if (call.shape != Shape::unary) return streaming_.caller();
+  return (call.request.data.size() > limits::kSmallMessageBytes ? large_ : unary_).caller();
 }
 
 Result<Client::Plan> Client::check(std::string_view target, Shape shape, const Body& request,
@@ -59,7 +66,7 @@ rt::Task<Result<>> Client::run(rt::Cx& cx, const Plan& plan, AwaitedCall& call) 
   if (const Result<> active = cx.checkpoint(); !active) {
     co_return std::unexpected(interrupted(call.target, active.error(), Applied::NO, "it was not sent"));
   }
-  Caller& caller = (call.shape == Shape::unary ? unary_ : streaming_).caller();
+  Caller& caller = caller_for(call);
   caller.start(call);
   while (!call.outcome && !call.accepted) {
     const Result<> waited = co_await call.changed.wait(cx);
@@ -79,7 +86,7 @@ rt::Task<Result<Body>> Client::call_without_options(rt::Cx& cx, std::string targ
   if (!start_at_once(cx, target, request, call)) co_return co_await call_with_defaults(cx, target, request);
   while (!call.outcome) {
     if (const Result<> waited = co_await call.changed.wait(cx); !waited)
-      unary_.caller().abandon(call, waited.error());
+      caller_for(call).abandon(call, waited.error());
   }
   co_return *std::move(call.outcome);
 }
@@ -99,7 +106,7 @@ rt::Task<Result<Body>> Client::call_without_options(rt::Cx& cx, std::string targ
       !check_body("request", call.request) || !cx.checkpoint()) {
     return false;
   }
-  unary_.caller().start(call);
+  caller_for(call).start(call);
   return true;
 }
 
@@ -216,28 +223,28 @@ rt::Task<Result<std::vector<ServiceInfo>>> Client::services(rt::Cx& cx) {
 }
 
 void Client::on_connected(net::Connection& connection) {
-  for (Lane* lane : {&unary_, &streaming_}) lane->on_connected(connection);
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->on_connected(connection);
 }
 
 void Client::on_disconnected(const NodeId& node, const Error& why) {
-  for (Lane* lane : {&unary_, &streaming_}) lane->on_disconnected(node, why);
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->on_disconnected(node, why);
 }
 
 void Client::on_change(const mesh::Change& change) {
-  for (Lane* lane : {&unary_, &streaming_}) lane->on_change(change.peer);
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->on_change(change.peer);
   const bool added = directory_.apply(change);
   if (added) provider_added_.notify_all();
   if (!added && change.removed.empty()) return;  // a removal ends pinned calls
-  for (Lane* lane : {&unary_, &streaming_}) lane->caller().retry_parked();
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->caller().retry_parked();
 }
 
 void Client::stop() {
   while (!streams_.empty()) close_stream(streams_.begin()->first);
-  for (Lane* lane : {&unary_, &streaming_}) lane->stop();
+  for (Lane* lane : {&unary_, &large_, &streaming_}) lane->stop();
 }
 
 void Client::report(module::Counters& counters) const {
-  for (const Lane* lane : {&unary_, &streaming_}) lane->caller().report(counters);
+  for (const Lane* lane : {&unary_, &large_, &streaming_}) lane->caller().report(counters);
   attempts_.report(counters);
   counters["streams_open"] = streams_.size();
 }

@@ -64,6 +64,7 @@ class Client {
   rt::Task<Result<std::vector<ProviderReply>>> ask_until(rt::Cx& cx, Plan plan, std::vector<NodeId> providers,
                                                          size_t need);
   rt::Task<Result<>> wait_until_sent(rt::Cx& cx, uint64_t stream);
+  Caller& caller_for(const OutgoingCall& call);
   // Waits until the method has a provider.
   rt::Task<Result<>> discover(rt::Cx& cx, Target target);
   // Starts the call and waits for its reply or acceptance.
@@ -75,6 +76,7 @@ class Client {
   Directory directory_;
   rt::Notify provider_added_;
   Lane unary_;
+  Lane large_;
   Lane streaming_;
   Attempts attempts_;
   std::map<uint64_t, std::unique_ptr<StreamCall>> streams_;

@@ -6,7 +6,13 @@ FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks 
     : executor_(executor),
       stream_(stream),
       callbacks_(std::move(callbacks)),
-      challenge_(executor, [this] { close({Code::UNAVAILABLE, "the node stopped responding"}); }) {
+      challenge_(executor,
+                 [this] {
+                   // The ping or the pong may be behind a large frame.
+                   if (progress() - challenged_progress_ > limits::kSmallMessageBytes) return challenge();
+                   close({Code::UNAVAILABLE, "the node stopped responding"});
+                 }),
+      backlog_(executor, stream, kBacklogBytesMax) {
   stream.on_frame([this](const Bytes& bytes) {
     if (const Result<> handled = receive(bytes); !handled) close(handled.error());
   });
@@ -18,39 +24,40 @@ FrameStream::FrameStream(rt::Executor& executor, net::Stream& stream, Callbacks 
 Result<> FrameStream::receive(BytesView bytes) {
   challenge_.disarm();
   ASPEN_TRY(const Frame frame, codec::decode<Frame>(bytes, "RPC frame"));
+  if (const auto* cancel = std::get_if<frame::Cancel>(&frame)) backlog_.withdraw(cancel->id);
   if (!std::holds_alternative<frame::Ping>(frame)) return callbacks_.received(frame);
   send(frame::Pong{});
   return {};
 }
 
 bool FrameStream::try_send(const Frame& frame) {
-  blocked_ = blocked_ || !stream_.send(codec::encode(frame));
-  return !blocked_;
+  return backlog_.empty() && stream_.writable() && stream_.send(codec::encode(frame));
 }
 
 void FrameStream::send(const Frame& frame) {
-  if (try_send(frame)) return;
-  // The stream consumes a frame that it refuses. Encoding again here spares the usual path a copy.
-  backlog_bytes_ += sizeof(Bytes) + backlog_.emplace_back(codec::encode(frame)).size();
-  stream_.set_queued(backlog_bytes_);
-  if (backlog_bytes_ > kBacklogPauseBytes) stream_.pause();
+  if (std::holds_alternative<frame::Goodbye>(frame) && !backlog_.empty()) {
+    goodbye_due_ = true;
+  } else {
+    std::ignore = backlog_.force(codec::encode(frame), {.flow = 0});
+  }
+}
+
+void FrameStream::send_reply(const frame::Reply& reply, TimeNs deadline) {
+  if (reply.body.data.size() <= limits::kSmallMessageBytes) return send(reply);
+  std::ignore = backlog_.force(codec::encode(Frame(reply)), {.key = reply.id, .deadline = deadline});
 }
 
 void FrameStream::drain() {
   challenge_.disarm();  // the peer acknowledges data, and its pong may be behind the pause
-  while (!backlog_.empty() && stream_.send(backlog_.front())) {
-    backlog_bytes_ -= sizeof(Bytes) + backlog_.front().size();
-    backlog_.pop_front();
-  }
-  stream_.set_queued(backlog_bytes_);
-  if (backlog_bytes_ <= kBacklogPauseBytes) stream_.resume();
-  blocked_ = !backlog_.empty();
-  if (!blocked_ && callbacks_.writable) callbacks_.writable();
+  backlog_.flush();
+  if (std::exchange(goodbye_due_, false)) send(frame::Goodbye{});
+  callbacks_.writable();
 }
 
 void FrameStream::challenge() {
   if (challenge_.armed()) return;
   send(frame::Ping{});
+  challenged_progress_ = progress();
   challenge_.arm(executor_.now() + kChallengeTime);
 }
 

@@ -1,12 +1,12 @@
-// RPC frames on a net::Stream. Answers pings, and keeps frames in order while the send buffer is full.
+// RPC frames on a net::Stream. Answers pings, and queues frames while the stream is busy. They keep their
+// order, except that other frames get past a large reply.
 //
 // Lifetime: until `closed` runs, which should destroy it.
 // Thread safety: none; the engine thread.
 #pragma once
 
-#include <deque>
-
 #include "core/modules/rpc/protocol.h"
+#include "core/net/frame_queue.h"
 
 namespace aspen::rpc {
 
@@ -14,7 +14,7 @@ class FrameStream {
  public:
   struct Callbacks {
     std::function<Result<>(const Frame&)> received;  // an error closes the stream
-    std::function<void()> writable;                  // optional
+    std::function<void()> writable;                  // the backlog has shrunk
     std::function<void(const Error&)> closed;
   };
 
@@ -23,13 +23,16 @@ class FrameStream {
   // False when the frame was not sent; `writable` or `closed` follows.
   bool try_send(const Frame& frame);
   void send(const Frame& frame);
+  void send_reply(const frame::Reply& reply, TimeNs deadline);
+  Result<> check_space(size_t bytes) const { return backlog_.check_space(bytes); }
   // Closes the stream unless the peer sends something within kChallengeTime.
   void challenge();
   void close(const Error& why);
 
-  size_t backlog() const { return backlog_bytes_; }
+  size_t backlog() const { return backlog_.bytes(); }
+  uint64_t progress() const { return stream_.progress(); }
   // Bytes that the peer has not acknowledged.
-  size_t undelivered() const { return backlog_bytes_ + stream_.buffered(); }
+  size_t undelivered() const { return backlog() + stream_.buffered(); }
   net::Connection& connection() { return stream_.connection(); }
 
  private:
@@ -40,9 +43,9 @@ class FrameStream {
   net::Stream& stream_;
   Callbacks callbacks_;
   rt::Timer challenge_;
-  std::deque<Bytes> backlog_;
-  size_t backlog_bytes_ = 0;
-  bool blocked_ = false;
+  uint64_t challenged_progress_ = 0;
+  net::FrameQueue backlog_;
+  bool goodbye_due_ = false;  // after the backlog
 };
 
 }  // namespace aspen::rpc

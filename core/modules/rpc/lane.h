@@ -1,7 +1,7 @@
 // The driver of one Caller: a stream to each of its providers.
 //
-// A node has two lanes, so that unary calls wait neither behind the parts of streaming calls nor for the
-// repair of their lost packets.
+// A node has three lanes, so that small unary calls wait neither behind large ones, nor behind the parts of
+// streaming calls, nor for the repair of their lost packets.
 //
 // Thread safety: none; the engine thread.
 #pragma once
@@ -43,6 +43,9 @@ class Lane final : private Caller::Io {
   bool try_send(const NodeId& node, const Frame& frame) override { return links_.at(node).try_send(frame); }
   void send(const NodeId& node, const Frame& frame) override { links_.at(node).send(frame); }
   DurationNs round_trip(const NodeId& node) override;
+  uint64_t progress(const NodeId& node) override {
+    return links_.contains(node) ? links_.at(node).progress() : 0;
+  }
   std::string describe(const NodeId& node) override { return describe_provider(mesh_, node); }
   size_t window_bytes(const NodeId& node) override { return links_.at(node).connection().window_bytes(); }
   const crypto::Membership& membership(const NodeId& node) override {

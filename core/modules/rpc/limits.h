@@ -42,9 +42,10 @@ inline constexpr size_t kReplyCacheBytesMax = 32u << 20;  // per node; a reply c
 inline constexpr DurationNs kReplyCacheTime = 60 * kSecond;
 
 // Frames for one peer that wait for space in the send buffer.
-inline constexpr size_t kBacklogPauseBytes = 32u << 20;  // the peer's frames are no longer read
+inline constexpr size_t kBacklogPauseBytes = 16u << 20;  // its calls with large replies are not started
+inline constexpr size_t kExpectedBytesMax = 128u << 20;  // likewise, by the replies of its running calls
 inline constexpr size_t kBacklogBytesMax = 1u << 30;     // further replies and parts fail their calls
-inline constexpr size_t kSessionsPerPeerMax = 4;         // a caller needs two
+inline constexpr size_t kSessionsPerPeerMax = 4;         // a caller needs three
 
 // Detection of silent providers. The first three grow by kRoundTrips round-trip times.
 inline constexpr DurationNs kQuietTime = 10 * kMillisecond;  // after a call, until a ping
@@ -57,6 +58,7 @@ inline constexpr DurationNs kChallengeTime = kSecond;  // for a peer that the me
 
 inline constexpr DurationNs kRetryDelayMin = 20 * kMillisecond;  // after every provider has refused
 inline constexpr DurationNs kRetryDelayMax = 640 * kMillisecond;
+inline constexpr DurationNs kThrottleTime = kSecond;        // after a full service's last refusal
 inline constexpr DurationNs kCloseGraceTime = 5 * kSecond;  // for running calls of a closed service
 inline constexpr DurationNs kExitGraceTime = 2 * kSecond;   // the same when it closes with its node
 inline constexpr DurationNs kGraceTimeMax = 3600 * kSecond;

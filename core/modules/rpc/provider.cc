@@ -16,7 +16,7 @@ Result<uint64_t> Provider::add_service(const std::string& name, Methods methods,
   }
   Service& service = services_[++last_id_];
   service.name = name;
-  service.methods = std::move(methods);
+  for (const std::string& method : methods) service.methods.emplace(method, 0);
   service.options = options;
   service.served = &served_[name];
   service.failed = &failed_[name];
@@ -62,9 +62,11 @@ std::vector<Request> Provider::take(uint64_t service) {
   std::vector<Request> requests = std::exchange(from.cancels, {});
   const size_t size_max = requests.size() + kRequestBatchMax;
   if (!from.saturated()) requests.reserve(std::min(size_max, requests.size() + from.waiting));
-  while (requests.size() < size_max && !from.queued.empty() && !from.saturated()) {
-    Call& call = *from.queued.pop_front();
-    if (absorb_repeat(from, call)) continue;
+  while (requests.size() < size_max && !from.saturated()) {
+    Call* next = next_queued(from);
+    if (next == nullptr) break;
+    Call& call = *next;
+    if (!reserve_reply(call) || absorb_repeat(from, call)) continue;
     call.running = true;
     --from.waiting;
     if (from.options.concurrency_max > 0) from.busy.insert(call.id);
@@ -79,6 +81,38 @@ std::vector<Request> Provider::take(uint64_t service) {
     ++*from.served;
   }
   return requests;
+}
+
+Provider::Call* Provider::next_queued(Service& service) {
+  while (!service.queued.empty() && service.queued.front()->late_at <= io_.now()) {
+    service.late.push_front(*service.queued.pop_front());
+    service.triage.pass_over();
+  }
+  if (service.queued.empty()) return service.late.pop_front();
+  Call* call = service.triage.take_newest() ? service.queued.back() : service.queued.front();
+  call->unlink();
+  return call;
+}
+
+bool Provider::reserve_reply(Call& call) {
+  if (*call.reply_bytes <= limits::kSmallMessageBytes || call.expected_bytes > 0) return true;
+  sessions_.at(call.session).deferred.insert(call.id);
+  resume(call.session);
+  return false;
+}
+
+void Provider::resume(uint64_t session) {
+  Session& of = sessions_.at(session);
+  while (!of.deferred.empty() && of.expected_bytes < kExpectedBytesMax &&
+         io_.backlog(session) < kBacklogPauseBytes) {
+    const bool behind = calls_.at(*of.deferred.begin()).late_at <= io_.now();
+    Call& call =
+        calls_.at(of.deferred.extract(behind ? std::prev(of.deferred.end()) : of.deferred.begin()).value());
+    call.expected_bytes = *call.reply_bytes;
+    of.expected_bytes += call.expected_bytes;
+    services_.at(call.service).queued.push_front(call);
+    io_.requests_ready(call.service);
+  }
 }
 
 bool Provider::absorb_repeat(Service& service, Call& call) {
@@ -155,34 +189,40 @@ Result<> Provider::receive_part(Call& call, BodyView part) {
   return {};
 }
 
-Result<uint64_t> Provider::service_for(const frame::Call& frame, Share share) const {
+Result<std::pair<uint64_t, size_t*>> Provider::service_for(const frame::Call& frame, Share share) {
   const auto name = names_.find(frame.service);
   if (name == names_.end()) return aspen::fail(Code::UNAVAILABLE, "the service has closed");
-  const Service& service = services_.at(name->second);
-  if (!service.methods.contains(frame.method)) {
+  Service& service = services_.at(name->second);
+  const auto method = service.methods.find(frame.method);
+  if (method == service.methods.end()) {
     return aspen::fail(Code::NOT_FOUND, "the service has no method {}", shown(frame.method));
   }
+  // The number of calls bounds the small ones.
+  const bool large =
+      frame.body.data.size() + module::header_bytes(frame.headers) > limits::kSmallMessageBytes;
   if (service.calls.total() >= kServiceCallsMax ||
-      service.bytes.total() + frame.body.data.size() > kServiceBytesMax) {
+      (large && service.bytes.total() + frame.body.data.size() > kServiceBytesMax)) {
     return aspen::fail(Code::OVERLOADED, "{} calls of {} bytes are unanswered; at most {} calls and {} bytes",
                        service.calls.total(), service.bytes.total(), kServiceCallsMax, kServiceBytesMax);
   }
   ASPEN_CHECK(check_share(share, service.calls.use(share, kServiceCallsMax), "unanswered calls"));
-  ASPEN_CHECK(
-      check_share(share, service.bytes.use(share, kServiceBytesMax - kBodyBytesMax), "request bytes"));
-  return name->second;
+  if (large)
+    ASPEN_CHECK(
+        check_share(share, service.bytes.use(share, kServiceBytesMax - kBodyBytesMax), "request bytes"));
+  return std::pair(name->second, &method->second);
 }
 
 void Provider::admit(uint64_t session_id, Session& session, const frame::Call& frame) {
   Result<> allowed = module::authorize(session.membership, module::Action::call, frame.service);
   if (allowed) allowed = check_call_headers(frame.headers);
   if (!allowed) return io_.send(session_id, frame::Failed{frame.id, allowed.error()});
-  const Result<uint64_t> service_id = service_for(frame, session.membership.share);
-  if (!service_id) {
+  const auto found = service_for(frame, session.membership.share);
+  if (!found) {
     ++refused_;
-    return io_.send(session_id, frame::Refused{frame.id, service_id.error()});
+    return io_.send(session_id, frame::Refused{frame.id, found.error()});
   }
-  Service& service = services_.at(*service_id);
+  const auto [service_id, reply_bytes] = *found;
+  Service& service = services_.at(service_id);
   const ServeOptions& limits = service.options;
   if (limits.concurrency_max > 0 &&
       service.busy.size() + service.waiting >= limits.concurrency_max + limits.queue_max) {
@@ -196,7 +236,8 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
                               RequestKind::duplex};
   Call& call = calls_.try_emplace(calls_.end(), ++last_id_)->second;
   call.id = last_id_;
-  call.service = *service_id;
+  call.service = service_id;
+  call.reply_bytes = reply_bytes;
   call.session = session_id;
   call.wire_id = frame.id;
   call.shape = frame.shape;
@@ -215,6 +256,7 @@ void Provider::admit(uint64_t session_id, Session& session, const frame::Call& f
   }
   if (frame.timeout > 0 && frame.timeout < kNever - io_.now()) set_deadline(call, io_.now() + frame.timeout);
   call.caller_deadline = call.deadline;
+  call.late_at = rt::Triage::late_at(io_.now(), call.deadline);
   if (report_at_ == kNever) watch_queues();
   call.in_session = session.calls.emplace_hint(session.calls.end(), frame.id, &call);
   service.queued.push_back(call);
@@ -319,7 +361,13 @@ void Provider::forget(Call& call) {
     io_.requests_ready(call.service);
   }
   if (call.shape != Shape::unary) io_.unblocked(id);
-  sessions_.at(call.session).calls.erase(call.in_session);
+  Session& session = sessions_.at(call.session);
+  session.calls.erase(call.in_session);
+  session.expected_bytes -= call.expected_bytes;
+  if (!session.deferred.empty()) {
+    session.deferred.erase(id);
+    resume(call.session);
+  }
   if (call.deadline != kNever) deadlines_.erase(call.in_deadlines);
   calls_.erase(id);
 }

@@ -10,6 +10,7 @@
 #include "core/modules/rpc/part_queue.h"
 #include "core/modules/rpc/reply_cache.h"
 #include "core/rt/cached_allocator.h"
+#include "core/rt/fair_queue.h"
 #include "core/rt/list.h"
 
 namespace aspen::rpc {
@@ -23,6 +24,11 @@ class Provider {
     // Asks for tick() at that time or earlier.
     virtual void wake_at(TimeNs at) = 0;
     virtual void send(uint64_t session, const Frame& frame) = 0;
+    virtual void send_reply(uint64_t session, const frame::Reply& reply, TimeNs /*deadline*/) {
+      send(session, reply);
+    }
+    // Errors: OVERLOADED if the caller's ticket has no memory for such a frame.
+    virtual Result<> check_space(uint64_t /*session*/, size_t /*bytes*/) { return {}; }
     // Bytes that wait for space in the session's send buffer.
     virtual size_t backlog(uint64_t session) = 0;
     virtual size_t window_bytes(uint64_t /*session*/) { return 0; }  // as net::Connection
@@ -68,6 +74,8 @@ class Provider {
                                 uint32_t version = 1);
   // After an error the driver closes the session.
   Result<> receive(uint64_t session, const Frame& frame);
+  // The session's backlog has shrunk.
+  void resume(uint64_t session);
   void close_session(uint64_t session);
   void tick(TimeNs now);
   // Fails the running calls and says goodbye to every caller. Requires: all services are closed.
@@ -92,6 +100,9 @@ class Provider {
     TimeNs deadline = kNever;          // that, or the end of the grace period
     Deadlines::iterator in_deadlines;  // unless `deadline` is kNever
     CallsByWireId::iterator in_session;
+    TimeNs late_at = kNever;        // see rt::Triage
+    size_t* reply_bytes = nullptr;  // of its method's last reply
+    size_t expected_bytes = 0;      // while it runs, if that was large
     size_t request_bytes = 0;
     size_t unread = 0;  // cost of the parts without credit
     Request request;    // while it is queued
@@ -101,12 +112,14 @@ class Provider {
   };
   struct Service {
     std::string name;
-    Methods methods;
+    std::map<std::string, size_t, std::less<>> methods;  // with Call::reply_bytes
     ServeOptions options;
     bool closed = false;
     rt::List<Call, Call> queued;
+    rt::List<Call, Call> late;  // the newest first
+    rt::Triage triage;
     std::map<Hash, rt::List<Call, Call>> repeats;  // by running call; queued again when that ends
-    size_t waiting = 0;                            // calls in those two
+    size_t waiting = 0;                            // calls that are not running
     std::set<uint64_t> busy;       // with a concurrency limit: taken and not answered, even if cancelled
     std::vector<Request> cancels;  // at most one for each call that was running after the last take()
     ShareCounts calls = {};
@@ -123,10 +136,17 @@ class Provider {
     uint32_t version = 1;  // of the subprotocol
     uint64_t last_wire_id = 0;
     CallsByWireId calls;
+    std::set<uint64_t> deferred = {};  // calls that wait until there is space for their replies
+    size_t expected_bytes = 0;
   };
 
-  Result<uint64_t> service_for(const frame::Call& frame, Share share) const;
+  // The service, and Call::reply_bytes.
+  Result<std::pair<uint64_t, size_t*>> service_for(const frame::Call& frame, Share share);
   void admit(uint64_t session_id, Session& session, const frame::Call& frame);
+  // Null if none is queued.
+  Call* next_queued(Service& service);
+  // False if the call was deferred instead.
+  bool reserve_reply(Call& call);
   // True if the call repeats another one: it got that one's reply, or waits for it.
   bool absorb_repeat(Service& service, Call& call);
   Result<> receive_part(Call& call, BodyView part);

@@ -29,6 +29,8 @@ Provider::Call* Provider::conclude(uint64_t service, uint64_t call) {
 
 Result<> Provider::check_answer(const Call& call, const char* what, BodyView body) {
   ASPEN_CHECK(check_body(what, body));
+  if (call.shape == Shape::unary && body.data.size() > limits::kSmallMessageBytes)
+    ASPEN_CHECK(io_.check_space(call.session, body.data.size()));
   if (io_.backlog(call.session) + body.data.size() <= kBacklogBytesMax) return {};
   return aspen::fail(Code::OVERLOADED,
                      "over {} bytes of replies wait for this caller; make fewer large calls at once",
@@ -51,13 +53,14 @@ void Provider::reply(uint64_t service, uint64_t call, BodyView body) {
     if (send(service, call, body)) finish(service, call);
     return;
   }
+  *running->reply_bytes = body.data.size();
   if (const Result<> valid = check_answer(*running, "reply", body); !valid) {
     send_error(*running, valid.error());
   } else if (running->shape == Shape::client_stream) {
     io_.send(running->session, frame::Part{running->wire_id, body});
     io_.send(running->session, frame::Finished{running->wire_id});
   } else {
-    io_.send(running->session, frame::Reply{running->wire_id, body});
+    io_.send_reply(running->session, {running->wire_id, body}, running->caller_deadline);
     if (const std::optional<Hash>& fingerprint = running->fingerprint) {
       replies_.insert(*fingerprint, share_of(*running), body, io_.now());
       io_.wake_at(io_.now() + kReplyCacheTime);

@@ -112,6 +112,7 @@ void Server::accept(net::Stream& stream) {
   const uint64_t session = *opened;
   FrameStream::Callbacks callbacks{
       .received = [this, session](const Frame& frame) { return provider_.receive(session, frame); },
+      .writable = [this, session] { provider_.resume(session); },
       .closed =
           [this, session](const Error& /*why*/) {
             provider_.close_session(session);

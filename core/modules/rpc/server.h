@@ -44,6 +44,12 @@ class Server final : private Provider::Io {
   TimeNs now() const override { return context_.executor.now(); }
   void wake_at(TimeNs at) override { alarm_.request(at); }
   void send(uint64_t session, const Frame& frame) override { sessions_.at(session).send(frame); }
+  void send_reply(uint64_t session, const frame::Reply& reply, TimeNs deadline) override {
+    sessions_.at(session).send_reply(reply, deadline);
+  }
+  Result<> check_space(uint64_t session, size_t bytes) override {
+    return sessions_.at(session).check_space(bytes);
+  }
   size_t backlog(uint64_t session) override { return sessions_.at(session).backlog(); }
   size_t window_bytes(uint64_t session) override { return sessions_.at(session).connection().window_bytes(); }
   void requests_ready(uint64_t service) override;
